@@ -83,8 +83,8 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// RemoveLeftovers deletes the files and folders in dir that match one of the patterns. It removes
-// what a crash has left.
+// RemoveLeftovers deletes the files and folders in dir that match one of the patterns. It is used
+// to clean up after a crash.
 func RemoveLeftovers(dir string, patterns ...string) {
 	for _, p := range patterns {
 		left, _ := fs.Glob(os.DirFS(dir), p) // fails for a malformed pattern only

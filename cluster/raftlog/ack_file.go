@@ -16,29 +16,29 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 )
 
-// Position is a place in the log.
+// Position identifies a log entry.
 type Position struct {
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
 }
 
-// Behind reports whether a log that ends at p lacks something of one that ends at q, as Raft
-// compares logs at an election: by term first.
+// Behind reports whether a log that ends at p is less up-to-date than one that ends at q. Terms are
+// compared first, as in a Raft election.
 func (p Position) Behind(q Position) bool {
 	return p.Term < q.Term || p.Term == q.Term && p.Index < q.Index
 }
 
-// ackFileName is the file in the data directory that holds the record.
+// ackFileName is the name of the ackFile in the data directory.
 const ackFileName = "acknowledged"
 
-// ackFile is a second copy of what this node has promised to others: the last entry that it has
-// acknowledged, its term and its vote. It is what tells a damaged log from a short one.
+// ackFile is a second copy of this node's last acknowledged entry, term and vote. Without it, a
+// damaged log could not be distinguished from a short one.
 //
-// It is written after the log or raft.db, and not synced: it survives the end of the process, and
-// after a power cut it may be older than the log, which is harmless. Only when the log is cut on
-// purpose the record comes first, and is synced. So it is never ahead of an undamaged log.
+// The file is written after the log or raft.db, without a sync. It survives a crash of the process.
+// After a power failure it may be older than the log, which is harmless. Only for a deliberate
+// truncation is the file written first, and synced. It is therefore never ahead of an intact log.
 //
-// The file is mapped into memory: a system call for every append would take 2 % of the CPU.
+// The file is memory-mapped, because a system call for every append would cost 2 % of the CPU.
 //
 //	0       4         8            16           24      32          40     44        48
 //	| magic | version | last index | last term  | term  | vote term | vote | CRC-32C |
@@ -50,7 +50,7 @@ type ackFile struct {
 	ackState
 }
 
-// ackState is what a record holds.
+// ackState is the content of an ackFile.
 type ackState struct {
 	last     Position
 	term     uint64
@@ -64,8 +64,8 @@ const (
 	ackFileSize    = 48
 )
 
-// openAckFile opens the record in dir. One that is missing, of an earlier build or damaged is
-// empty: then the log and raft.db count as they are.
+// openAckFile opens the ackFile in dir. A file that is missing, damaged or in another format is
+// replaced by an empty one, so the log and raft.db are trusted as they are.
 func openAckFile(dir string) (*ackFile, error) {
 	name := filepath.Join(dir, ackFileName)
 	b, err := os.ReadFile(name)
@@ -119,8 +119,8 @@ func (r *ackFile) get() ackState {
 	return r.ackState
 }
 
-// acknowledge notes that the log goes as far as p. A node that has lost the end of its log keeps
-// the record of it until its log is as long again.
+// acknowledge records that the log reaches p. The position never moves backwards here, so a node
+// that lost the end of its log remembers the loss until it has caught up.
 func (r *ackFile) acknowledge(p Position) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -131,7 +131,7 @@ func (r *ackFile) acknowledge(p Position) error {
 	return r.write()
 }
 
-// truncateTo notes that the log will end at p from now on.
+// truncateTo durably records that the log is about to be truncated to p.
 func (r *ackFile) truncateTo(p Position) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,7 +142,7 @@ func (r *ackFile) truncateTo(p Position) error {
 	return r.writeSynced()
 }
 
-// reset makes the record empty.
+// reset clears the file durably.
 func (r *ackFile) reset() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,8 +164,8 @@ func (r *ackFile) setVote(term uint64, candidate []byte) error {
 	return r.write()
 }
 
-// write is called with r.mu held. Some file systems need room for a page that changes: on a full
-// disk the write is a fault of the memory there.
+// write copies the state into the mapped file. r.mu is held. Some file systems allocate space when
+// a page changes, so a full disk causes a memory fault, which write returns as an error.
 func (r *ackFile) write() (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -177,7 +177,7 @@ func (r *ackFile) write() (err error) {
 	return nil
 }
 
-// writeSynced is write for what must survive a power cut.
+// writeSynced writes the state and flushes it to disk.
 func (r *ackFile) writeSynced() error {
 	if err := r.write(); err != nil {
 		return err

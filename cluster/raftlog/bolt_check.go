@@ -10,17 +10,18 @@ import (
 	"os"
 )
 
-// bbolt has no checksums but for its two meta pages, and believes the rest: on a damaged page it
-// panics on a goroutine of its own, or walks in circles until the memory is used up. So a database
-// is checked before bbolt opens it. All numbers are little endian.
+// bbolt has checksums only for its two meta pages. On any other damaged page it panics in its own
+// goroutine, or loops until memory is exhausted. A database is therefore checked before bbolt opens
+// it. All numbers are little endian.
 //
 //	page:   | id 8 | flags 2 | count 2 | overflow 4 | elements … keys and values …
-//	meta:   | magic 4 | version 4 | page size 4 | flags 4 | root 8 | sequence 8 | free list 8 | pages 8 | transaction 8 | FNV-1a 8 |
+//	meta:   | magic 4 | version 4 | page size 4 | flags 4 | root 8 | sequence 8 |
+//	        | free list 8 | pages 8 | transaction 8 | FNV-1a 8 |
 //	branch: | position 4 | key size 4 | page 8 |
 //	leaf:   | flags 4 | position 4 | key size 4 | value size 4 |
 //
-// A position counts from the element. A leaf element with flag 1 is a bucket: its value begins with
-// the bucket's root page, or has the page in it if that is 0.
+// A position is relative to its element. A leaf element with flag 1 is a bucket. Its value begins
+// with the ID of the bucket's root page; if that is 0, the page is stored inline in the value.
 const (
 	boltMagic    = 0xed0cdaed
 	boltHeader   = 16
@@ -33,16 +34,16 @@ const (
 	noFreelist   = ^uint64(0)
 )
 
-// boltChecker is the check of one database.
+// boltChecker verifies the page structure of one database.
 type boltChecker struct {
 	b        []byte
 	pageSize uint64
-	pages    uint64          // how many there are
-	seen     map[uint64]bool // pages that something refers to
+	pages    uint64          // number of pages
+	seen     map[uint64]bool // pages referenced so far
 }
 
-// checkBolt returns an error that is ErrDamaged if a bolt database cannot be read. One that is
-// missing or empty is a new database.
+// checkBolt returns an error that wraps ErrDamaged if a bolt database is malformed. A missing or
+// empty file is a new database.
 func checkBolt(name string) error {
 	b, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(b) == 0 {
@@ -99,7 +100,8 @@ func (c *boltChecker) findMeta() (latest []byte) {
 	return latest
 }
 
-// readPage returns a page with what overflows it, to which nothing may have referred before.
+// readPage returns a page together with its overflow pages. It fails if one of them has been
+// referenced before.
 func (c *boltChecker) readPage(id uint64) ([]byte, error) {
 	if id >= c.pages {
 		return nil, fmt.Errorf("page %d does not exist", id)
@@ -118,8 +120,8 @@ func (c *boltChecker) readPage(id uint64) ([]byte, error) {
 	return p[:(1+more)*c.pageSize], nil
 }
 
-// checkTree checks a page and all below it, whose keys are at least least, and less than limit if
-// that is not nil.
+// checkTree checks a page and its descendants. Their keys must be in the range [least, limit). A
+// nil limit means no upper bound.
 func (c *boltChecker) checkTree(id uint64, least, limit []byte) error {
 	p, err := c.readPage(id)
 	if err == nil {
@@ -145,7 +147,7 @@ func (c *boltChecker) checkElements(p, least, limit []byte) error {
 		}
 		end := uint64(position) + uint64(keySize) + uint64(valueSize)
 		if end > uint64(len(e)) {
-			return errors.New("an element ends behind the page")
+			return errors.New("an element extends beyond the page")
 		}
 		key, value := e[position:][:keySize], e[position+keySize:end]
 		if bytes.Compare(key, least) < 0 || limit != nil && bytes.Compare(key, limit) >= 0 || i > 0 && bytes.Compare(key, last) <= 0 {
@@ -168,8 +170,8 @@ func (c *boltChecker) checkElements(p, least, limit []byte) error {
 	return nil
 }
 
-// nextKey is the key behind element i of a branch, or limit behind the last one. It is nil if that
-// element is damaged, which elements finds out next.
+// nextKey returns the key of element i+1 of a branch, or limit if i is the last element. It returns
+// nil for a damaged element, which checkElements reports in its next iteration.
 func (c *boltChecker) nextKey(p []byte, i, count int, limit []byte) []byte {
 	if i+1 >= count {
 		return limit

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// BoundaryLog is Raft's log behind the latest restored snapshot. It implements rules 6 and 7 of
+// BoundaryLog is Raft's log after the latest restored snapshot. It implements rules 6 and 7 of
 // InstallSnapshot in the Raft paper (figure 13), which the library does not (hashicorp/raft #697):
 //
 //   - The library deletes the whole log of a monotonic store when it installs a snapshot, including
@@ -25,7 +25,7 @@ import (
 // The entry at the end of the snapshot, which the next append refers to, is made from the snapshot.
 type BoundaryLog struct {
 	*Store
-	boundary atomic.Pointer[Position] // the end of the snapshot; nil: none inside the log
+	boundary atomic.Pointer[Position] // the end of the snapshot; nil if it is not in the log
 	trace    hclog.Logger
 }
 
@@ -69,7 +69,7 @@ func (s *BoundaryLog) GetLog(index uint64, l *raft.Log) error {
 		return nil
 	}
 	if err != nil && s.disk != nil && s.disk.Damaged(index) && s.hooks.OnDamaged != nil && s.hooks.OnDamaged(index) {
-		runtime.Goexit() // The library would panic. This ends its goroutine as a shutdown does.
+		runtime.Goexit() // Raft would panic. End its goroutine, as a shutdown does.
 	}
 	return err
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrDamaged is what Match finds with errors.Is when an entry or a file is not what was written.
+// ErrDamaged is wrapped by all errors about a corrupt entry or file.
 var ErrDamaged = errors.New("damaged")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// The checksum of an entry travels with it in raft.Log.Extensions, which raft stores and sends as
-// it is. Nodes of earlier builds ignore it, and entries that they wrote have none.
+// The checksum of an entry is kept in raft.Log.Extensions, which Raft stores and replicates
+// unchanged. Nodes of earlier releases ignore it, and their entries have none.
 //
 //	0         1                 5
 //	| version | CRC-32C         |
@@ -37,8 +37,8 @@ func EnsureChecksum(l *raft.Log) error {
 	return nil
 }
 
-// VerifyChecksum returns an error that is ErrDamaged if the entry is not the one that was written.
-// An entry of an earlier build has no checksum and passes.
+// VerifyChecksum returns an error that wraps ErrDamaged if the entry does not match its checksum.
+// Entries written by earlier releases have no checksum and pass.
 func VerifyChecksum(l *raft.Log) error {
 	switch {
 	case len(l.Extensions) == 0:

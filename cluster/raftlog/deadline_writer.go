@@ -17,7 +17,7 @@ func newDeadlineWriter() deadlineWriter {
 	return deadlineWriter{deadline: WriteDeadline, writeSem: make(chan struct{}, 1), writes: make(chan write), closed: make(chan struct{})}
 }
 
-// write is one write and its outcome. Both channels have room for one value.
+// write is a pending write and its outcome. Both channels have a buffer of one.
 type write struct {
 	do, undo func() error
 	done     chan error
@@ -72,7 +72,7 @@ func (w *deadlineWriter) write(do, undo func() error) error {
 
 // BlockWrites makes all writes wait, as a stalled disk does, until release is called. It is for
 // tests.
-func (w *deadlineWriter) BlockWrites() (release func()) {
-	w.writeSem <- struct{}{}
-	return func() { <-w.writeSem }
+func (s *Store) BlockWrites() (release func()) {
+	s.writer.writeSem <- struct{}{}
+	return func() { <-s.writer.writeSem }
 }

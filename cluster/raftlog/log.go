@@ -30,8 +30,7 @@ type Log struct {
 	damaged    atomic.Uint64 // the last entry that could not be read
 }
 
-// Open repairs the log as Inspect has found it, and opens it. Entries that cannot be used are
-// deleted.
+// Open applies the repair that Inspect planned and opens the log. Unusable entries are deleted.
 func (r *Recovery) Open(log hclog.Logger) (*Log, error) {
 	dir := logDir(r.dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -60,8 +59,8 @@ func (l *Log) FirstIndex() (uint64, error) { return l.wal.FirstIndex() }
 // LastIndex implements raft.LogStore.
 func (l *Log) LastIndex() (uint64, error) { return l.wal.LastIndex() }
 
-// GetLog implements raft.LogStore. An entry that is damaged counts as one that is not there: then
-// raft sends a snapshot to a follower that needs it.
+// GetLog implements raft.LogStore. It reports a damaged entry as not found, so that Raft sends a
+// snapshot to a follower that needs the entry.
 func (l *Log) GetLog(index uint64, e *raft.Log) error {
 	err := l.read(index, e)
 	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
@@ -86,7 +85,7 @@ func (l *Log) read(index uint64, e *raft.Log) (err error) {
 		return err
 	}
 	if e.Index != index {
-		return fmt.Errorf("%w: entry %d is in its place", ErrDamaged, e.Index)
+		return fmt.Errorf("%w: found entry %d instead", ErrDamaged, e.Index)
 	}
 	return VerifyChecksum(e)
 }
@@ -101,8 +100,8 @@ func (l *Log) StoreLogs(es []*raft.Log) error {
 	}
 	last := es[len(es)-1]
 	if err := l.ackFile.acknowledge(Position{Term: last.Term, Index: last.Index}); err != nil {
-		// The entries are on the disk. The record is needed only when they are damaged there.
-		l.log.Warn("cannot note how far the log goes", "file", ackFileName, "error", err)
+		// The append has succeeded. The ackFile is only needed to detect later damage.
+		l.log.Warn("failed to record the last acknowledged entry", "file", ackFileName, "error", err)
 	}
 	return nil
 }
@@ -126,7 +125,7 @@ func (l *Log) DeleteRange(first, last uint64) error {
 	return l.wal.DeleteRange(first, last)
 }
 
-// Blocked returns why writes wait for the disk, nil if they do not.
+// Blocked returns the disk error that currently delays writes, or nil.
 func (l *Log) Blocked() error { return l.retrier.blocked() }
 
 // Unreadable yields a value when an entry could not be read.
@@ -135,25 +134,25 @@ func (l *Log) Unreadable() <-chan struct{} { return l.unreadable }
 // Damaged reports whether index is the last entry that could not be read.
 func (l *Log) Damaged(index uint64) bool { return l.damaged.Load() == index }
 
-// Size is how many bytes the log takes on the disk.
+// Size returns the disk space of the log in bytes.
 func (l *Log) Size() (int64, error) {
-	_, size, err := l.within(math.MaxInt64)
+	_, size, err := l.newestSegments(math.MaxInt64)
 	return size, err
 }
 
-// FirstWithin returns the first entry of the latest files that have no more than so many bytes
-// together, but for the last file, which always counts.
+// FirstWithin returns the first index of the newest segments that together fit into the given size.
+// The last segment is always included.
 func (l *Log) FirstWithin(bytes int64) (uint64, error) {
-	first, _, err := l.within(bytes)
+	first, _, err := l.newestSegments(bytes)
 	return first, err
 }
 
-func (l *Log) within(bytes int64) (first uint64, size int64, err error) {
-	names, err := fs.Glob(os.DirFS(l.dir), "*.wal") // in the order of their entries
+func (l *Log) newestSegments(bytes int64) (first uint64, size int64, err error) {
+	names, err := fs.Glob(os.DirFS(l.dir), "*.wal") // sorted by first index
 	for _, name := range slices.Backward(names) {
 		info, err := os.Stat(filepath.Join(l.dir, name))
 		if errors.Is(err, fs.ErrNotExist) {
-			break // deleted meanwhile, and so are those before it
+			break // compacted concurrently, like all older segments
 		}
 		if err != nil {
 			return 0, 0, err
@@ -174,7 +173,7 @@ func (l *Log) Close() error {
 	return errors.Join(l.files.close(), l.wal.Close())
 }
 
-// entryCodec is how raft-wal writes entries.
+// entryCodec is raft-wal's encoding of entries.
 var entryCodec wal.BinaryCodec
 
 func decodeEntry(b []byte) (*raft.Log, error) {

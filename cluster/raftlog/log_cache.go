@@ -7,23 +7,21 @@ import (
 )
 
 const (
-	// cachedEntries is how many of the latest entries stay in memory for followers, and cachedBytes
-	// how much of them.
+	// cachedEntries and cachedBytes bound the size of a logCache.
 	cachedEntries = 512
 	cachedBytes   = 32 << 20
 )
 
-// logCache keeps the latest entries of a log in memory, so that followers are served without
-// reading the disk. It differs from raft.LogCache in two points that matter for memory. It is
-// bounded in bytes, too: an entry may have a megabyte. And it keeps copies: an entry that Raft
-// stores is part of the future of its caller, and so the results of all its commands stayed alive
-// with it, hundreds of megabytes under load.
+// logCache keeps the latest log entries in memory, so that replication does not read the disk. It
+// saves memory over raft.LogCache in two ways. It is also bounded in bytes, because an entry can
+// have a megabyte. And it stores copies: Raft passes a pointer into the caller's future, which
+// would keep the results of all its commands alive, hundreds of megabytes under load.
 type logCache struct {
 	raft.LogStore
 
 	mu          sync.RWMutex
-	entries     [cachedEntries]raft.Log // that of index i at i % cachedEntries
-	first, next uint64                  // the indexes from first to before next are held
+	entries     [cachedEntries]raft.Log // ring buffer; index i is at i % cachedEntries
+	first, next uint64                  // the cache holds the indexes [first, next)
 	size        int
 }
 
@@ -42,7 +40,7 @@ func (c *logCache) GetLog(index uint64, l *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (c *logCache) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. What could not be stored is not held.
+// StoreLogs implements raft.LogStore. Entries are cached only after a successful write.
 func (c *logCache) StoreLogs(ls []*raft.Log) error {
 	if err := c.LogStore.StoreLogs(ls); err != nil {
 		return err
@@ -76,7 +74,7 @@ func (c *logCache) DeleteRange(least, most uint64) error {
 
 func entrySize(l *raft.Log) int { return len(l.Data) + len(l.Extensions) }
 
-// dropOldest forgets the oldest entry. c.mu is held.
+// dropOldest evicts the oldest entry. c.mu is held.
 func (c *logCache) dropOldest() {
 	l := &c.entries[c.first%cachedEntries]
 	c.size -= entrySize(l)
@@ -84,7 +82,7 @@ func (c *logCache) dropOldest() {
 	c.first++
 }
 
-// reset forgets everything; index comes next. c.mu is held.
+// reset empties the cache and sets the next expected index. c.mu is held.
 func (c *logCache) reset(index uint64) {
 	for c.first < c.next {
 		c.dropOldest()

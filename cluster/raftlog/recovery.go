@@ -16,17 +16,16 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 )
 
-// Recovery is what Inspect has found in a log, and how Open will repair it.
+// Recovery holds the findings of Inspect and the repair that Open will apply.
 type Recovery struct {
 	// Last is the last entry that can be used. It is 0 if there is none.
 	Last uint64
-	// Damage says what is wrong with which file; nil if nothing is.
+	// Damage has an error for each damaged file.
 	Damage []error
-	// Missing is where the log ended once. It is zero unless entries are missing that the snapshot
-	// does not cover. Its term is 0 if it is unknown.
+	// Missing is the former end of the log if entries after the snapshot are lost, and zero
+	// otherwise. Its term is 0 if unknown.
 	Missing Position
-	// Configuration is the last change of the configuration among the entries; nil if there is
-	// none.
+	// Configuration is the last usable configuration entry, or nil.
 	Configuration *raft.Log
 
 	dir     string // the data directory
@@ -49,25 +48,26 @@ func (s *Stable) Inspect(snapshot uint64) (*Recovery, error) {
 	runs, end := r.findRanges(files)
 	chosen := r.selectRange(runs, snapshot)
 	r.Last, r.Configuration = chosen.end()
-	promised := s.ackFile.get().last
-	if end = max(end, promised.Index); end <= max(r.Last, snapshot) {
+	acknowledged := s.ackFile.get().last
+	if end = max(end, acknowledged.Index); end <= max(r.Last, snapshot) {
 		return r, nil
 	}
 	r.Missing.Index = end
-	if promised.Index == end {
-		r.Missing.Term = promised.Term
+	if acknowledged.Index == end {
+		r.Missing.Term = acknowledged.Term
 	}
 	switch {
 	case len(r.Damage) > 0:
 	case r.Last == 0 && len(runs) > 0 && runs[0].first > snapshot+1:
-		r.Damage = append(r.Damage, fmt.Errorf("%s: %w: it has no snapshot of the entries up to %d, and the log begins behind them", filepath.Join(s.dir, "snapshots"), ErrDamaged, runs[0].first-1))
+		r.Damage = append(r.Damage, fmt.Errorf("%s: %w: it has no snapshot of the entries up to %d, and the log begins after them", filepath.Join(s.dir, "snapshots"), ErrDamaged, runs[0].first-1))
 	default:
 		r.Damage = append(r.Damage, fmt.Errorf("%s: %w: it ends at entry %d, and this node has acknowledged entry %d", logDir(s.dir), ErrDamaged, r.Last, end))
 	}
 	return r, nil
 }
 
-// GiveUpMissing forgets that entries are missing: nobody will ever have them.
+// GiveUpMissing accepts the loss of the missing entries. It is used when no other node can supply
+// them.
 func (r *Recovery) GiveUpMissing() error {
 	r.Missing = Position{}
 	return r.ackFile.truncateTo(Position{Index: r.Last})
@@ -79,7 +79,7 @@ func (r *Recovery) addDamage(name, why string) {
 	r.Damage = append(r.Damage, fmt.Errorf("%s: %w: %s", filepath.Join(logDir(r.dir), name), ErrDamaged, why))
 }
 
-// readFiles reads the files of the log, by their IDs.
+// readFiles parses all segment files and returns them by segment ID.
 func (r *Recovery) readFiles() (map[uint64]segment, error) {
 	names, err := os.ReadDir(logDir(r.dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -106,7 +106,7 @@ func (r *Recovery) readFiles() (map[uint64]segment, error) {
 	return files, nil
 }
 
-// readMetadata reads the list of segments. If it does not fit the files, it is made from them.
+// readMetadata reads the segment list, and rebuilds it if it does not match the files.
 func (r *Recovery) readMetadata(files map[uint64]segment) error {
 	name := filepath.Join(logDir(r.dir), metadb.FileName)
 	_, err := os.Stat(name)
@@ -122,13 +122,13 @@ func (r *Recovery) readMetadata(files map[uint64]segment) error {
 	if r.metaLost = err != nil; !r.metaLost && r.matchesFiles(files) {
 		return nil
 	}
-	r.addDamage(metadb.FileName, "it does not describe the files of the log, and is made anew from them")
+	r.addDamage(metadb.FileName, "it does not match the segment files and is rebuilt from them")
 	r.rebuild(files)
 	return nil
 }
 
-// loadState reads the list of segments. The library panics if the database is whole and has no such
-// list.
+// loadState reads the segment list. It recovers from the panic of raft-wal on a valid database that
+// lacks the list.
 func loadState(dir string) (state types.PersistentState, err error) {
 	var db metadb.BoltMetaDB
 	defer func() {
@@ -140,7 +140,8 @@ func loadState(dir string) (state types.PersistentState, err error) {
 	return db.Load(dir)
 }
 
-// repair makes the files what Inspect has decided. After a crash Inspect finds the same again.
+// repair applies the changes that Inspect planned. If a crash interrupts it, the next Inspect
+// reaches the same result.
 func (r *Recovery) repair() error {
 	if !r.changed {
 		return nil

@@ -10,16 +10,16 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// A segment is one file of raft-wal's log. raft-wal itself verifies only the last batch of the last
-// segment, and takes whatever it cannot read there for a write that a crash cut short. So damage is
-// looked for here, by the format that raft-wal v0.4 writes:
+// A segment is one file of raft-wal's log. raft-wal verifies only the last batch of the last
+// segment, and treats unreadable data there as a torn write. To detect damage, this file parses the
+// format of raft-wal v0.4:
 //
 //	0          4              8            16           24           32
 //	| magic    | 0     | vsn  | base index | segment ID | codec      | frames …
 //
-// A frame has 8 bytes and a payload that is padded to a multiple of 8. A commit frame has no
-// payload, and ends a batch: it holds the CRC-32C of all bytes behind the commit frame before it.
-// Zeros follow the last frame.
+// A frame has a header of 8 bytes and a payload that is padded to a multiple of 8. A commit frame
+// has no payload and ends a batch. It holds the CRC-32C of all bytes since the previous commit
+// frame. Zeros follow the last frame.
 //
 //	0      1          4                      8
 //	| type | 0        | length, or checksum  | payload …
@@ -33,25 +33,25 @@ const (
 	frameCommit = 3
 )
 
-// segment is what a file of the log holds.
+// segment describes the content of a segment file.
 type segment struct {
 	types.SegmentInfo
-	batches          []batch // that can be read, before the first damage
-	indexStart       uint64  // where the index is that ends a sealed segment; 0: it has none
-	lastBehindDamage uint64  // the last entry behind the first damage that can be read; 0: none
-	badHeader        bool    // it has no valid header, and so no batches
-	trailingData     bool    // something follows the batches: a write that was cut short, or damage
+	batches         []batch // the valid batches before the first damage
+	indexStart      uint64  // offset of the index that ends a sealed segment, or 0
+	lastAfterDamage uint64  // the last readable entry after the first damage, or 0
+	badHeader       bool    // the header is invalid, so no batches were read
+	trailingData    bool    // a torn write or damaged data follows the batches
 }
 
 // batch is a group of entries that were written together.
 type batch struct {
 	last   uint64
 	end    int64     // offset in the file
-	config *raft.Log // the last change of the configuration in it
+	config *raft.Log // the last configuration entry of the batch
 }
 
-// lastBatchUpTo returns the last entry of the batches that end at or before index, and where they
-// end in the file.
+// lastBatchUpTo finds the last batch that ends at or before index. It returns the last index and
+// the end offset of that batch.
 func (s *segment) lastBatchUpTo(index uint64) (last uint64, end int64) {
 	last = s.BaseIndex - 1
 	for _, b := range s.batches {
@@ -62,7 +62,7 @@ func (s *segment) lastBatchUpTo(index uint64) (last uint64, end int64) {
 	return last, end
 }
 
-// last is the last entry before the first damage, the one before the first entry if there is none.
+// last returns the last index before the first damage, or BaseIndex-1 if no entry is readable.
 func (s *segment) last() uint64 {
 	last, _ := s.lastBatchUpTo(math.MaxUint64)
 	return last
@@ -99,7 +99,7 @@ func (s *segment) readBatches(b []byte) {
 			case !damaged:
 				s.batches, s.indexStart = append(s.batches, next), indexStart
 			case whole:
-				s.lastBehindDamage = next.last
+				s.lastAfterDamage = next.last
 			}
 			next.config = nil
 		case frameEntry, frameIndex:

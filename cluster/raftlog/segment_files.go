@@ -18,22 +18,21 @@ import (
 // segmentBytes is the size of one file of the log.
 const segmentBytes = 8 << 20
 
-// diskRetryInterval is how long to wait before something that failed for want of room is tried
-// again.
+// diskRetryInterval is the time between two attempts of a failed disk operation.
 const diskRetryInterval = 200 * time.Millisecond
 
 // spareName is the file that becomes the next segment.
 const spareName = "segment.spare"
 
-// diskRetrier tries again what raft-wal gives up for good: if it cannot make the next segment, or
-// write down that there is one, it refuses every later entry. The cause is usually a full disk
-// (ENOSPC, EDQUOT), but too many open files (EMFILE) or a failing disk (EIO) may pass as well.
+// diskRetrier retries the operations whose failure is permanent in raft-wal: after it fails to
+// create or record a new segment, raft-wal refuses all further entries. The usual cause is a full
+// disk (ENOSPC, EDQUOT), but EMFILE and EIO can be temporary too.
 type diskRetrier struct {
 	log hclog.Logger
 
 	mu      sync.Mutex
-	failure error // why something waits; nil: nothing does
-	opened  bool  // before that nothing waits: a start that fails says why
+	failure error // the error of the operation being retried, or nil
+	opened  bool  // retries start after Open, so that a failed start reports its error
 	closed  bool
 }
 
@@ -42,7 +41,7 @@ func (p *diskRetrier) retry(f func() error) error {
 	err := f()
 	for first := true; err != nil && p.shouldRetry(err); first = false {
 		if first {
-			p.log.Error("the log cannot begin its next file: writes wait until it can", "error", err)
+			p.log.Error("failed to create the next log segment: writes are blocked until a retry succeeds", "error", err)
 		}
 		time.Sleep(diskRetryInterval)
 		err = f()
@@ -60,7 +59,7 @@ func (p *diskRetrier) shouldRetry(err error) bool {
 	return p.opened && !p.closed
 }
 
-// blocked returns why writes wait, nil if they do not.
+// blocked returns the error of the operation being retried, or nil.
 func (p *diskRetrier) blocked() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +78,7 @@ func (p *diskRetrier) close() {
 	p.closed = true
 }
 
-// retryingMetaStore is raft-wal's list of segments.
+// retryingMetaStore stores raft-wal's segment list and retries failed writes.
 type retryingMetaStore struct {
 	*metadb.BoltMetaDB
 	retrier *diskRetrier
@@ -93,11 +92,10 @@ func (m retryingMetaStore) CommitState(s types.PersistentState) error {
 	return err
 }
 
-// segmentFiles is the file system below raft-wal. A segment is filled with zeros before it is used,
-// and synced with fdatasync: an append then changes neither the size nor the extents of its file,
-// so that a sync is one write to the disk and no commit of the file system's journal, which all
-// files of the machine share. The next segment is filled in the background, so that no append waits
-// for it.
+// segmentFiles is the file system that raft-wal uses. A segment is filled with zeros before use, so
+// an append changes neither the size nor the extents of the file. An fdatasync is then a single
+// disk write and avoids the file system's journal, which all files share. The next segment is
+// filled in the background, so that appends do not wait for it.
 type segmentFiles struct {
 	*walfs.FS
 	dir     string
@@ -105,7 +103,7 @@ type segmentFiles struct {
 	retrier *diskRetrier
 
 	mu      sync.Mutex
-	spare   *os.File // filled, waits to be used
+	spare   *os.File // the next segment, already filled
 	filling bool
 	closed  bool
 	busy    sync.WaitGroup
@@ -164,8 +162,8 @@ func (s *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) 
 	return &segmentFile{File: f, dir: dir}, nil
 }
 
-// prepareSpare fills the next segment in the background. Failing is no error: then the segment is
-// filled when it is needed, which reports it.
+// prepareSpare fills the next segment in the background. It ignores errors: without a spare, Create
+// fills the segment itself and reports them.
 func (s *segmentFiles) prepareSpare(size uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,7 +182,7 @@ func (s *segmentFiles) prepareSpare(size uint64) {
 	})
 }
 
-// close gives the spare segment up.
+// close waits for background work and deletes the spare segment.
 func (s *segmentFiles) close() error {
 	s.mu.Lock()
 	s.closed = true
@@ -197,7 +195,7 @@ func (s *segmentFiles) close() error {
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
 
-// fillFile makes a file of size zeros that are on the disk, or none.
+// fillFile creates and syncs a file of size zero bytes. It removes the file on failure.
 func fillFile(path string, size uint64) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {
@@ -220,7 +218,7 @@ func fillFile(path string, size uint64) (*os.File, error) {
 type segmentFile struct {
 	*os.File
 	dir   string
-	isNew bool // its name is not on the disk yet
+	isNew bool // the directory entry is not synced yet
 }
 
 // Sync implements types.WritableFile. raft-wal never calls it concurrently.

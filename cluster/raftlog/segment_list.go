@@ -12,25 +12,25 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segmentList is raft-wal's list of the segments that make up the log, as it is to be from now on.
+// segmentList is raft-wal's list of segments as it will be after the repair.
 type segmentList struct {
 	types.PersistentState
 	segmentSize int   // the size of one file
-	changed     bool  // it differs from what is on the disk
-	truncateAt  int64 // where the last segment ends from now on, or noTruncation
+	changed     bool  // the list differs from the one on disk
+	truncateAt  int64 // the new size of the last segment, or noTruncation
 }
 
-// noTruncation says that the last segment stays as it is.
+// noTruncation means that the last segment keeps its size.
 const noTruncation = -1
 
 // entryRange is a series of entries without a gap.
 type entryRange struct {
 	first, last uint64
 	segments    []segment
-	damaged     bool // the last segment is damaged behind last
+	damaged     bool // the last segment is damaged after index last
 }
 
-// end returns the last entry, 0 if there is none, and the last one that changes the configuration.
+// end returns the last index, or 0 for an empty range, and the last configuration entry.
 func (r entryRange) end() (last uint64, configuration *raft.Log) {
 	if r.last < r.first {
 		return 0, nil
@@ -47,9 +47,8 @@ func (r entryRange) end() (last uint64, configuration *raft.Log) {
 
 func sealed(s types.SegmentInfo) bool { return !s.SealTime.IsZero() }
 
-// matchesFiles reports whether the list can be true of the files. Only the last segment is open,
-// and no entry is missing between two segments. A file that is damaged or missing does not speak
-// against the list.
+// matchesFiles reports whether the list is consistent with the files, has no gap, and has only its
+// last segment open. Damaged or missing files do not invalidate the list.
 func (l *segmentList) matchesFiles(files map[uint64]segment) bool {
 	for i, s := range l.Segments {
 		f, found := files[s.ID]
@@ -68,8 +67,8 @@ func (l *segmentList) matchesFiles(files map[uint64]segment) bool {
 	return len(l.Segments) > 0 || len(files) == 0
 }
 
-// rebuild makes the list from the files. Of two that begin with the same entries the later one
-// counts: it replaced the end of the log.
+// rebuild derives the list from the files. If two segments overlap, the newer one wins, because it
+// replaced the end of the log.
 func (l *segmentList) rebuild(files map[uint64]segment) {
 	l.PersistentState, l.changed = types.PersistentState{}, true
 	for _, id := range slices.Sorted(maps.Keys(files)) {
@@ -89,21 +88,21 @@ func (l *segmentList) rebuild(files map[uint64]segment) {
 	}
 }
 
-// findRanges returns the entries that can be read, and the last one that the log has ever had by
-// what the files say.
+// findRanges returns the ranges of readable entries, and the highest index that appears in the
+// files or the list.
 func (r *Recovery) findRanges(files map[uint64]segment) (runs []entryRange, end uint64) {
-	broken := true // so that the first segment begins a run
+	broken := true // the first segment starts a new range
 	for _, info := range r.Segments {
 		s, found := files[info.ID]
 		s.SegmentInfo = info
-		last, whole := s.last(), s.lastBehindDamage == 0 && !(s.badHeader && s.trailingData)
+		last, whole := s.last(), s.lastAfterDamage == 0 && !(s.badHeader && s.trailingData)
 		if sealed(info) {
 			whole = found && last >= info.MaxIndex && s.indexStart != 0
 			if last = info.MaxIndex; !whole {
 				last, _ = s.lastBatchUpTo(info.MaxIndex)
 			}
 		}
-		end = max(end, last, s.lastBehindDamage, info.MaxIndex)
+		end = max(end, last, s.lastAfterDamage, info.MaxIndex)
 		if broken || runs[len(runs)-1].last+1 != info.MinIndex {
 			runs = append(runs, entryRange{first: info.MinIndex, last: info.MinIndex - 1})
 		}
@@ -111,15 +110,15 @@ func (r *Recovery) findRanges(files map[uint64]segment) (runs []entryRange, end 
 			current.last, current.segments, current.damaged = max(current.last, last), append(current.segments, s), !whole
 		}
 		if broken = !whole; broken {
-			r.addDamage(walsegment.FileName(info), fmt.Sprintf("entries behind %d cannot be read", last))
+			r.addDamage(walsegment.FileName(info), fmt.Sprintf("entries after %d cannot be read", last))
 		}
 	}
 	return runs, end
 }
 
-// selectRange keeps the entries that continue the snapshot. Those behind a gap are of no use, those
-// before one only serve other nodes, and to a log that ends before the snapshot raft-wal would
-// append nothing.
+// selectRange keeps only the range that continues the snapshot. Entries after a gap are unusable,
+// and entries before a gap only help other nodes to catch up. A log that ends before the snapshot
+// is dropped, because raft-wal could not append to it.
 func (r *Recovery) selectRange(runs []entryRange, snapshot uint64) entryRange {
 	r.truncateAt = noTruncation
 	if len(r.Segments) == 0 && !r.changed {
@@ -140,7 +139,7 @@ func (r *Recovery) selectRange(runs []entryRange, snapshot uint64) entryRange {
 	return chosen
 }
 
-// prepareLastSegment makes sure that the last segment of the list takes new entries.
+// prepareLastSegment ensures that the list ends with a segment that accepts new entries.
 func (r *Recovery) prepareLastSegment(chosen entryRange) {
 	if len(chosen.segments) == 0 {
 		r.addSegment(chosen.last + 1)
@@ -149,24 +148,23 @@ func (r *Recovery) prepareLastSegment(chosen entryRange) {
 	s := chosen.segments[len(chosen.segments)-1]
 	last := &r.Segments[len(r.Segments)-1]
 	switch {
-	case chosen.damaged: // what can be read of it goes on as an open segment
+	case chosen.damaged: // reopen the segment with its readable part
 		last.SealTime, last.IndexStart, last.MaxIndex = time.Time{}, 0, 0
 		_, r.truncateAt = s.lastBatchUpTo(chosen.last)
 	case sealed(*last):
 		r.addSegment(chosen.last + 1)
 	case s.indexStart != 0:
-		// The process ended after the last write to the segment and before there was a next one,
-		// for which there may have been no room. raft-wal does not go on from there: it refuses
-		// every write.
+		// The process stopped after it sealed this segment and before it created the next one,
+		// possibly on a full disk. raft-wal would refuse every write in this state.
 		last.SealTime, last.IndexStart, last.MaxIndex = time.Now(), s.indexStart, chosen.last
 		r.addSegment(chosen.last + 1)
-	case s.trailingData: // raft-wal must not take any of it for entries
+	case s.trailingData: // raft-wal must not read this data as entries
 		_, r.truncateAt = s.lastBatchUpTo(chosen.last)
 		r.changed = true
 	}
 }
 
-// addSegment adds an empty segment, whose file raft-wal makes when it opens the log.
+// addSegment appends an empty segment. raft-wal creates its file when it opens the log.
 func (r *Recovery) addSegment(base uint64) {
 	r.changed = true
 	r.Segments = append(r.Segments, types.SegmentInfo{

@@ -2,8 +2,8 @@ package raftlog
 
 import "github.com/hashicorp/raft"
 
-// Raft takes a snapshot after a number of entries, and keeps a number of them behind it. An entry
-// can have megabytes, so neither bounds the disk space of a log. The node does, with these methods.
+// Raft's snapshot threshold and trailing logs are numbers of entries. An entry can have megabytes,
+// so neither bounds the disk space of the log. The node bounds it with the methods in this file.
 
 // growthStep is the number of written bytes after which the size of the log is checked.
 const growthStep = 32 << 20

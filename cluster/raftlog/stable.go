@@ -12,7 +12,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// Keys that raft uses.
+// Keys under which Raft stores its term and vote.
 const (
 	keyTerm      = "CurrentTerm"
 	keyVoteTerm  = "LastVoteTerm"
@@ -25,13 +25,13 @@ type Stable struct {
 	dir         string
 	segmentSize int // the size of one file of the log
 	ackFile     *ackFile
-	voteTerm    uint64 // of the vote that raft is storing
+	voteTerm    uint64 // the term of the vote being stored; see SetUint64
 }
 
 // boltTimeout is how long to wait for another process that has raft.db open.
 const boltTimeout = time.Second
 
-// OpenStable opens raft.db in the data directory, which no other process can open then.
+// OpenStable opens raft.db in the data directory and locks it against other processes.
 func OpenStable(dir string) (*Stable, error) {
 	name := filepath.Join(dir, "raft.db")
 	if err := checkBolt(name); err != nil {
@@ -55,9 +55,9 @@ func OpenStable(dir string) (*Stable, error) {
 	return &Stable{BoltStore: db, dir: dir, segmentSize: segmentBytes, ackFile: rec}, nil
 }
 
-// votesLostError is what an operator reads when nobody knows any more for whom the node has voted.
+// votesLostError tells the operator how to recover a node that has lost the record of its vote.
 func votesLostError(dir string, why error) error {
-	return fmt.Errorf("%w. Without it nobody knows for whom this node has voted. Empty the data directory %s, and the node joins the cluster again", why, dir)
+	return fmt.Errorf("%w. Without this file the node's last vote is unknown. Empty the data directory %s, and the node joins the cluster again", why, dir)
 }
 
 // CheckVotes returns an error if the term or the vote in raft.db is older than one that the node
@@ -84,15 +84,15 @@ func (s *Stable) CheckVotes() error {
 	case term < known.term || voteTerm < known.voteTerm:
 		return votesLostError(s.dir, fmt.Errorf("%s: %w: it ends at term %d, and the node has been in term %d", name, ErrDamaged, term, max(known.term, known.voteTerm)))
 	case voteTerm == term && voteTerm == known.voteTerm && crc32.Checksum(candidate, castagnoli) != known.vote:
-		// The candidate of an earlier term does not matter, and may be the one whose term was not
-		// stored yet.
+		// Only a vote of the current term is compared. An older vote does not matter, and a crash
+		// may have stored the next candidate without its term.
 		return votesLostError(s.dir, fmt.Errorf("%s: %w: the vote of term %d has changed", name, ErrDamaged, voteTerm))
 	}
 	return nil
 }
 
-// ResetAcknowledged makes the record empty: this node has promised nothing to the cluster that it
-// is in from now on.
+// ResetAcknowledged clears the ackFile. It is used when the node starts as a new member, which has
+// acknowledged nothing.
 func (s *Stable) ResetAcknowledged() error { return s.ackFile.reset() }
 
 func (s *Stable) uint64OrZero(key string) (uint64, error) {
@@ -103,9 +103,9 @@ func (s *Stable) uint64OrZero(key string) (uint64, error) {
 	return v, err
 }
 
-// SetUint64 implements raft.StableStore. raft stores the term of a vote before the candidate, each
-// by itself. Here the term waits for the candidate and comes last: a crash between the two must not
-// leave the new term with the candidate of an earlier vote, who could then get this vote as well.
+// SetUint64 implements raft.StableStore. Raft stores the term of a vote and then the candidate, in
+// two calls. A crash between them would pair the new term with the previous candidate, which could
+// then get this vote too. The term is therefore held back until Set has stored the candidate.
 func (s *Stable) SetUint64(key []byte, v uint64) error {
 	if string(key) == keyVoteTerm {
 		s.voteTerm = v

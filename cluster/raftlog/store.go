@@ -32,11 +32,11 @@ var (
 // The next write waits until it has ended and its entries are deleted again. Otherwise entries of an
 // old term could follow, or overwrite, those of a new one.
 type Store struct {
-	log    raft.LogStore
-	stable raft.StableStore
-	disk   *Log // below log; nil in some tests
-	close  func() error
-	deadlineWriter
+	log         raft.LogStore
+	stable      raft.StableStore
+	disk        *Log // the log that the cache wraps; nil in some tests
+	close       func() error
+	writer      deadlineWriter
 	hooks       Hooks
 	failures    writeFailures
 	truncated   atomic.Bool // the end of the log was deleted, and nothing was written since
@@ -56,7 +56,7 @@ type Hooks struct {
 	OnDamaged func(index uint64) bool
 	// Closing is closed when the node begins to close.
 	Closing <-chan struct{}
-	// WriteDeadline replaces the deadline of a write, which is WriteDeadline.
+	// WriteDeadline overrides the default deadline of a write.
 	WriteDeadline time.Duration
 }
 
@@ -92,10 +92,10 @@ func OpenStore(votes *Stable, found *Recovery, log hclog.Logger) (*Store, error)
 	return s, nil
 }
 
-// NewStore returns a store on top of another log. close closes what is below.
+// NewStore returns a Store that wraps log and stable. Close calls close to release them.
 func NewStore(log raft.LogStore, stable raft.StableStore, close func() error) *Store {
-	s := &Store{log: log, stable: stable, close: close, deadlineWriter: newDeadlineWriter(), growth: growth{reached: make(chan struct{}, 1)}}
-	go s.writeLoop()
+	s := &Store{log: log, stable: stable, close: close, writer: newDeadlineWriter(), growth: growth{reached: make(chan struct{}, 1)}}
+	go s.writer.writeLoop()
 	return s
 }
 
@@ -103,7 +103,7 @@ func NewStore(log raft.LogStore, stable raft.StableStore, close func() error) *S
 func (s *Store) SetHooks(h Hooks) {
 	s.hooks = h
 	if h.WriteDeadline > 0 {
-		s.deadline = h.WriteDeadline
+		s.writer.deadline = h.WriteDeadline
 	}
 }
 
@@ -161,7 +161,7 @@ func (s *Store) appendEntries(logs []*raft.Log) error {
 }
 
 func (s *Store) write(do, undo func() error) error {
-	return s.deadlineWriter.write(func() error {
+	return s.writer.write(func() error {
 		if s.entriesLost.Load() {
 			return ErrEntriesLost
 		}
@@ -218,13 +218,13 @@ const termRetryInterval = 100 * time.Millisecond
 // withholds the vote. Raft panics if it cannot store its term, for example on a full disk, so that
 // this write is repeated until it succeeds.
 func (s *Store) SetUint64(key []byte, val uint64) error {
-	if s.hooks.CheckVote != nil && string(key) == "LastVoteTerm" {
+	if s.hooks.CheckVote != nil && string(key) == keyVoteTerm {
 		if err := s.hooks.CheckVote(); err != nil {
 			return err
 		}
 	}
 	err := s.stable.SetUint64(key, val)
-	for err != nil && string(key) == "CurrentTerm" {
+	for err != nil && string(key) == keyTerm {
 		s.failures.set(err)
 		select {
 		case <-time.After(termRetryInterval):
@@ -241,7 +241,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) { return s.stable.GetUint6
 
 // Close closes the store.
 func (s *Store) Close() error {
-	close(s.closed)
+	close(s.writer.closed)
 	return s.close()
 }
 
@@ -269,7 +269,7 @@ const (
 // writeFailures records failed writes.
 type writeFailures struct {
 	mu    sync.Mutex
-	err   error // of the last write
+	err   error // the error of the last write
 	until time.Time
 	wait  time.Duration
 }

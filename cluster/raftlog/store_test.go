@@ -34,7 +34,7 @@ func newStallingStore(deadline time.Duration) (*slowLog, *Store) {
 	mem := raft.NewInmemStore()
 	slow := &slowLog{InmemStore: mem, stall: make(chan struct{})}
 	s := NewStore(slow, mem, func() error { return nil })
-	s.deadline = deadline
+	s.writer.deadline = deadline
 	return slow, s
 }
 
@@ -53,7 +53,7 @@ func TestStalledDisk(t *testing.T) {
 	}
 	// The disk recovers: what Raft believes to have failed must not be there, also not after
 	// entries of a newer term.
-	s.deadline = time.Minute
+	s.writer.deadline = time.Minute
 	close(slow.stall)
 	if err := s.StoreLog(&raft.Log{Index: 1, Term: 2}); err != nil {
 		t.Fatal(err)

@@ -1,6 +1,6 @@
-// Package snapshotstore keeps Raft's snapshots in files. It adds what the file store of the library
-// lacks: a checksum of the metadata, the repair of a damaged folder, and a record of the snapshots
-// that may never be committed.
+// Package snapshotstore keeps Raft's snapshots in files. It extends the file store of
+// hashicorp/raft with a checksum of the metadata, the repair of a damaged folder, and a record of
+// the snapshots that may never be committed.
 package snapshotstore
 
 import (
@@ -24,7 +24,7 @@ import (
 //
 //	state.bin       the state; the library verifies its checksum
 //	meta.json       the last entry of the snapshot, and the members
-//	meta.checksum   CRC-32C of meta.json, in hexadecimal; missing in snapshots of earlier releases
+//	meta.checksum   CRC-32C of meta.json, in hexadecimal; earlier releases do not write it
 //
 // Without the last file, one wrong byte in a member's address would go unnoticed, and a leader could
 // not reach that member.
@@ -35,13 +35,13 @@ type Store struct {
 
 const (
 	checksumFile = "meta.checksum"
-	// unfinished ends the name of a snapshot that is not complete.
+	// unfinished is the name suffix of an incomplete snapshot.
 	unfinished = ".tmp"
 )
 
 func folder(dataDir string) string { return filepath.Join(dataDir, "snapshots") }
 
-// Open opens the store in a data directory. It keeps the latest snapshots, as many as keep.
+// Open opens the store in a data directory. keep is the number of snapshots to retain.
 func Open(dataDir string, keep int, log hclog.Logger) (*Store, error) {
 	files, err := raft.NewFileSnapshotStoreWithLogger(dataDir, keep, log.Named("snapshot"))
 	if err != nil {
