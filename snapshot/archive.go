@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	// partSize is how many bytes a part has, but for the last: tar needs the length of a file
-	// before its content.
+	// partSize is the size of the parts of an archive. A snapshot is streamed in parts because tar
+	// needs the length of a file before its content.
 	partSize = 4 << 20
 	partName = "state.snap."
 	sumsName = "SHA256SUMS.sealed"
 )
 
-// Pack writes an archive of the snapshot that write writes. Its last file is written only if write
-// returns nil.
+// Pack writes an archive to w with the snapshot that write produces. It adds the final checksum
+// file only if write returns nil.
 func Pack(w io.Writer, at time.Time, write func(io.Writer) error) error {
 	out := bufio.NewWriterSize(w, 1<<18)
-	// the blocks of a snapshot are compressed
+	// The blocks of a snapshot are already compressed.
 	z, err := gzip.NewWriterLevel(out, gzip.NoCompression)
 	if err != nil {
 		return fmt.Errorf("opening gzip: %w", err)
@@ -44,7 +44,7 @@ func Pack(w io.Writer, at time.Time, write func(io.Writer) error) error {
 	return nil
 }
 
-// packer adds each piece that is written to it to an archive, as a file.
+// packer adds one file to an archive for each call of Write.
 type packer struct {
 	tar   *tar.Writer
 	at    time.Time
@@ -73,14 +73,14 @@ func (p *packer) add(name string, b []byte) error {
 	return err
 }
 
-// Unpack returns the snapshot that r holds, in an archive or as Write wrote it. What it returns
-// ends with io.EOF only if an archive is whole and nothing follows it.
+// Unpack returns a reader of the snapshot in r, which is an archive or a plain snapshot. For an
+// archive, the reader returns io.EOF only if the archive is complete and no data follows it.
 func Unpack(r io.Reader) io.Reader {
 	from := &errorRecorder{r: r}
 	return &unpacker{source: from, in: bufio.NewReaderSize(from, 1<<16)}
 }
 
-// errorRecorder remembers an error of its reader, which says nothing about the file.
+// errorRecorder records an I/O error of its reader, so that it is not mistaken for corruption.
 type errorRecorder struct {
 	r   io.Reader
 	err error
@@ -100,7 +100,7 @@ type unpacker struct {
 	source *errorRecorder
 	in     *bufio.Reader
 	begun  bool
-	gzip   *gzip.Reader // nil: there is no archive
+	gzip   *gzip.Reader // nil for a plain snapshot
 	tar    *tar.Reader
 	end    bool
 }
@@ -130,7 +130,7 @@ func (u *unpacker) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// detectArchive looks whether there is an archive.
+// detectArchive opens the input as an archive if it starts with gzip's magic number.
 func (u *unpacker) detectArchive() error {
 	head, err := u.in.Peek(2)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -148,7 +148,7 @@ func (u *unpacker) detectArchive() error {
 	return nil
 }
 
-// nextPart goes to the next part, or behind the last one, to the end.
+// nextPart advances to the next part. After the last part it verifies the end of the archive.
 func (u *unpacker) nextPart() error {
 	h, err := u.tar.Next()
 	switch {
@@ -157,7 +157,7 @@ func (u *unpacker) nextPart() error {
 	case strings.HasPrefix(h.Name, partName):
 		return nil
 	case h.Name != sumsName || h.Size == 0:
-		return fmt.Errorf("%w: the archive holds %q with %d bytes, which is no part of a snapshot of Grove", ErrCorrupt, h.Name, h.Size)
+		return fmt.Errorf("%w: the archive holds %q with %d bytes, which is not part of a Grove snapshot", ErrCorrupt, h.Name, h.Size)
 	}
 	if _, err := u.tar.Next(); !errors.Is(err, io.EOF) {
 		return u.archiveError(cmp.Or(err, errors.New("there are files after "+sumsName)))
@@ -172,7 +172,7 @@ func (u *unpacker) nextPart() error {
 	return nil
 }
 
-// archiveError is damage, unless the source failed.
+// archiveError wraps err in ErrCorrupt, unless the underlying reader has failed.
 func (u *unpacker) archiveError(err error) error {
 	switch {
 	case u.source.err != nil:

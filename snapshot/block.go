@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 )
 
-// block is a decoded block: its rows, up to the first that is damaged, and what is wrong there.
+// block is a decoded block. If a row is damaged, it holds the preceding rows and the error.
 type block struct {
 	rows []row
 	err  error
@@ -20,10 +20,10 @@ type block struct {
 type row struct {
 	kind  fsm.RowKind
 	body  string
-	token *forest.TokenRow // decoded, if the row is one of a token
+	token *forest.TokenRow // the decoded body of a token row; otherwise nil
 }
 
-// decodeBlock decompresses a block and decodes its rows. They share the memory of one text.
+// decodeBlock decompresses a block and decodes its rows. All rows share the memory of one string.
 func decodeBlock(z *zstd.Decoder, compressed []byte) block {
 	plain, err := z.DecodeAll(compressed, make([]byte, 0, blockSize+blockSize/8))
 	if err != nil {
@@ -32,7 +32,7 @@ func decodeBlock(z *zstd.Decoder, compressed []byte) block {
 	return decodeRows(plain)
 }
 
-// decodeRows splits a decompressed block into its rows, and decodes those of tokens.
+// decodeRows splits a decompressed block into rows and decodes the token rows.
 func decodeRows(plain []byte) block {
 	b := splitRows(plain)
 	tokens := make([]forest.TokenRow, 0, len(b.rows))

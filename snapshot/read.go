@@ -17,19 +17,19 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// ErrCorrupt is wrapped by every error about a file that is damaged, cut off or none of ours.
+// ErrCorrupt is wrapped by every error about a file that is damaged, truncated or not a snapshot.
 var ErrCorrupt = errors.New("corrupt snapshot")
 
 // ErrVersion is wrapped when the file is of a version that this build does not know.
 var ErrVersion = errors.New("unknown snapshot version")
 
-// maxRow bounds a row that is written.
+// maxRow is the size of the largest row that Write accepts.
 const maxRow = fsm.MaxEntryBytes
 
-// maxBlock bounds a block, compressed or not, so that a corrupt length never allocates.
+// maxBlock bounds a block, compressed or not, so that a corrupt length cannot exhaust memory.
 const maxBlock = maxRow + 2*blockSize
 
-// Info says what a snapshot holds.
+// Info summarizes a snapshot.
 type Info struct {
 	Version uint16
 	Rows    uint64
@@ -37,20 +37,18 @@ type Info struct {
 	SHA256  [sha256.Size]byte
 }
 
-// Read restores a machine from a snapshot, in an archive or not. It reads r to its end and checks
-// everything before it returns one: checksums, order, invariants. A machine that Read made is
-// nobody else's yet. An error of r itself is returned as it is, and is neither ErrCorrupt nor
-// ErrVersion.
+// Read restores a new machine from a plain snapshot or an archive. It reads r to the end and
+// verifies checksums, row order and invariants. An I/O error of r is passed on, and matches neither
+// ErrCorrupt nor ErrVersion.
 //
-// A block is read and summed up, the next ones are decompressed and decoded, and an earlier one is
-// put into the machine, all at the same time; rows are put in one after the other, in the order of
-// the file, so that what comes out does not depend on who was faster.
+// Blocks are read, decoded and inserted concurrently. Rows are always inserted in file order, so
+// the result does not depend on scheduling.
 func Read(r io.Reader) (*fsm.Machine, error) {
 	_, m, err := ReadInfo(r)
 	return m, err
 }
 
-// ReadInfo is Read, and says what the file holds.
+// ReadInfo is like Read, and also returns a summary of the snapshot.
 func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 	restorer := fsm.NewRestorer()
 	info, err := scanRows(r, addTo(restorer))
@@ -67,7 +65,7 @@ func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 	return info, m, nil
 }
 
-// addTo gives rows to a Restorer.
+// addTo returns a function that adds a row to a Restorer.
 func addTo(to *fsm.Restorer) func(*row) error {
 	return func(r *row) error {
 		if r.token != nil {
@@ -77,8 +75,7 @@ func addTo(to *fsm.Restorer) func(*row) error {
 	}
 }
 
-// runConcurrently runs checks side by side, and returns the error of the first in the list that has
-// one.
+// runConcurrently runs checks in parallel and returns the first error in list order.
 func runConcurrently(checks []func() error) error {
 	errs := make([]error, len(checks))
 	var next atomic.Int64
@@ -104,7 +101,7 @@ func Inspect(r io.Reader) (Info, error) {
 	return scanRows(r, func(*row) error { return nil })
 }
 
-// scanRows hands the rows of a file to use, in order.
+// scanRows calls use for each row of a snapshot, in order.
 func scanRows(r io.Reader, use func(*row) error) (Info, error) {
 	z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxBlock))
 	if err != nil {
@@ -130,20 +127,20 @@ func scanRows(r io.Reader, use func(*row) error) (Info, error) {
 	return s.info, s.trailer()
 }
 
-// scanner reads a file block by block and sums up its bytes.
+// scanner reads a snapshot block by block and hashes its bytes.
 type scanner struct {
 	file io.Reader
-	in   io.Reader // file, summed
+	in   io.Reader // reads file and writes to sum
 	sum  hash.Hash
 	info Info
 	use  func(*row) error
 }
 
-// blocks reads the blocks of the file, up to the end mark or an error, and has each decoded beside
-// the others. The channels come in the order of the file and yield one block each. Both kinds of
-// goroutines are counted in wg, and end when stop is closed.
+// blocks reads blocks up to the end mark or an error, and decodes each in its own goroutine. It
+// yields one channel per block, in file order. All goroutines are counted in wg and end when stop
+// is closed.
 func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct{}) <-chan chan block {
-	out := make(chan chan block, runtime.GOMAXPROCS(0)) // so many are decoded ahead
+	out := make(chan chan block, runtime.GOMAXPROCS(0)) // the buffer bounds the read-ahead
 	wg.Go(func() {
 		defer close(out)
 		for more := true; more; {
@@ -168,7 +165,7 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 	return out
 }
 
-// useRows hands the rows of a block on.
+// useRows passes the rows of a block to s.use and counts them.
 func (s *scanner) useRows(b block) error {
 	for i := range b.rows {
 		r := &b.rows[i]
@@ -184,7 +181,7 @@ func (s *scanner) useRows(b block) error {
 }
 
 func (s *scanner) read(part string, n int) ([]byte, error) {
-	// The length is believed only as far as bytes really follow.
+	// The length may be corrupt, so the buffer grows only as data arrives.
 	var b bytes.Buffer
 	b.Grow(min(n, blockSize))
 	if _, err := io.CopyN(&b, s.in, int64(n)); err != nil {
@@ -193,8 +190,7 @@ func (s *scanner) read(part string, n int) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// readError says why part could not be read: the file is cut off, or the medium failed, which
-// says nothing about the file.
+// readError classifies a failure to read part. A truncated file is corrupt; an I/O error is not.
 func readError(part string, err error) error {
 	if errors.Is(err, ErrCorrupt) {
 		return err
@@ -220,7 +216,7 @@ func (s *scanner) header() error {
 	return nil
 }
 
-// block reads one compressed block; nil at the end mark.
+// block reads one compressed block. It returns nil at the end mark.
 func (s *scanner) block() ([]byte, error) {
 	b, err := s.read("block length", 4)
 	if err != nil {

@@ -17,24 +17,24 @@ const Version = 1
 
 const magic = "GROVESNP"
 
-// blockSize is how many bytes of rows one block gathers before it is compressed.
+// blockSize is the uncompressed size at which a block is flushed.
 const blockSize = 1 << 20
 
-// Write streams the state to w, and verifies by the rules of Inspect what it writes, so that no
-// snapshot that cannot be read takes the place of a good one: what was written is a snapshot only
-// if Write returns nil. It may run on another goroutine than the machine's writer.
+// Write streams the state to w. It verifies its output with Inspect, so that an unreadable snapshot
+// never replaces a good one. The output is valid only if Write returns nil. Write may run while the
+// machine applies entries.
 func Write(w io.Writer, f *fsm.Frozen) error {
 	r, copied := io.Pipe()
 	verdict := make(chan error, 1)
 	go func() {
 		_, err := Inspect(r)
-		r.CloseWithError(err) // ends the writer, too
+		r.CloseWithError(err) // stops the writer too
 		verdict <- err
 	}()
 	err := write(io.MultiWriter(w, copied), f)
 	copied.CloseWithError(err)
 	if unreadable := <-verdict; err == nil && unreadable != nil {
-		return fmt.Errorf("verifying what was written: %w", unreadable)
+		return fmt.Errorf("verifying the written snapshot: %w", unreadable)
 	}
 	return err
 }
@@ -53,7 +53,7 @@ func write(w io.Writer, f *fsm.Frozen) error {
 	var rows uint64
 	err = encodeRows(f, func(head, body []byte) error {
 		if len(body) > maxRow {
-			return fmt.Errorf("a row of kind %d has %d bytes, at most %d can be read again", head[0], len(body), maxRow)
+			return fmt.Errorf("a row of kind %d has %d bytes, the limit is %d", head[0], len(body), maxRow)
 		}
 		rows++
 		b.rows = append(append(b.rows, head...), body...)
@@ -103,7 +103,7 @@ func (b *blockWriter) flush() error {
 	return b.emit(b.buf)
 }
 
-// Digest returns the SHA-256 of the rows: equal for equal states at equal indexes (P8).
+// Digest returns the SHA-256 of the rows. Replicas at the same index have the same digest.
 func Digest(f *fsm.Frozen) ([sha256.Size]byte, error) {
 	h := sha256.New()
 	var d [sha256.Size]byte
@@ -112,7 +112,7 @@ func Digest(f *fsm.Frozen) ([sha256.Size]byte, error) {
 	return d, err
 }
 
-// WriteRows writes what Digest is the hash of.
+// WriteRows writes the uncompressed rows, which are the input of Digest.
 func WriteRows(w io.Writer, f *fsm.Frozen) error {
 	return encodeRows(f, func(head, body []byte) error {
 		if _, err := w.Write(head); err != nil {
@@ -123,8 +123,8 @@ func WriteRows(w io.Writer, f *fsm.Frozen) error {
 	})
 }
 
-// encodeRows yields kind and length, and the CBOR body, of every row. Both are valid until
-// the next call.
+// encodeRows yields the header (kind and length) and the CBOR body of every row. Both slices are
+// valid only until yield returns.
 func encodeRows(f *fsm.Frozen, yield func(head, body []byte) error) error {
 	var head []byte
 	return f.Encoded(func(kind fsm.RowKind, body []byte) error {

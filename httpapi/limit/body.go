@@ -11,40 +11,40 @@ import (
 )
 
 const (
-	// SmallBody is up to which size a body is not counted: connections are bounded, too.
+	// SmallBody is the largest body that is not charged to the budget. The connection limit bounds
+	// the memory of such bodies.
 	SmallBody = 64 << 10
-	// bodyReserveStep is in what steps a large body takes of the budget.
+	// bodyReserveStep is the increment in which a large body reserves memory.
 	bodyReserveStep = 256 << 10
-	// bodyCopies is how often a body is in memory while it is decoded: as it came, in the decoder's
-	// buffer, and as strings.
+	// bodyCopies is the number of copies of a body during decoding: the raw bytes, the decoder's
+	// buffer and the decoded strings.
 	bodyCopies = 3
 	// MaxUnauthenticatedBody is the largest body of a request without a token, such as a login.
 	MaxUnauthenticatedBody = 1 << 20
-	// decodedValueBytes is what a value of a JSON text takes when it is decoded, at most: {"":0} is
-	// a map with room for eight.
+	// decodedValueBytes is the maximum memory of one decoded JSON value. The worst case is {"":0},
+	// which allocates a map with eight slots.
 	decodedValueBytes = 400
-	// tinyBody is up to which size a body stays a small one when it is decoded, whatever is in it.
+	// tinyBody is the largest body whose decoded form is always small.
 	tinyBody = 1 << 10
-	// maxValues is how many values a JSON body may have, all in all.
+	// maxValues is the maximum total number of values in a JSON body.
 	maxValues = 100_000
 )
 
-// errBodyMemory is what a large body gets when too much of others is held already, or of the same
-// client.
-var errBodyMemory = fsm.Errorf(fsm.Unavailable, "this node is overloaded: large request bodies use up their memory; nothing was done; try again")
+// errBodyMemory rejects a large body when the budget, or the client's share of it, is exhausted.
+var errBodyMemory = fsm.Errorf(fsm.Unavailable, "this node is overloaded: the memory for large request bodies is exhausted; nothing was done; try again")
 
-// ErrUnauthenticatedBody refuses what is too large for a request that needs no token.
+// ErrUnauthenticatedBody rejects a body that exceeds MaxUnauthenticatedBody.
 var ErrUnauthenticatedBody = fmt.Errorf("http: request body too large: the limit is %d bytes for a request that needs no token", MaxUnauthenticatedBody)
 
-// BodyMemory bounds the bytes of large bodies that are held at once. A client may hold no more
-// than it leaves to the others, so that there is always room for one more.
+// BodyMemory is the memory budget for large request bodies. A client may reserve no more than
+// remains available afterwards, so there is always room for another client.
 type BodyMemory struct {
 	mu        sync.Mutex
 	available int64
-	clients   map[netip.Addr]int64 // what each holds; none is 0
+	clients   map[netip.Addr]int64 // reserved bytes by client; no zero values
 }
 
-// reserve reports whether n more bytes are a client's share, and takes them then.
+// reserve reserves n more bytes for a client. It returns false if they exceed the client's share.
 func (b *BodyMemory) reserve(client netip.Addr, n int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -56,7 +56,7 @@ func (b *BodyMemory) reserve(client netip.Addr, n int64) bool {
 	return true
 }
 
-// release ends what take began.
+// release returns n reserved bytes to the budget.
 func (b *BodyMemory) release(client netip.Addr, n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -66,19 +66,19 @@ func (b *BodyMemory) release(client netip.Addr, n int64) {
 	}
 }
 
-// Body is a body that takes of the budget what it is beyond a small one, as it arrives: a
-// client that only says that much will come takes nothing.
+// Body is a request body that charges its bytes beyond SmallBody to the budget as they arrive. A
+// large Content-Length alone reserves nothing.
 type Body struct {
 	io.ReadCloser
 	budget *BodyMemory
 	client netip.Addr
-	// Authorize is asked once, when the body is more than a small one: whether its sender may send
-	// that much. nil: anybody may.
+	// Authorize, if not nil, is called once when the body exceeds SmallBody. An error rejects the
+	// body.
 	Authorize     func() error
-	err           error // why no more is read
-	MaxBytes      int64 // bytes that may come; 0: maxBody
+	err           error // the error that stopped reading
+	MaxBytes      int64 // the size limit; 0 adds no limit
 	bytesRead     int64
-	bytesCounted  int64 // of what was seen
+	bytesCounted  int64 // bytes beyond SmallBody that reservations cover
 	bytesReserved int64
 }
 
@@ -110,11 +110,11 @@ func (m *Body) reserve(n int64) error {
 	return nil
 }
 
-// ReserveDecoded takes of the budget what the JSON text b of a body becomes when it is decoded.
+// ReserveDecoded reserves the memory needed to decode b, the JSON text read from body.
 func ReserveDecoded(body io.Reader, b []byte) error {
 	m, ok := body.(*Body)
 	if !ok {
-		return nil // a tiny one
+		return nil // Count does not wrap tiny bodies
 	}
 	n := int64(countValues(b))
 	switch {
@@ -126,8 +126,8 @@ func ReserveDecoded(body io.Reader, b []byte) error {
 	return m.reserve(n * decodedValueBytes)
 }
 
-// countValues says how many values a JSON text has at most: one, another one after each comma, and
-// one in each list and object.
+// countValues returns an upper bound of the number of values in a JSON text: one, plus one for each
+// comma, array and object.
 func countValues(b []byte) int {
 	n, quoted := 1, false
 	for i := 0; i < len(b); i++ {
@@ -135,7 +135,7 @@ func countValues(b []byte) int {
 		case '"':
 			quoted = !quoted
 		case '\\':
-			i++ // what is escaped ends no string
+			i++ // an escaped quote does not end the string
 		case ',', '[', '{':
 			if !quoted {
 				n++
@@ -161,7 +161,7 @@ func (b *BodyMemory) Count(r *http.Request) (release func()) {
 	return func() { b.release(body.client, body.bytesReserved) }
 }
 
-// ReadError returns the reason why the rest of a body was not read, nil if all of it was.
+// ReadError returns the error with which a limit or Authorize rejected the body, or nil.
 func ReadError(body io.Reader) error {
 	if m, ok := body.(*Body); ok {
 		return m.err

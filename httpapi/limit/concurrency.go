@@ -1,7 +1,7 @@
 package limit
 
 import (
-	chain "container/list"
+	"container/list"
 	"context"
 	"net/netip"
 	"sync"
@@ -10,17 +10,17 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// Concurrency lets a bounded number of requests in at once. The others wait in one line per
-// client, and the lines take turns: a client with a thousand requests that wait delays one with a
-// single request by one turn. Within a line it is first come, first served. A free slot costs one
-// uncontended lock and no allocation; who the client is matters only to those who wait.
+// Concurrency limits the number of requests in progress. Excess requests wait in one FIFO queue per
+// client, and the queues are served round-robin. A client with a thousand waiting requests thus
+// delays another client by only one turn. Taking a free slot costs one lock and no allocation; the
+// client is identified only if the request has to wait.
 //
-// A line is that of an address, the only name of a client that costs it something: a token that
-// nobody has looked at yet can be made up. Of IPv6 it is the network of 64 bits, which one host has
-// to itself. X-Forwarded-For is no name either, but from known Proxies: anybody can write it.
+// Clients are identified by address (see ClientNetwork), because addresses are costly to obtain. A
+// token that is not yet verified can be forged, and so can X-Forwarded-For, unless a trusted proxy
+// sets it.
 //
-// Who waits in vain has waited for the whole time: refusals, which some clients answer with the
-// next request at once, are few that way, and leave the processor to those who get in.
+// While the queues have room, a request is rejected only after the full waiting time. Some clients
+// retry immediately, so fast rejections would take CPU time from the admitted requests.
 type Concurrency struct {
 	slots, maxWaiting int
 	wait              time.Duration
@@ -28,21 +28,21 @@ type Concurrency struct {
 	mu       sync.Mutex
 	running  int
 	waiting  int
-	queues   map[netip.Addr]*clientQueue // none is empty
-	rotation chain.List                  // of *line; the first is next
+	queues   map[netip.Addr]*clientQueue // only non-empty queues
+	rotation list.List                   // of *clientQueue; the front is served next
 }
 
-// clientQueue is the requests of one client that wait.
+// clientQueue holds the waiting requests of one client.
 type clientQueue struct {
 	client  netip.Addr
-	waiters chain.List     // of *turn
-	elem    *chain.Element // in turns
+	waiters list.List     // of *waiter
+	elem    *list.Element // in Concurrency.rotation
 }
 
-// waiter is one request that waits. let has room for one answer: in, or refused.
+// waiter is a waiting request. admitted buffers one value: true for a slot, false for an eviction.
 type waiter struct {
 	queue    *clientQueue
-	elem     *chain.Element // in of.queue
+	elem     *list.Element // in queue.waiters; nil after removal
 	admitted chan bool
 }
 
@@ -52,15 +52,15 @@ func NewConcurrency(slots, queue int, wait time.Duration) *Concurrency {
 	return &Concurrency{slots: slots, maxWaiting: queue, wait: wait, queues: map[netip.Addr]*clientQueue{}}
 }
 
-// ErrOverloaded is what a request gets that was not let in. Nothing of it was done.
-var ErrOverloaded = fsm.Errorf(fsm.Unavailable, "this node is overloaded: the request waited for its turn in vain, and nothing of it was done; try again")
+// ErrOverloaded rejects a request that did not get a slot. The request had no effect.
+var ErrOverloaded = fsm.Errorf(fsm.Unavailable, "this node is overloaded: the request did not get its turn, and nothing of it was done; try again")
 
-// Acquire returns nil when the request is let in; leave must follow. remote is the client's
-// address with its port. ctx ends when the client leaves.
+// Acquire waits for a slot. If it returns nil, the caller must call Release. remote is the client's
+// address and port. ctx ends when the client disconnects.
 func (a *Concurrency) Acquire(ctx context.Context, remote string) error {
 	a.mu.Lock()
 	if a.running < a.slots {
-		a.running++ // nobody waits: leave hands slots on
+		a.running++ // the queues are empty, because Release passes slots directly to waiters
 		a.mu.Unlock()
 		return nil
 	}
@@ -72,8 +72,8 @@ func (a *Concurrency) Acquire(ctx context.Context, remote string) error {
 	timer := time.NewTimer(a.wait)
 	defer timer.Stop()
 	select {
-	case in := <-t.admitted:
-		return a.finishWait(ctx, in)
+	case admitted := <-t.admitted:
+		return a.finishWait(ctx, admitted)
 	case <-timer.C:
 	case <-ctx.Done():
 	}
@@ -84,22 +84,22 @@ func (a *Concurrency) Acquire(ctx context.Context, remote string) error {
 		return ErrOverloaded
 	}
 	a.mu.Unlock()
-	return a.finishWait(ctx, <-t.admitted) // it was answered at the same moment
+	return a.finishWait(ctx, <-t.admitted) // admitted or evicted concurrently
 }
 
-// finishWait ends the wait of a request. It gives the slot back when the client has left meanwhile:
-// it may ask again, and one that gave up asks often.
-func (a *Concurrency) finishWait(ctx context.Context, in bool) error {
-	if in && ctx.Err() == nil {
+// finishWait returns the result of Acquire for a request that has left the queue. It releases the
+// slot if the client has disconnected, because such a client is likely to send the request again.
+func (a *Concurrency) finishWait(ctx context.Context, admitted bool) error {
+	if admitted && ctx.Err() == nil {
 		return nil
 	}
-	if in {
+	if admitted {
 		a.Release()
 	}
 	return ErrOverloaded
 }
 
-// Release gives the slot to the next in turn, or back.
+// Release passes the slot to the next waiting request, or frees it.
 func (a *Concurrency) Release() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -115,9 +115,8 @@ func (a *Concurrency) Release() {
 	t.admitted <- true
 }
 
-// enqueue puts a request into its client's line, nil if there is no room. a.mu is held. When the
-// room is used up, a client that has less than its share of it takes the last place of
-// one that has more.
+// enqueue appends a request to its client's queue, or returns nil if there is no room. When the
+// queues are full, a client below its fair share evicts a request of another client. a.mu is held.
 func (a *Concurrency) enqueue(client netip.Addr) *waiter {
 	l := a.queues[client]
 	if l == nil {
@@ -135,8 +134,8 @@ func (a *Concurrency) enqueue(client netip.Addr) *waiter {
 	return t
 }
 
-// evictWaiter refuses the last request of a client that has more than its share, and reports false
-// when there is none, or l has its share itself.
+// evictWaiter rejects the newest request of a client above its fair share. It returns false if
+// there is no such client, or if l already has its share.
 func (a *Concurrency) evictWaiter(l *clientQueue) bool {
 	clients := len(a.queues)
 	if l.elem == nil {
@@ -157,7 +156,7 @@ func (a *Concurrency) evictWaiter(l *clientQueue) bool {
 	return false
 }
 
-// remove takes t out of its line, and forgets an empty line. a.mu is held.
+// remove takes t out of its queue, and deletes the queue if it becomes empty. a.mu is held.
 func (a *Concurrency) remove(t *waiter) {
 	l := t.queue
 	l.waiters.Remove(t.elem)
@@ -170,17 +169,17 @@ func (a *Concurrency) remove(t *waiter) {
 	}
 }
 
-// parseClientNetwork is the client behind an address with a port.
+// parseClientNetwork returns the ClientNetwork of an address with a port.
 func parseClientNetwork(remote string) netip.Addr {
 	ap, err := netip.ParseAddrPort(remote)
 	if err != nil {
-		return netip.Addr{} // all that have no address are one
+		return netip.Addr{} // all clients without an IP address count as one
 	}
 	return ClientNetwork(ap.Addr())
 }
 
-// ClientNetwork returns what of an address names a client: an IPv4 address, or the network of 64
-// bits of an IPv6 address, which one host has to itself.
+// ClientNetwork returns the part of an address that identifies a client: the whole IPv4 address, or
+// the /64 prefix of an IPv6 address, since a single host usually controls a whole /64.
 func ClientNetwork(addr netip.Addr) netip.Addr {
 	addr = addr.Unmap().WithZone("")
 	if addr.Is6() {

@@ -1,23 +1,22 @@
 package limit
 
 import (
-	chain "container/list"
+	"container/list"
 	"net/netip"
 	"sync"
 	"time"
 )
 
-// Rate limits how often a client may try to log in at a mount: a bucket of burst logins
-// for each, which fills again at rate. It is this node's own, and bounded: who has not come for the
-// longest time is forgotten, with a full bucket if it is fair, because a bucket is full again after
-// burst/rate.
+// Rate limits login attempts with one token bucket per client and mount. The buckets are local to
+// this node, and their number is bounded by evicting the least recently used one. That bucket is
+// usually full again, so the client gains nothing from the eviction.
 type Rate struct {
-	interval time.Duration // of one login; 0: unlimited
+	interval time.Duration // the time to refill one attempt; 0 means unlimited
 	burst    int
 
 	mu      sync.Mutex
-	clients map[rateKey]*chain.Element
-	recency chain.List // of *bucket; who came last is at the end
+	clients map[rateKey]*list.Element
+	recency list.List // of *bucket; the most recently used is last
 }
 
 type rateKey struct {
@@ -25,20 +24,20 @@ type rateKey struct {
 	addr  netip.Addr
 }
 
-// bucket says when a client's bucket is full again (the generic cell rate algorithm).
+// bucket stores the time at which a client's bucket is full again (generic cell rate algorithm).
 type bucket struct {
 	client rateKey
 	fullAt time.Time
 }
 
 const (
-	BurstSeconds   = 10 // of the rate, in a burst
+	BurstSeconds   = 10 // the capacity of a bucket, in seconds of the rate
 	maxRateClients = 1 << 14
 )
 
 // NewRate returns a limiter of rate attempts a second for each client; a negative rate is unlimited.
 func NewRate(rate int) *Rate {
-	r := &Rate{burst: max(1, rate*BurstSeconds), clients: map[rateKey]*chain.Element{}}
+	r := &Rate{burst: max(1, rate*BurstSeconds), clients: map[rateKey]*list.Element{}}
 	if rate > 0 {
 		r.interval = time.Second / time.Duration(rate)
 	}
