@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/audit"
 )
 
-// auditChanged is the name under which the model remembers changes of audit devices.
+// auditChanged is the key in model.changed for changes of audit devices and headers.
 const auditChanged = "audit devices"
 
 var auditPaths = []string{"file/", "file/a/", "syslog/", "s/", "file", ""}
@@ -29,13 +29,13 @@ func (g *generator) auditCommand() fsm.Command {
 	return &fsm.DeleteAuditHeader{Caller: g.caller(), Name: name}
 }
 
-// bury makes a command that buries some of the dead, as somebody does who has written their deaths
-// down; sometimes it comes late.
-func (g *generator) bury() fsm.Command {
+// purgeDead makes a command that purges some dead tokens, as the leader does after it has audited
+// their deaths. Sometimes the command is outdated.
+func (g *generator) purgeDead() fsm.Command {
 	d := g.deaths(g.r.IntN(30))
 	for _, dead := range d.Dead {
-		if n := g.m.names[dead.Token.Accessor]; n == nil || g.m.alive(n) {
-			panic(fmt.Sprintf("the death of %s is to be written down, which lives", dead.Token.Accessor))
+		if n := g.m.accessors[dead.Token.Accessor]; n == nil || n.alive(g.m.at) {
+			panic(fmt.Sprintf("live token %s is listed as dead", dead.Token.Accessor))
 		}
 	}
 	if g.r.IntN(8) == 0 {
@@ -44,7 +44,7 @@ func (g *generator) bury() fsm.Command {
 	return &fsm.PurgeDead{After: d.After, Steps: d.Steps}
 }
 
-// forRequest names a request for c.
+// forRequest attaches a request ID to c.
 func (g *generator) forRequest(c fsm.Command) fsm.Command {
 	named, err := fsm.NewForRequest([]string{"r1", "r2"}[g.r.IntN(2)], c)
 	if err != nil {
@@ -53,13 +53,13 @@ func (g *generator) forRequest(c fsm.Command) fsm.Command {
 	return named
 }
 
-// auditing is what the model knows of audit devices.
-type auditing struct{ devices, headers map[string]bool }
+// auditModel models audit devices and audited headers.
+type auditModel struct{ devices, headers map[string]bool }
 
-func newAuditing() auditing { return auditing{map[string]bool{}, map[string]bool{}} }
+func newAuditModel() auditModel { return auditModel{map[string]bool{}, map[string]bool{}} }
 
-// audit applies a command of auditCommand.
-func (m *model) audit(c fsm.Command) fsm.Code {
+// applyAudit applies a command made by auditCommand.
+func (m *model) applyAudit(c fsm.Command) fsm.Code {
 	switch c := c.(type) {
 	case *fsm.EnableAudit:
 		p := c.Device.Path
@@ -88,36 +88,21 @@ func (m *model) audit(c fsm.Command) fsm.Code {
 		}
 		delete(m.audits.headers, c.Name)
 	}
-	m.change(auditChanged)
+	m.config.markChanged(auditChanged)
 	return 0
 }
 
-// auditAskedBy returns who asks for a command of auditCommand.
-func auditAskedBy(c fsm.Command) fsm.Caller {
-	switch c := c.(type) {
-	case *fsm.EnableAudit:
-		return c.Caller
-	case *fsm.DisableAudit:
-		return c.Caller
-	case *fsm.PutAuditHeader:
-		return c.Caller
-	case *fsm.DeleteAuditHeader:
-		return c.Caller
-	}
-	return fsm.Caller{}
-}
-
-// compareAudit compares the table of devices and headers with the model.
-func (m *model) compareAudit(t *audit.Table) bool {
+// compare checks the machine's audit devices and headers against the model.
+func (m *auditModel) compare(t *audit.Table) error {
+	same := len(t.Devices) == len(m.devices) && len(t.Headers) == len(m.headers)
 	for _, d := range t.Devices {
-		if !m.audits.devices[d.Path] {
-			return false
-		}
+		same = same && m.devices[d.Path]
 	}
 	for _, h := range t.Headers {
-		if !m.audits.headers[h.Name] {
-			return false
-		}
+		same = same && m.headers[h.Name]
 	}
-	return len(t.Devices) == len(m.audits.devices) && len(t.Headers) == len(m.audits.headers)
+	if !same {
+		return fmt.Errorf("audit table is %+v, want %+v", t, *m)
+	}
+	return nil
 }

@@ -14,25 +14,25 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maxBatches bounds the batch tokens that the simulation watches.
+// maxBatches bounds the number of batch tokens that the model tracks.
 const maxBatches = 200
 
 // batch is a batch token of the model.
 type batch struct {
-	token  *fsm.BatchToken
-	banned bool
+	token   *fsm.BatchToken
+	revoked bool
 }
 
-// sealing is what the model knows of data keys and batch tokens.
-type sealing struct {
+// batchModel models data keys and batch tokens.
+type batchModel struct {
 	terms    uint32
 	rotation keyring.Rotation
-	batches  []*batch
+	tokens   []*batch
 }
 
-// issue gives out a batch token now and then, as an edge does that sees the machine as it is.
-func (r *run) issue() {
-	g, s := r.gen, &r.model.engines.sealed
+// issueBatchToken sometimes issues a batch token, as an up-to-date node does without a log entry.
+func (r *run) issueBatchToken() {
+	g, s := r.gen, &r.model.batches
 	if g.r.IntN(4) != 0 {
 		return
 	}
@@ -40,27 +40,27 @@ func (r *run) issue() {
 	if n := r.model.find(fsm.Target{Token: g.target()}); n != nil && g.r.IntN(3) != 0 {
 		b.Parent = n.rec.Accessor
 	}
-	if s.batches = append(s.batches, &batch{token: b}); len(s.batches) > maxBatches {
-		s.batches = s.batches[1:]
+	if s.tokens = append(s.tokens, &batch{token: b}); len(s.tokens) > maxBatches {
+		s.tokens = s.tokens[1:]
 	}
 }
 
-// batchAlive reports whether a batch token lives. In the simulation, unlike elsewhere, accessors
-// are used again: then the parent is whoever has it now.
+// batchAlive reports whether a batch token is valid. Unlike production, the simulation reuses
+// accessors, so the parent is the current holder of the accessor.
 func (m *model) batchAlive(b *batch) bool {
-	return !b.banned && b.token.Created.Add(b.token.TTL) > m.at && (b.token.Parent == "" || m.find(fsm.Target{Accessor: b.token.Parent}) != nil)
+	return !b.revoked && b.token.Created.Add(b.token.TTL) > m.at && (b.token.Parent == "" || m.find(fsm.Target{Accessor: b.token.Parent}) != nil)
 }
 
-// ban kills the batch tokens of a path that ends in a slash.
-func (m *model) ban(path string) {
-	for _, b := range m.engines.sealed.batches {
-		b.banned = b.banned || strings.HasPrefix(b.token.Path+"/", path)
+// revokeBelow revokes the batch tokens below a path that ends in a slash.
+func (m *batchModel) revokeBelow(path string) {
+	for _, b := range m.tokens {
+		b.revoked = b.revoked || strings.HasPrefix(b.token.Path+"/", path)
 	}
 }
 
-// sealingCommand makes a command about data keys, or one of or about a batch token.
-func (g *generator) sealingCommand() fsm.Command {
-	s := &g.m.engines.sealed
+// batchCommand makes a command that involves data keys or a batch token.
+func (g *generator) batchCommand() fsm.Command {
+	s := &g.m.batches
 	switch g.r.IntN(8) {
 	case 0:
 		k := keyring.Key{Term: s.terms + 1, Seal: keyring.SealID{1}, Sealed: []byte{byte(g.r.IntN(256))}}
@@ -78,7 +78,7 @@ func (g *generator) sealingCommand() fsm.Command {
 		return &fsm.IssueBatch{Caller: g.caller(), Role: []string{"", "a"}[g.r.IntN(2)], Policies: g.policies()}
 	case 3:
 		path := mountPaths[g.r.IntN(len(mountPaths))]
-		if t, ok := g.transact(path, g.m.engines.uuid[path]).(*fsm.Transact); ok {
+		if t, ok := g.transact(path, g.m.mounts.uuid[path]).(*fsm.Transact); ok {
 			t.Login = nil
 			return &fsm.BatchLogin{Transact: *t, Alias: []string{"amy", "bob", ""}[g.r.IntN(3)]}
 		}
@@ -86,9 +86,9 @@ func (g *generator) sealingCommand() fsm.Command {
 	return g.byBatch()
 }
 
-// byBatch makes a command that a batch token asks for, dead or alive.
+// byBatch makes a command whose caller is a batch token, dead or alive.
 func (g *generator) byBatch() fsm.Command {
-	all := g.m.engines.sealed.batches
+	all := g.m.batches.tokens
 	if len(all) == 0 {
 		return &fsm.Tick{}
 	}
@@ -98,8 +98,8 @@ func (g *generator) byBatch() fsm.Command {
 		&fsm.PutRole{Caller: asked, Role: role.Role{Name: "a"}},
 		&fsm.RevokeToken{Caller: asked, Target: g.targetRef()},
 		&fsm.RevokePrefix{Caller: asked, Prefix: prefixes[g.r.IntN(len(prefixes))]},
-		&fsm.AddKey{Caller: asked, Key: keyring.Key{Term: g.m.engines.sealed.terms + uint32(g.r.IntN(2)), Seal: keyring.SealID{1}, Sealed: []byte{1}}},
-		&fsm.UseToken{Caller: asked}, // charges nobody: what it is wrapped in is what counts
+		&fsm.AddKey{Caller: asked, Key: keyring.Key{Term: g.m.batches.terms + uint32(g.r.IntN(2)), Seal: keyring.SealID{1}, Sealed: []byte{1}}},
+		&fsm.UseToken{Caller: asked}, // charges no use, because the caller is the batch token
 	}[g.r.IntN(6)]
 	c, err := fsm.NewByBatch(all[len(all)-1-g.r.IntN(min(len(all), 20))].token, inner)
 	if err != nil {
@@ -108,102 +108,66 @@ func (g *generator) byBatch() fsm.Command {
 	return c
 }
 
-// sealingAskedBy returns who asks for a command of sealingCommand.
-func sealingAskedBy(c fsm.Command) fsm.Caller {
-	switch c := c.(type) {
-	case *fsm.AddKey:
-		return c.Caller
-	case *fsm.PutKeyRotation:
-		return c.Caller
-	case *fsm.IssueBatch:
-		return c.Caller
-	case *fsm.BatchLogin:
-		return c.Transact.Caller
-	}
-	return fsm.Caller{}
-}
-
-// grounds reports whether what a command was made on is still so.
-func (m *model) grounds(c fsm.Command) bool {
-	switch c := c.(type) {
-	case *fsm.Transact:
-		return m.grounded(c)
-	case *fsm.BatchLogin:
-		return m.grounded(&c.Transact)
-	case *fsm.AddKey:
-		return c.Key.Term == m.engines.sealed.terms+1
-	}
-	return true
-}
-
-// staleIssue reports whether what shaped a batch token has changed.
-func (m *model) staleIssue(c fsm.Command, epoch uint64) bool {
-	i, ok := c.(*fsm.IssueBatch)
-	return ok && (m.changed["role "+i.Role] > epoch || slices.ContainsFunc(i.Policies, func(p string) bool { return m.changed[p] > epoch }))
-}
-
-// sealing applies a command of sealingCommand, which may be another.
-func (m *model) sealing(c fsm.Command, caller *node) (fsm.Code, *token.Record) {
-	s := &m.engines.sealed
+// applyBatch applies a command made by batchCommand.
+func (m *model) applyBatch(c fsm.Command, caller *modelToken) fsm.Code {
+	s := &m.batches
 	switch c := c.(type) {
 	case *fsm.AddKey:
 		if len(c.Key.Sealed) == 0 {
-			return fsm.Invalid, nil
+			return fsm.Invalid
 		}
 		s.terms++
 	case *fsm.PutKeyRotation:
 		if *c.Interval == time.Hour {
-			return fsm.Invalid, nil
+			return fsm.Invalid
 		}
 		s.rotation.Interval = *c.Interval
 	case *fsm.IssueBatch:
 		if caller == nil || caller.rec.NumUses > 0 {
-			return fsm.Invalid, nil
+			return fsm.Invalid
 		}
 	case *fsm.BatchLogin:
 		u := lockout.User{Mount: c.Transact.UUID, Alias: c.Alias}
-		if c.Alias != "" && m.isLocked(u) {
-			return fsm.Forbidden, nil
+		if c.Alias != "" && m.mounts.isLocked(u, m.at) {
+			return fsm.Forbidden
 		}
 		code, _ := m.transact(&c.Transact)
 		if code == 0 {
-			delete(m.engines.failed, u)
+			delete(m.mounts.failed, u)
 		}
-		return code, nil
-	default:
-		return m.engine(c)
+		return code
 	}
-	return 0, nil
+	return 0
 }
 
-// stepBatch applies a command that a batch token asks for.
-func (m *model) stepBatch(o *fsm.ByBatch) answer {
-	if !m.batchAlive(&batch{token: &o.Token, banned: m.isBanned(&o.Token)}) {
-		return answer{code: fsm.Forbidden, uses: -1}
+// stepBatch applies a command whose caller is a batch token.
+func (m *model) stepBatch(o *fsm.ByBatch) outcome {
+	if !m.batchAlive(&batch{token: &o.Token, revoked: m.batches.isRevoked(&o.Token)}) {
+		return outcome{code: fsm.Forbidden, uses: -1}
 	}
 	c := mustCommand(fsm.Item{Kind: o.Inner, Body: o.Body})
-	_, epoch, _ := askedBy(c)
-	if m.stale(c, &node{rec: token.Record{Policies: o.Token.Policies}}, epoch) || !m.grounds(c) {
-		return answer{stale: true, uses: -1}
+	epoch := callerOf(c).Epoch
+	if m.stale(c, &modelToken{rec: token.Record{Policies: o.Token.Policies}}, epoch) || !m.preconditionsHold(c) {
+		return outcome{stale: true, uses: -1}
 	}
-	a := answer{uses: -1}
-	a.code, a.record = m.effect(c, nil)
+	a := outcome{uses: -1}
+	a.code, a.record = m.apply(c, nil)
 	return a
 }
 
-// isBanned finds the token of a command among those that the model watches: no two are issued on
-// one state.
-func (m *model) isBanned(t *fsm.BatchToken) bool {
-	return slices.ContainsFunc(m.engines.sealed.batches, func(b *batch) bool { return b.token.Issued == t.Issued && b.banned })
+// isRevoked reports whether the path of t was revoked. Issued identifies the token, because the
+// simulation issues at most one per state version.
+func (m *batchModel) isRevoked(t *fsm.BatchToken) bool {
+	return slices.ContainsFunc(m.tokens, func(b *batch) bool { return b.token.Issued == t.Issued && b.revoked })
 }
 
-// compareSealing wants the machine's keys and its judgement of batch tokens to be the model's.
-func (m *model) compareSealing(machine *fsm.Machine) error {
-	s, ring := &m.engines.sealed, machine.Keyring()
+// compareBatches checks the machine's keys and the validity of batch tokens against the model.
+func (m *model) compareBatches(machine *fsm.Machine) error {
+	s, ring := &m.batches, machine.Keyring()
 	if ring.Last().Term != s.terms || ring.Rotation != s.rotation {
 		return fmt.Errorf("keyring of term %d, rotated %+v, want %d and %+v", ring.Last().Term, ring.Rotation, s.terms, s.rotation)
 	}
-	for _, b := range s.batches {
+	for _, b := range s.tokens {
 		if got, want := machine.BatchAlive(b.token, m.at), m.batchAlive(b); got != want {
 			return fmt.Errorf("batch token %+v alive %v, want %v", *b.token, got, want)
 		}

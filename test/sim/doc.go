@@ -1,10 +1,12 @@
-// Package sim checks the state machine against a naive model, by seed.
+// Package sim checks the state machine against a naive model.
 //
-// A seed makes a sequence of log entries. Each entry is applied to a machine and to a
-// model that is too simple to be wrong: maps, pointers and a walk to the root for every
-// question. Results and every token's state must agree after each entry; Machine.Check
-// must hold; a replica restored from a snapshot of the index before must give the same
-// bytes after the entry; and at the end a replay of the whole log must give them too.
+// A seed determines a sequence of log entries. Each entry is applied to a machine and to the model,
+// which uses only maps, pointers and walks to the root. After each entry:
 //
-// A failure names the seed and the step, and the command that repeats it.
+//   - The results and the state of every token agree.
+//   - Machine.Check passes.
+//   - A replica that restores the previous index and applies the entry has the same snapshot rows.
+//
+// At the end, a replay of the whole log must produce these rows too. A failure reports the seed,
+// the step and a command that reproduces it.
 package sim

@@ -15,19 +15,19 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// generator makes commands from a seed. It looks at the model only to aim: at live
-// tokens mostly, at dead, unknown and foreign ones sometimes.
+// generator makes commands from a seed. It uses the model only to choose targets: mostly live
+// tokens, sometimes dead, unknown or unrelated ones.
 type generator struct {
 	r     *rand.Rand
 	m     *model
 	root  token.Hash
 	count uint64
-	// serial counts mounts, and accessors of hashes that are used again.
+	// serial numbers mounts, and the accessors of reused hashes.
 	serial uint64
 	// next is the next command, nil for a random one.
 	next   fsm.Command
 	raised bool // the cluster version was raised
-	// deaths asks the machine what waits to be written down.
+	// deaths returns the machine's dead tokens that wait to be audited.
 	deaths func(limit int) fsm.PendingDeaths
 }
 
@@ -71,9 +71,9 @@ func (g *generator) target() token.Hash {
 	return hashOf(g.count - back + 1)
 }
 
-// caller picks who asks: the root token half of the time, with a stale epoch sometimes.
+// caller picks a caller. It is the root token half of the time, and sometimes has a stale epoch.
 func (g *generator) caller() fsm.Caller {
-	c := fsm.Caller{Token: g.root, Epoch: g.m.epoch}
+	c := fsm.Caller{Token: g.root, Epoch: g.m.config.epoch}
 	if g.r.IntN(2) == 0 {
 		c.Token = g.target()
 	}
@@ -91,7 +91,7 @@ func (g *generator) targetRef() fsm.Target {
 	return t
 }
 
-// command is sometimes one under a key, of which a few are used again and again.
+// command makes the next command. Some commands get one of four idempotency keys, so keys repeat.
 func (g *generator) command() fsm.Command {
 	if c := g.next; c != nil {
 		g.next = nil
@@ -111,7 +111,7 @@ func (g *generator) command() fsm.Command {
 	}
 	o, err := fsm.NewOnce(book.Key{k}, request, []byte{k}, c)
 	if err != nil {
-		return c // nobody asks
+		return c // the command has no caller
 	}
 	return o
 }
@@ -123,13 +123,13 @@ func (g *generator) plain() fsm.Command {
 	case n < 29:
 		return g.create()
 	case n < 33:
-		return g.sealingCommand()
+		return g.batchCommand()
 	case n < 39:
 		return g.leaseCommand()
 	case n < 45:
 		return g.cubbyholeCommand()
 	case n < 52:
-		return g.engineCommand()
+		return g.mountCommand()
 	case n < 62:
 		return &fsm.UseToken{Caller: g.caller(), AnyEpoch: g.r.IntN(4) == 0}
 	case n < 74:
@@ -146,12 +146,12 @@ func (g *generator) plain() fsm.Command {
 	case n < 93:
 		return &fsm.ExpireTokens{Limit: uint32(g.r.IntN(5))}
 	case n < 94:
-		return []fsm.Command{&fsm.Tick{}, g.bury(), g.bury()}[g.r.IntN(3)]
+		return []fsm.Command{&fsm.Tick{}, g.purgeDead(), g.purgeDead()}[g.r.IntN(3)]
 	}
-	return g.administer()
+	return g.adminCommand()
 }
 
-func (g *generator) administer() fsm.Command {
+func (g *generator) adminCommand() fsm.Command {
 	name := []string{"a", "b", "root", "default"}[g.r.IntN(4)]
 	switch g.r.IntN(6) {
 	case 5:
@@ -177,7 +177,7 @@ func (g *generator) create() fsm.Command {
 	if g.r.IntN(20) == 0 && g.count > 0 {
 		n = uint64(1 + g.r.IntN(int(g.count))) // a hash that was used before
 		if named = n; g.raised || len(g.m.audits.devices) > 0 {
-			g.serial++ // the dead keep their accessors until they are reclaimed
+			g.serial++ // dead tokens keep their accessors until they are reclaimed
 			named = 1<<32 + g.serial
 		}
 	} else {
@@ -194,7 +194,7 @@ func (g *generator) create() fsm.Command {
 	if g.r.IntN(30) == 0 {
 		c.Caller = fsm.Caller{} // a login
 	}
-	g.decorate(&c.Token)
+	g.addOptionalFields(&c.Token)
 	return c
 }
 
@@ -212,8 +212,8 @@ func (g *generator) policies() []string {
 	return ps
 }
 
-// decorate sets what most tokens do not have.
-func (g *generator) decorate(rec *token.Record) {
+// addOptionalFields randomly sets the fields that most tokens lack.
+func (g *generator) addOptionalFields(rec *token.Record) {
 	if g.r.IntN(4) == 0 {
 		rec.NumUses = uint32(1 + g.r.IntN(4))
 	}

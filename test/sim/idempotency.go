@@ -8,74 +8,69 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// kept is what the model remembers of a request under a key.
-type kept struct {
-	caller  *node
+// idempotentRequest is the model's record of a request with an idempotency key.
+type idempotentRequest struct {
+	caller  *modelToken
 	key     book.Key
 	request book.Digest
 	at      token.Instant
-	final   bool // it ended its caller, but not by using it up
+	final   bool // the request revoked its own caller, other than by the last use
 }
 
-// hears reports whether the caller of k may still be told what it was answered.
-func (m *model) hears(k *kept) bool {
+// replayable reports whether the caller of k can still get the recorded response.
+func (m *model) replayable(k *idempotentRequest) bool {
 	n := k.caller
 	switch {
 	case m.at.Sub(k.at) >= book.Lifetime:
 		return false
-	case k.final || m.alive(n):
+	case k.final || n.alive(m.at):
 		return true
 	}
-	return n.usedUp && !n.rec.Expired(m.at) && (n.parent == nil || m.alive(n.parent))
+	return n.usedUp && !n.rec.Expired(m.at) && (n.parent == nil || n.parent.alive(m.at))
 }
 
-func (m *model) remembered(h token.Hash, key book.Key) *kept {
-	for _, k := range m.kept {
-		if k.caller.rec.Hash == h && k.key == key && m.hears(k) {
+func (m *model) findRequest(h token.Hash, key book.Key) *idempotentRequest {
+	for _, k := range m.requests {
+		if k.caller.rec.Hash == h && k.key == key && m.replayable(k) {
 			return k
 		}
 	}
 	return nil
 }
 
-// once applies a command under a key.
-func (m *model) once(o *fsm.Once) answer {
+// stepOnce applies a command with an idempotency key.
+func (m *model) stepOnce(o *fsm.Once) outcome {
 	c := mustCommand(fsm.Item{Kind: o.Inner, Body: o.Body})
-	caller, epoch, _ := askedBy(c)
+	caller := callerOf(c).Token
 	if caller.IsZero() {
-		return answer{code: fsm.Invalid, uses: -1}
+		return outcome{code: fsm.Invalid, uses: -1}
 	}
-	switch k := m.remembered(caller, o.Key); {
+	switch k := m.findRequest(caller, o.Key); {
 	case k == nil:
 	case k.request != o.Request:
-		return answer{code: fsm.KeyReused, uses: -1}
+		return outcome{code: fsm.KeyReused, uses: -1}
 	default:
-		return answer{code: fsm.Replayed, uses: -1}
+		return outcome{code: fsm.Replayed, uses: -1}
 	}
 	n := m.find(fsm.Target{Token: caller})
 	if n == nil {
-		return answer{code: fsm.Forbidden, uses: -1}
+		return outcome{code: fsm.Forbidden, uses: -1}
 	}
-	if create, ok := c.(*fsm.CreateToken); ok && m.anyChanged(create.Token.Policies, epoch) {
-		return answer{stale: true, uses: -1}
+	if create, ok := c.(*fsm.CreateToken); ok && m.config.anyChanged(create.Token.Policies, create.Caller.Epoch) {
+		return outcome{stale: true, uses: -1}
 	}
 	a := m.step(c)
 	if a.stale {
 		return a
 	}
-	k := &kept{caller: n, key: o.Key, request: o.Request, at: m.at, final: !m.alive(n) && !n.usedUp}
-	m.kept = slices.DeleteFunc(m.kept, func(old *kept) bool { return old.caller == n && (old.key == o.Key || k.final) })
-	m.kept = append(m.kept, k)
+	k := &idempotentRequest{caller: n, key: o.Key, request: o.Request, at: m.at, final: !n.alive(m.at) && !n.usedUp}
+	m.requests = slices.DeleteFunc(m.requests, func(old *idempotentRequest) bool { return old.caller == n && (old.key == o.Key || k.final) })
+	m.requests = append(m.requests, k)
 	return a
 }
 
-// anyChanged reports whether one of some policies has changed since epoch.
-func (m *model) anyChanged(names []string, epoch uint64) bool {
-	return slices.ContainsFunc(names, func(p string) bool { return m.changed[p] > epoch })
-}
-
-// silence forgets what was answered to callers that have used themselves up and are revoked after
-// all.
-func (m *model) silence(is func(*node) bool) {
-	m.kept = slices.DeleteFunc(m.kept, func(k *kept) bool { return k.caller.usedUp && is(k.caller) })
+// forgetUsedUp deletes the requests of the matching callers that have no uses left. Revoking such a
+// token ends its right to replays.
+func (m *model) forgetUsedUp(match func(*modelToken) bool) {
+	m.requests = slices.DeleteFunc(m.requests, func(k *idempotentRequest) bool { return k.caller.usedUp && match(k.caller) })
 }

@@ -11,63 +11,64 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// hookMount is where leases come from.
+// hookMount is the mount that issues leases.
 const hookMount = "hook/"
 
 var leasePrefixes = []string{"hook/a", "hook/b/", "hook", "hook/none", ""}
 
-// lent is a lease of the model, from its intent until it is taken back.
-type lent struct {
-	id      string
-	owner   *node
-	mount   string
-	state   lease.State
-	issued  token.Instant
-	expires token.Instant
-	max     time.Duration
-	renews  bool
-	until   token.Instant // of an intent
-	doomed  bool
-	trial
+// modelLease is a lease of the model, from its intent until its revocation is finished.
+type modelLease struct {
+	id        string
+	owner     *modelToken
+	mount     string
+	state     lease.State
+	issued    token.Instant
+	expires   token.Instant
+	max       time.Duration
+	renewable bool
+	until     token.Instant // the deadline of an intent
+	canceled  bool
+	revocation
 }
 
-// trial is how far taking back is.
-type trial struct {
+// revocation is the progress of revoking a lease.
+type revocation struct {
 	attempts uint32
 	parked   bool
 	forced   bool
-	forcing  bool // by a prefix; that takes effect after the entry's commands
+	forcing  bool // forced by prefix; takes effect at the end of the entry
 }
 
-// lending is what the model knows of leases.
-type lending struct {
-	rows []*lent
-	// of the machine: order is not the model's business
-	turns   func(id string) (fsm.LeaseRevocation, bool)
-	counter int
+// leaseModel models leases and their revocations.
+type leaseModel struct {
+	rows []*modelLease
+	// machineRevocation looks up a revocation in the machine. The model does not predict the order
+	// of the queue, so it takes each turn from there.
+	machineRevocation func(id string) (fsm.LeaseRevocation, bool)
+	counter           int
 }
 
-func (m *model) lentAt(id string) *lent {
-	i := slices.IndexFunc(m.engines.lends.rows, func(l *lent) bool { return l.id == id })
+func (m *leaseModel) find(id string) *modelLease {
+	i := slices.IndexFunc(m.rows, func(l *modelLease) bool { return l.id == id })
 	if i < 0 {
 		return nil
 	}
-	return m.engines.lends.rows[i]
+	return m.rows[i]
 }
 
-// lives reports whether a lease may be used.
-func (m *model) lives(l *lent) bool {
-	return l.state == lease.Active && m.at < l.expires && m.alive(l.owner)
+// usable reports whether the lease is active and unexpired, and its owner is alive.
+func (l *modelLease) usable(at token.Instant) bool {
+	return l.state == lease.Active && at < l.expires && l.owner.alive(at)
 }
 
 // leaseCommand makes a command about leases.
 func (g *generator) leaseCommand() fsm.Command {
-	rows := g.m.engines.lends.rows
+	rows := g.m.leases.rows
 	id := "hook/a/none"
 	if len(rows) > 0 {
 		id = rows[g.r.IntN(len(rows))].id
 	}
-	r, _ := g.m.engines.lends.turns(id)
+	r, _ := g.m.leases.machineRevocation(id)
 	turn, attempts := r.Revocation.Turn, r.Revocation.Attempts
 	if g.r.IntN(10) == 0 {
 		turn++
@@ -99,27 +100,27 @@ func (g *generator) leaseCommand() fsm.Command {
 	return &fsm.FinishRevocation{ID: id, Turn: turn}
 }
 
-// leaseStep is a transaction of a token that is alive mostly.
+// leaseStep makes the transaction of a lease command. Occasionally it has no caller.
 func (g *generator) leaseStep() fsm.Transact {
-	t, _ := g.transact(hookMount, g.m.engines.uuid[hookMount]).(*fsm.Transact)
+	t, _ := g.transact(hookMount, g.m.mounts.uuid[hookMount]).(*fsm.Transact)
 	t.Login = nil
 	if t.Caller = g.caller(); g.r.IntN(20) == 0 {
-		t.Caller = fsm.Caller{Epoch: g.m.epoch}
+		t.Caller = fsm.Caller{Epoch: g.m.config.epoch}
 	}
 	return *t
 }
 
 func (g *generator) draft() fsm.LeaseDraft {
-	g.m.engines.lends.counter++
-	id := fmt.Sprintf("hook/%s/%d", []string{"a", "ab", "b/c"}[g.r.IntN(3)], g.m.engines.lends.counter-g.r.IntN(2))
+	g.m.leases.counter++
+	id := fmt.Sprintf("hook/%s/%d", []string{"a", "ab", "b/c"}[g.r.IntN(3)], g.m.leases.counter-g.r.IntN(2))
 	ttl := g.seconds(1, 60)
 	return fsm.LeaseDraft{ID: id, TTL: ttl, MaxTTL: ttl + g.seconds(0, 60), Renewable: g.r.IntN(4) != 0, Resource: []string{"", "r", "s"}[g.r.IntN(3)], Data: []byte(id)}
 }
 
-// commit is that of an open intent by its owner, mostly.
+// commit makes a CommitLease, usually for an open intent and with its owner as the caller.
 func (g *generator) commit() fsm.Command {
 	c := &fsm.CommitLease{Caller: g.caller(), ID: "hook/a/none"}
-	for _, l := range g.m.engines.lends.rows {
+	for _, l := range g.m.leases.rows {
 		if l.state == lease.Intended && g.r.IntN(2) == 0 {
 			c.ID = l.id
 			if g.r.IntN(8) != 0 {
@@ -130,7 +131,7 @@ func (g *generator) commit() fsm.Command {
 	return c
 }
 
-// leaseStepOf returns the transaction that a command about leases has.
+// leaseStepOf returns the transaction of a lease command, or nil.
 func leaseStepOf(c fsm.Command) *fsm.Transact {
 	switch c := c.(type) {
 	case *fsm.IssueLease:
@@ -145,25 +146,7 @@ func leaseStepOf(c fsm.Command) *fsm.Transact {
 	return nil
 }
 
-// leaseAskedBy is who asks for a command of leaseCommand; any: at whatever epoch.
-func leaseAskedBy(c fsm.Command) (caller fsm.Caller, any, ok bool) {
-	if s := leaseStepOf(c); s != nil {
-		return s.Caller, false, true
-	}
-	switch c := c.(type) {
-	case *fsm.CommitLease:
-		return c.Caller, true, true
-	case *fsm.RevokeLease:
-		return c.Caller, false, true
-	case *fsm.RevokeForce:
-		return c.Caller, false, true
-	case *fsm.RetryRevocation:
-		return c.Caller, false, true
-	}
-	return fsm.Caller{}, false, false
-}
-
-// freeOfCharge reports whether a limited caller pays for a later command instead.
+// freeOfCharge reports whether c costs no use, because a later command of the request is charged.
 func freeOfCharge(c fsm.Command) bool {
 	switch c.(type) {
 	case *fsm.BeginLease, *fsm.Prepare:
@@ -172,62 +155,62 @@ func freeOfCharge(c fsm.Command) bool {
 	return false
 }
 
-// lease applies a command of leaseCommand.
-func (m *model) lease(c fsm.Command, caller *node) fsm.Code {
+// applyLease applies a command made by leaseCommand.
+func (m *model) applyLease(c fsm.Command, caller *modelToken) fsm.Code {
 	switch c := c.(type) {
 	case *fsm.IssueLease:
-		return m.lend(&c.Step, &c.Draft, caller, lease.Active)
+		return m.addLease(&c.Step, &c.Draft, caller, lease.Active)
 	case *fsm.BeginLease:
 		if caller != nil && caller.rec.NumUses > 0 && caller.rec.UsesLeft <= 1 {
 			return fsm.Invalid
 		}
-		return m.lend(&c.Step, &c.Draft, caller, lease.Intended)
+		return m.addLease(&c.Step, &c.Draft, caller, lease.Intended)
 	case *fsm.Prepare:
 		code, _ := m.transact(&c.Step)
 		return code
 	case *fsm.CommitLease:
-		return m.commitLease(c, caller)
+		return m.leases.commit(c, caller)
 	case *fsm.AbandonLease:
-		if l := m.lentAt(c.ID); l != nil {
-			l.kill()
+		if l := m.leases.find(c.ID); l != nil {
+			l.revoke()
 		}
 	case *fsm.RenewLease:
 		return m.renewLease(c)
 	case *fsm.RevokeLease:
-		if l := m.lentAt(c.ID); l != nil && l.state != lease.Intended {
-			l.kill()
-			l.hasten()
+		if l := m.leases.find(c.ID); l != nil && l.state != lease.Intended {
+			l.revoke()
+			l.unpark()
 		}
 	case *fsm.RevokeForce:
 		if strings.Trim(c.Prefix, "/") == "" {
 			return fsm.Invalid
 		}
-		m.cutLeases(c.Prefix, true)
-		m.killBelow(strings.TrimRight(c.Prefix, "/") + "/")
+		m.leases.revokeBelow(c.Prefix, true)
+		m.revokeTokensBelow(strings.TrimRight(c.Prefix, "/") + "/")
 	}
-	return m.workOff(c)
+	return m.leases.applyRevocation(c, m.at)
 }
 
-// workOff applies what a worker or an operator says of a revocation.
-func (m *model) workOff(c fsm.Command) fsm.Code {
+// applyRevocation applies a command with which a worker or an operator advances a revocation.
+func (m *leaseModel) applyRevocation(c fsm.Command, at token.Instant) fsm.Code {
 	switch c := c.(type) {
 	case *fsm.RetryRevocation:
-		l := m.lentAt(c.ID)
-		if l == nil || !m.queued(l) {
+		l := m.find(c.ID)
+		if l == nil || !m.queued(l, at) {
 			return fsm.NotFound
 		}
-		l.hasten()
+		l.unpark()
 		l.forced = l.forced || c.Forced
 	case *fsm.FinishRevocation:
-		if l := m.queuedAs(c.ID, c.Turn); l != nil {
-			m.forget(l)
+		if l := m.queuedAs(c.ID, c.Turn, at); l != nil {
+			m.remove(l)
 		}
 	case *fsm.FailRevocation:
-		l := m.queuedAs(c.ID, c.Turn)
+		l := m.queuedAs(c.ID, c.Turn, at)
 		switch {
 		case l == nil || l.attempts != c.Attempts:
 		case l.forced:
-			m.forget(l)
+			m.remove(l)
 		default:
 			l.attempts++
 			l.parked = c.Park
@@ -236,66 +219,66 @@ func (m *model) workOff(c fsm.Command) fsm.Code {
 	return 0
 }
 
-// queuedAs finds a revocation by its turn, which the machine had given before the entry.
-func (m *model) queuedAs(id string, turn uint64) *lent {
-	l := m.lentAt(id)
-	if r, ok := m.engines.lends.turns(id); l == nil || !ok || r.Revocation.Turn != turn || !m.queued(l) {
+// queuedAs returns a queued lease if the machine assigned it this turn before the current entry.
+func (m *leaseModel) queuedAs(id string, turn uint64, at token.Instant) *modelLease {
+	l := m.find(id)
+	if r, ok := m.machineRevocation(id); l == nil || !ok || r.Revocation.Turn != turn || !m.queued(l, at) {
 		return nil
 	}
 	return l
 }
 
-// queued reports whether a lease is in the queue: one whose token is dead may have got there by
-// itself.
-func (m *model) queued(l *lent) bool {
-	if _, ok := m.engines.lends.turns(l.id); ok && l.state == lease.Active && !m.lives(l) {
-		l.kill()
+// queued reports whether a lease is in the revocation queue. The machine queues the leases of dead
+// tokens on its own schedule, and the model follows it.
+func (m *leaseModel) queued(l *modelLease, at token.Instant) bool {
+	if _, ok := m.machineRevocation(l.id); ok && l.state == lease.Active && !l.usable(at) {
+		l.revoke()
 	}
 	return l.state == lease.Revoking
 }
 
-func (m *model) forget(l *lent) {
-	m.engines.lends.rows = slices.DeleteFunc(m.engines.lends.rows, func(o *lent) bool { return o == l })
+func (m *leaseModel) remove(l *modelLease) {
+	m.rows = slices.DeleteFunc(m.rows, func(o *modelLease) bool { return o == l })
 }
 
-// kill makes a revocation of what is none yet.
-func (l *lent) kill() {
+// revoke starts the revocation of the lease, unless it has already started.
+func (l *modelLease) revoke() {
 	if l.state != lease.Revoking {
-		*l = lent{id: l.id, owner: l.owner, mount: l.mount, state: lease.Revoking, trial: trial{forcing: l.forcing}}
+		*l = modelLease{id: l.id, owner: l.owner, mount: l.mount, state: lease.Revoking, revocation: revocation{forcing: l.forcing}}
 	}
 }
 
-func (l *lent) hasten() {
+func (l *modelLease) unpark() {
 	if l.parked {
 		l.parked, l.attempts = false, 0
 	}
 }
 
-func (m *model) lend(step *fsm.Transact, d *fsm.LeaseDraft, caller *node, state lease.State) fsm.Code {
+func (m *model) addLease(step *fsm.Transact, d *fsm.LeaseDraft, caller *modelToken, state lease.State) fsm.Code {
 	switch {
-	case caller == nil, d.TTL <= 0 || d.MaxTTL < d.TTL, caller.rec.NumUses > 0 && caller.rec.UsesLeft == 0, slices.ContainsFunc(step.Writes, badWrite), m.lentAt(d.ID) != nil:
+	case caller == nil, d.TTL <= 0 || d.MaxTTL < d.TTL, caller.rec.NumUses > 0 && caller.rec.UsesLeft == 0, slices.ContainsFunc(step.Writes, badWrite), m.leases.find(d.ID) != nil:
 		return fsm.Invalid
 	}
 	if code, _ := m.transact(step); code != 0 {
 		return code
 	}
-	l := &lent{id: d.ID, owner: caller, mount: step.UUID, state: state, issued: m.at, expires: m.at.Add(d.TTL), max: d.MaxTTL, renews: d.Renewable}
+	l := &modelLease{id: d.ID, owner: caller, mount: step.UUID, state: state, issued: m.at, expires: m.at.Add(d.TTL), max: d.MaxTTL, renewable: d.Renewable}
 	if state == lease.Intended {
 		l.until = m.at.Add(lease.IntentLife)
 	}
-	m.engines.lends.rows = append(m.engines.lends.rows, l)
+	m.leases.rows = append(m.leases.rows, l)
 	return 0
 }
 
 func badWrite(w fsm.Write) bool { return w.Kind == fsm.WritePut && strings.Contains(w.Key, "//") }
 
-func (m *model) commitLease(c *fsm.CommitLease, caller *node) fsm.Code {
-	l := m.lentAt(c.ID)
+func (m *leaseModel) commit(c *fsm.CommitLease, caller *modelToken) fsm.Code {
+	l := m.find(c.ID)
 	switch {
 	case caller == nil || l == nil || l.state != lease.Intended:
 		return fsm.Invalid
-	case l.owner != caller, l.doomed, caller.rec.NumUses > 0 && caller.rec.UsesLeft == 0:
-		l.kill()
+	case l.owner != caller, l.canceled, caller.rec.NumUses > 0 && caller.rec.UsesLeft == 0:
+		l.revoke()
 		return fsm.Invalid
 	}
 	l.state, l.until = lease.Active, 0
@@ -303,8 +286,8 @@ func (m *model) commitLease(c *fsm.CommitLease, caller *node) fsm.Code {
 }
 
 func (m *model) renewLease(c *fsm.RenewLease) fsm.Code {
-	l := m.lentAt(c.ID)
-	if l == nil || !m.lives(l) || !l.renews || l.mount != c.Step.UUID {
+	l := m.leases.find(c.ID)
+	if l == nil || !l.usable(m.at) || !l.renewable || l.mount != c.Step.UUID {
 		return fsm.Invalid
 	}
 	expires := min(c.Expires, l.issued.Add(min(l.max, c.MaxTTL)))
@@ -318,19 +301,19 @@ func (m *model) renewLease(c *fsm.RenewLease) fsm.Code {
 	return 0
 }
 
-// cutLeases kills the leases below a prefix, and dooms the intents.
-func (m *model) cutLeases(prefix string, forced bool) {
+// revokeBelow revokes the leases below a prefix. Intents are marked, so that their commit fails.
+func (m *leaseModel) revokeBelow(prefix string, forced bool) {
 	prefix = strings.TrimRight(prefix, "/")
-	for _, l := range m.engines.lends.rows {
+	for _, l := range m.rows {
 		exact := l.id == prefix && l.state == lease.Active
 		if !exact && !strings.HasPrefix(l.id, prefix+"/") {
 			continue
 		}
 		if l.state == lease.Intended {
-			l.doomed = true
+			l.canceled = true
 			continue
 		}
-		l.kill()
+		l.revoke()
 		if exact {
 			l.forced = forced
 		} else {
@@ -339,50 +322,50 @@ func (m *model) cutLeases(prefix string, forced bool) {
 	}
 }
 
-// endEntry does what the machine does after the commands of an entry.
-func (m *model) endEntry() {
-	for _, l := range m.engines.lends.rows {
+// endEntry forces and expires leases, as the machine does after the commands of an entry.
+func (m *leaseModel) endEntry(at token.Instant) {
+	for _, l := range m.rows {
 		if l.forcing {
-			l.hasten()
+			l.unpark()
 			l.forced, l.forcing = true, false
 		}
-		if (l.state == lease.Intended && l.until <= m.at) || (l.state == lease.Active && l.expires <= m.at) {
-			l.kill()
+		if (l.state == lease.Intended && l.until <= at) || (l.state == lease.Active && l.expires <= at) {
+			l.revoke()
 		}
 	}
 }
 
-// compareLeases wants the machine to have the model's leases, and what must be taken back to be
-// exactly what is dead and not taken back.
-func (m *model) compareLeases(machine *fsm.Machine) error {
-	want := map[string]*lent{}
-	for _, l := range m.engines.lends.rows {
-		got, ok := machine.Lease(l.id, m.at)
-		if alive := m.lives(l); ok != alive || (ok && got.Expires != l.expires) {
+// compare checks the machine's leases against the model. Exactly the dead leases whose revocation
+// is unfinished must be pending.
+func (m *leaseModel) compare(machine *fsm.Machine, at token.Instant) error {
+	want := map[string]*modelLease{}
+	for _, l := range m.rows {
+		got, ok := machine.Lease(l.id, at)
+		if alive := l.usable(at); ok != alive || (ok && got.Expires != l.expires) {
 			return fmt.Errorf("lease %s alive %v until %d, want %v until %d", l.id, ok, got.Expires, alive, l.expires)
 		}
-		if l.state == lease.Revoking || (l.state == lease.Active && !m.lives(l)) {
+		if l.state == lease.Revoking || (l.state == lease.Active && !l.usable(at)) {
 			want[l.id] = l
 		}
 	}
-	rows := machine.Revocations("", 1<<20, m.at, func(*lease.Lease) bool { return true })
+	rows := machine.Revocations("", 1<<20, at, func(*lease.Lease) bool { return true })
 	for _, r := range rows {
 		l := want[r.ID]
 		if l == nil {
-			return fmt.Errorf("a revocation of %s, which is not dead, or gone", r.ID)
+			return fmt.Errorf("unexpected revocation of %s, which is alive or already removed", r.ID)
 		}
 		if v := r.Revocation; v.Attempts != l.attempts || v.Parked != l.parked || v.Forced != l.forced || r.Mount.UUID != l.mount {
 			return fmt.Errorf("revocation of %s: %+v of mount %q, want %d attempts, parked %v, forced %v, mount %q", r.ID, v, r.Mount.UUID, l.attempts, l.parked, l.forced, l.mount)
 		}
 	}
-	if t := machine.CountRevocations(m.at); len(rows) != len(want) || t.Pending+t.Retrying+t.Parked != len(want) {
+	if t := machine.CountRevocations(at); len(rows) != len(want) || t.Pending+t.Retrying+t.Parked != len(want) {
 		return fmt.Errorf("%d revocations, counted %+v, want %d", len(rows), t, len(want))
 	}
-	return compareLine(machine, m.at)
+	return checkRevocationOrder(machine, at)
 }
 
-// compareLine wants of each resource no more than one revocation to be due, the first.
-func compareLine(machine *fsm.Machine, at token.Instant) (wrong error) {
+// checkRevocationOrder checks that only the first revocation of each resource is due.
+func checkRevocationOrder(machine *fsm.Machine, at token.Instant) (mismatch error) {
 	first := map[string]uint64{}
 	for _, r := range machine.Revocations("", 1<<20, at, func(l *lease.Lease) bool { return l.Revocation.Turn > 0 && !l.Revocation.Parked }) {
 		key := r.Lease.Mount + " " + r.Resource
@@ -392,9 +375,9 @@ func compareLine(machine *fsm.Machine, at token.Instant) (wrong error) {
 	}
 	machine.DueRevocations(at, func(r fsm.LeaseRevocation) bool {
 		if key := r.Lease.Mount + " " + r.Resource; r.Resource != "" && first[key] != r.Revocation.Turn {
-			wrong = fmt.Errorf("revocation %d of resource %s is due, the first is %d", r.Revocation.Turn, key, first[key])
+			mismatch = fmt.Errorf("revocation %d of resource %s is due, the first is %d", r.Revocation.Turn, key, first[key])
 		}
-		return wrong == nil
+		return mismatch == nil
 	})
-	return wrong
+	return mismatch
 }

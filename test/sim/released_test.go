@@ -17,12 +17,12 @@ import (
 // releasedEntry is a log entry as a released build applied it.
 type releasedEntry struct {
 	Entry   []byte            `cbor:"1,keyasint"`
-	Results [sha256.Size]byte `cbor:"2,keyasint"`           // hash of their encoding
-	State   []byte            `cbor:"3,keyasint,omitempty"` // snapshot.Digest afterwards, of some entries
+	Results [sha256.Size]byte `cbor:"2,keyasint"`           // hash of the encoded results
+	State   []byte            `cbor:"3,keyasint,omitempty"` // optional: snapshot.Digest after the entry
 }
 
 // TestReleasedLogsGiveTheSameState applies logs that a released build wrote, all at cluster version
-// 0, and wants the results and the state hashes of that build. During a rolling upgrade both builds
+// 0, and expects the results and the state hashes of that build. During a rolling upgrade both builds
 // apply the same log, so the files are kept for ever and never written again.
 func TestReleasedLogsGiveTheSameState(t *testing.T) {
 	files, err := filepath.Glob("testdata/released/*.log.zst")
@@ -65,7 +65,7 @@ func readReleased(t *testing.T, file string) []releasedEntry {
 	return entries
 }
 
-// compareReleased applies one entry and compares what the released build said.
+// compareReleased applies one entry and checks it against the released build's hashes.
 func compareReleased(t *testing.T, m *fsm.Machine, index uint64, e releasedEntry) {
 	t.Helper()
 	rs, err := m.Apply(index, e.Entry)
@@ -77,7 +77,7 @@ func compareReleased(t *testing.T, m *fsm.Machine, index uint64, e releasedEntry
 		t.Fatal(err)
 	}
 	if sha256.Sum256(b) != e.Results {
-		t.Fatalf("entry %d gives other results than the released build: %.2000s", index, b)
+		t.Fatalf("entry %d has different results than in the released build: %.2000s", index, b)
 	}
 	if e.State == nil {
 		return
@@ -87,6 +87,6 @@ func compareReleased(t *testing.T, m *fsm.Machine, index uint64, e releasedEntry
 		t.Fatal(err)
 	}
 	if !bytes.Equal(sum[:], e.State) {
-		t.Fatalf("after entry %d the state is another than the released build's", index)
+		t.Fatalf("after entry %d the state differs from the released build's", index)
 	}
 }

@@ -4,17 +4,14 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"reflect"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/snapshot"
 )
 
-// session is the edge session that the simulation proposes under.
+// session is the session of all proposals of the simulation.
 var session = fsm.SessionID{1}
 
 // run is one simulation.
@@ -25,15 +22,16 @@ type run struct {
 	log     [][]byte
 	index   uint64
 	seq     uint64
-	before  []byte // rows at the index before
+	before  []byte // the snapshot rows at the previous index
 	raise   int    // the step at which the cluster version is raised
 }
 
-// fullEvery is how often a step goes through a whole snapshot file and not only its rows.
+// fullEvery is the number of steps between round trips through a complete snapshot file. The other
+// steps restore only the rows.
 const fullEvery = 20
 
-// recordsEvery is how often every live token is compared in full, and not only as to whether it
-// lives. What a command returned is compared always.
+// recordsEvery is the number of steps between comparisons of all fields of all live tokens.
+// Liveness and the results of commands are compared at every step.
 const recordsEvery = 5
 
 // Run applies steps random entries made from seed and returns the number of commands
@@ -41,7 +39,7 @@ const recordsEvery = 5
 func Run(seed uint64, steps int) (int, error) {
 	m := newModel()
 	r := &run{machine: fsm.New(), model: m, gen: newGenerator(seed, m)}
-	m.engines.lends.turns, r.gen.deaths = r.machine.Revocation, r.machine.PendingDeaths
+	m.leases.machineRevocation, r.gen.deaths = r.machine.Revocation, r.machine.PendingDeaths
 	if err := r.start(); err != nil {
 		return 0, fmt.Errorf("seed %d: start: %w", seed, err)
 	}
@@ -60,7 +58,7 @@ func Run(seed uint64, steps int) (int, error) {
 	return int(r.seq), nil
 }
 
-// start opens the session and initializes, as every log begins.
+// start applies the first entry, which opens the session and initializes the cluster.
 func (r *run) start() error {
 	r.model.at = 1_000_000_000_123_456_789
 	var items []fsm.Item
@@ -76,7 +74,7 @@ func (r *run) start() error {
 	if err != nil {
 		return err
 	}
-	r.before, err = r.bytes(r.machine)
+	r.before, err = encodeRows(r.machine)
 	return err
 }
 
@@ -94,16 +92,11 @@ func (r *run) apply(groups ...fsm.Group) ([]fsm.Result, error) {
 
 // step makes one entry of a few commands, applies it, and compares everything.
 func (r *run) step() error {
-	if r.gen.r.IntN(3) == 0 {
-		r.model.at = r.model.at.Add(time.Duration(r.gen.r.IntN(8_000)) * time.Millisecond)
-	}
-	if r.gen.r.IntN(200) == 0 {
-		r.model.at = r.model.at.Add(11 * time.Hour)
-	}
-	r.issue()
-	var want []answer
+	r.advanceClock()
+	r.issueBatchToken()
+	var want []outcome
 	g := fsm.Group{Session: session, Low: r.seq + 1}
-	r.model.engines.index = r.index + 1
+	r.model.mounts.index = r.index + 1
 	for range 1 + r.gen.r.IntN(4) {
 		c := r.gen.command()
 		r.seq++
@@ -114,10 +107,10 @@ func (r *run) step() error {
 		g.Items = append(g.Items, it)
 		want = append(want, r.model.step(c).copied())
 	}
-	r.model.endEntry()
+	r.model.leases.endEntry(r.model.at)
 	groups := []fsm.Group{g}
 	if r.gen.r.IntN(10) == 0 {
-		groups = append(groups, g) // sent twice: must answer the same and happen once
+		groups = append(groups, g) // a duplicate must get the same results and have no effect
 	}
 	got, err := r.apply(groups...)
 	if err != nil {
@@ -131,8 +124,18 @@ func (r *run) step() error {
 	return r.compareState()
 }
 
+// advanceClock sometimes moves the time forward by seconds, and rarely by hours.
+func (r *run) advanceClock() {
+	if r.gen.r.IntN(3) == 0 {
+		r.model.at = r.model.at.Add(time.Duration(r.gen.r.IntN(8_000)) * time.Millisecond)
+	}
+	if r.gen.r.IntN(200) == 0 {
+		r.model.at = r.model.at.Add(11 * time.Hour)
+	}
+}
+
 // copied detaches the record, which later commands of the same entry may change.
-func (a answer) copied() answer {
+func (a outcome) copied() outcome {
 	if a.record != nil {
 		rec := *a.record
 		a.record = &rec
@@ -148,140 +151,8 @@ func mustCommand(it fsm.Item) fsm.Command {
 	return c
 }
 
-func compare(want answer, got fsm.Result) error {
-	uses := -1
-	if got.Caller != nil {
-		uses = int(got.Caller.UsesLeft)
-	}
-	if got.Code != want.code || got.Stale != want.stale || uses != want.uses {
-		return fmt.Errorf("code %d (%s) stale %v uses %d, want code %d stale %v uses %d", got.Code, got.Message, got.Stale, uses, want.code, want.stale, want.uses)
-	}
-	if want.record == nil || got.Token == nil {
-		if want.record != nil {
-			return fmt.Errorf("no token in the result, want %+v", *want.record)
-		}
-		return nil
-	}
-	return sameRecord(*want.record, *got.Token)
-}
-
-func sameRecord(want, got token.Record) error {
-	if len(want.Policies) == 0 {
-		want.Policies = nil
-	}
-	if len(got.Policies) == 0 {
-		got.Policies = nil
-	}
-	if !reflect.DeepEqual(want, got) {
-		return fmt.Errorf("token differs\n got %+v\nwant %+v", got, want)
-	}
-	return nil
-}
-
-// compareState checks every token that ever was, the invariants, and the replica that was
-// restored one entry ago.
-func (r *run) compareState() error {
-	var live uint64
-	for h, n := range r.model.tokens {
-		alive := r.model.alive(n)
-		got, ok := r.machine.Lookup(h, r.model.at)
-		if ok != alive {
-			return fmt.Errorf("token %s alive %v, want %v", h, ok, alive)
-		}
-		byName, named := r.machine.LookupAccessor(n.rec.Accessor, r.model.at)
-		if named != ok || byName.Hash != got.Hash {
-			return fmt.Errorf("accessor of %s finds %v %s", h, named, byName.Hash)
-		}
-		if err := compareCubbyhole(r.machine, h, n, alive, r.model.at); err != nil {
-			return err
-		}
-		if !ok {
-			continue
-		}
-		live++
-		if r.index%recordsEvery != 0 {
-			continue
-		}
-		if err := sameRecord(n.rec, got); err != nil {
-			return err
-		}
-	}
-	if n := r.machine.TokenCount(r.model.at); n != live {
-		return fmt.Errorf("%d tokens counted, want %d", n, live)
-	}
-	for _, k := range r.model.kept {
-		if _, ok := r.machine.Answer(k.caller.rec.Hash, k.key, r.model.at); ok != r.model.hears(k) {
-			return fmt.Errorf("answer to %s under %x: told %v, want %v", k.caller.rec.Hash, k.key[0], ok, !ok)
-		}
-	}
-	if err := r.machine.Check(); err != nil {
-		return err
-	}
-	if !r.model.compareAudit(r.machine.Audit()) {
-		return fmt.Errorf("audit table %+v, the model has %+v", r.machine.Audit(), r.model.audits)
-	}
-	if err := r.model.compareEngines(r.machine); err != nil {
-		return err
-	}
-	if err := r.model.compareLeases(r.machine); err != nil {
-		return err
-	}
-	if err := r.model.compareSealing(r.machine); err != nil {
-		return err
-	}
-	return r.compareReplica()
-}
-
-// compareReplica restores the state of the index before, applies the last entry to it, and
-// wants the bytes of the machine that was never restored.
-func (r *run) compareReplica() error {
-	replica, err := restore(r.before)
-	if err != nil {
-		return fmt.Errorf("restoring index %d: %w", r.index-1, err)
-	}
-	if _, err := replica.Apply(r.index, r.log[len(r.log)-1]); err != nil {
-		return err
-	}
-	want, err := r.bytes(r.machine)
-	if err != nil {
-		return err
-	}
-	got, err := r.bytes(replica)
-	if err != nil {
-		return err
-	}
-	if !bytes.Equal(got, want) {
-		return fmt.Errorf("a replica restored at index %d differs after entry %d", r.index-1, r.index)
-	}
-	r.before = want
-	if r.index%fullEvery == 0 {
-		return compareFile(r.machine)
-	}
-	return nil
-}
-
-// compareFile writes a snapshot, restores it, and wants the same file from the restored one.
-func compareFile(m *fsm.Machine) error {
-	var a, b bytes.Buffer
-	if err := snapshot.Write(&a, m.Freeze()); err != nil {
-		return err
-	}
-	file := bytes.Clone(a.Bytes())
-	restored, err := snapshot.Read(&a)
-	if err != nil {
-		return err
-	}
-	if err := snapshot.Write(&b, restored.Freeze()); err != nil {
-		return err
-	}
-	if !bytes.Equal(file, b.Bytes()) {
-		return fmt.Errorf("a restored snapshot writes other bytes")
-	}
-	return nil
-}
-
-// bytes returns the rows of m: kind, length, CBOR body, each.
-func (r *run) bytes(m *fsm.Machine) ([]byte, error) {
+// encodeRows returns the snapshot rows of m, each as kind, length and CBOR body.
+func encodeRows(m *fsm.Machine) ([]byte, error) {
 	var b []byte
 	err := m.Freeze().Rows(func(kind fsm.RowKind, row any) error {
 		body, err := encoder.Marshal(row)
@@ -292,7 +163,7 @@ func (r *run) bytes(m *fsm.Machine) ([]byte, error) {
 	return b, err
 }
 
-// restore is the inverse of bytes.
+// restore is the inverse of encodeRows.
 func restore(b []byte) (*fsm.Machine, error) {
 	r := fsm.NewRestorer()
 	for len(b) > 0 {
@@ -315,7 +186,7 @@ var encoder = func() cbor.EncMode {
 	return m
 }()
 
-// replay applies the whole log to a new machine and wants the same bytes.
+// replay checks that applying the whole log to a new machine produces the same rows.
 func (r *run) replay() error {
 	m := fsm.New()
 	for i, e := range r.log {
@@ -323,12 +194,12 @@ func (r *run) replay() error {
 			return err
 		}
 	}
-	got, err := r.bytes(m)
+	got, err := encodeRows(m)
 	if err != nil {
 		return err
 	}
 	if !bytes.Equal(got, r.before) {
-		return fmt.Errorf("a replay of %d entries gives other bytes", len(r.log))
+		return fmt.Errorf("a replay of %d entries produces different rows", len(r.log))
 	}
 	return nil
 }

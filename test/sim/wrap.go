@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// wrapCommand makes a command whose answer is wrapped, or takes such an answer.
+// wrapCommand makes a command that wraps or unwraps a response.
 func (g *generator) wrapCommand() fsm.Command {
 	if g.r.IntN(3) == 0 {
 		return g.unwrap()
@@ -17,7 +17,7 @@ func (g *generator) wrapCommand() fsm.Command {
 	switch g.r.IntN(4) {
 	case 0:
 	case 1:
-		inner = g.unwrap() // wrapped anew
+		inner = g.unwrap() // rewrap
 	default:
 		inner = g.command()
 	}
@@ -30,16 +30,16 @@ func (g *generator) wrapCommand() fsm.Command {
 		return w
 	}
 	if err := w.Around(inner); err != nil {
-		return inner // one that is wrapped already
+		return inner // inner is already wrapped
 	}
 	return w
 }
 
-// unwrap aims at a wrapping token if there is one among a few, which may be the one that asks.
+// unwrap makes an Unwrap, preferably for a wrapping token. Sometimes that token is also the caller.
 func (g *generator) unwrap() fsm.Command {
 	c := &fsm.Unwrap{Caller: g.caller(), Token: g.target()}
 	for range 20 {
-		if n := g.m.tokens[c.Token]; n != nil && wraps(n) {
+		if n := g.m.tokens[c.Token]; n != nil && isWrappingToken(n) {
 			break
 		}
 		c.Token = g.target()
@@ -50,26 +50,28 @@ func (g *generator) unwrap() fsm.Command {
 	return c
 }
 
-func wraps(n *node) bool { return len(n.rec.Policies) == 1 && n.rec.Policies[0] == policy.Wrapping }
+func isWrappingToken(n *modelToken) bool {
+	return len(n.rec.Policies) == 1 && n.rec.Policies[0] == policy.Wrapping
+}
 
-// wrap applies a command whose answer is wrapped. The wrapping token does not outlive an effect
-// that did not happen.
-func (m *model) wrap(w *fsm.Wrap) answer {
+// wrap applies a command with a wrapped response. The wrapping token is revoked if the command
+// fails or is stale.
+func (m *model) wrap(w *fsm.Wrap) outcome {
 	if w.TTL <= 0 {
-		return answer{code: fsm.Invalid, uses: -1}
+		return outcome{code: fsm.Invalid, uses: -1}
 	}
-	n := &node{
+	n := &modelToken{
 		rec: token.Record{
 			Hash: w.Hash, Accessor: w.Accessor, Type: token.Service, Path: w.Path, Policies: []string{policy.Wrapping}, NumUses: 1, UsesLeft: 1,
 			TTL: w.TTL, LeaseTTL: w.TTL, ExplicitMax: w.TTL, Created: m.at, Deadline: m.at.Add(w.TTL),
 		},
-		kept: map[string]string{fsm.WrappedResponseKey: string(w.Content)},
+		cubbyhole: map[string]string{fsm.WrappedResponseKey: string(w.Content)},
 	}
 	m.add(n)
-	a := answer{uses: -1}
+	a := outcome{uses: -1}
 	if w.Inner != 0 {
 		c := mustCommand(fsm.Item{Kind: w.Inner, Body: w.Body})
-		if create, ok := c.(*fsm.CreateToken); ok && m.anyChanged(create.Token.Policies, create.Caller.Epoch) {
+		if create, ok := c.(*fsm.CreateToken); ok && m.config.anyChanged(create.Token.Policies, create.Caller.Epoch) {
 			a.stale = true
 		} else {
 			a = m.step(c)
@@ -79,10 +81,10 @@ func (m *model) wrap(w *fsm.Wrap) answer {
 	return a
 }
 
-// unwrap ends a wrapping token.
-func (m *model) unwrap(c *fsm.Unwrap, caller *node) fsm.Code {
+// unwrap consumes a wrapping token.
+func (m *model) unwrap(c *fsm.Unwrap, caller *modelToken) fsm.Code {
 	n := m.find(fsm.Target{Token: c.Token})
-	if n == nil || !wraps(n) {
+	if n == nil || !isWrappingToken(n) {
 		return fsm.Invalid
 	}
 	if n != caller {
