@@ -1,9 +1,8 @@
-// Package api is Grove's own black-box suite: what a user of the HTTP API sees, written
-// against any URL.
+// Package api contains black-box tests of the HTTP API. They can run against any URL.
 //
 //	go test ./test/api                                            starts a cluster of three
-//	go test ./test/api -addr=http://127.0.0.1:8200 -token=root    uses what is there
+//	go test ./test/api -addr=http://127.0.0.1:8200 -token=root    uses a running server
 //
-// With several addresses (-addr=a,b,c) every request goes to the next node, so that
-// what one test does is written on one node and checked on another.
+// With several addresses (-addr=a,b,c) requests go to the nodes in turn, so a test writes on one
+// node and checks the result on another.
 package api

@@ -65,14 +65,7 @@ func plant(ctx context.Context, o options, out io.Writer) (bool, error) {
 // used.
 func (b bug) hunt(ctx context.Context, o options, dir string) (found, error) {
 	f := found{bug: b}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return f, err
-	}
-	changed, err := overlay(dir, b.edits)
-	if err != nil {
-		return f, fmt.Errorf("%s: %w", b.name, err)
-	}
-	bin, err := grovetest.Build(dir, "-overlay", changed)
+	bin, err := b.build(dir)
 	if err != nil {
 		return f, err
 	}
@@ -96,6 +89,18 @@ func (b bug) hunt(ctx context.Context, o options, dir string) (found, error) {
 	return f, nil
 }
 
+// build compiles the server with the bug into dir and returns its path.
+func (b bug) build(dir string) (string, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	changed, err := overlay(dir, b.edits)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", b.name, err)
+	}
+	return grovetest.Build(dir, "-overlay", changed)
+}
+
 // judge searches the history for a violation that the bug can cause, and for the time at which it
 // was complete.
 func (f *found) judge(h *history.History) bool {
@@ -105,19 +110,13 @@ func (f *found) judge(h *history.History) bool {
 		returns[h.Operations[i].Number] = h.Operations[i].Return
 	}
 	var broken []string
-	var end time.Duration
-	for _, r := range returns {
-		end = max(end, r)
-	}
-	first := end
+	first := lastReturn(h)
 	for _, v := range f.report.Violations {
 		if !slices.Contains(f.promises, v.Promise) {
 			continue
 		}
 		f.violations++
-		if !slices.Contains(broken, v.Promise) {
-			broken = append(broken, v.Promise)
-		}
+		broken = append(broken, v.Promise)
 		proven := time.Duration(0)
 		for _, n := range v.Operations {
 			proven = max(proven, returns[n])
@@ -127,18 +126,23 @@ func (f *found) judge(h *history.History) bool {
 		}
 		first = min(first, proven)
 	}
-	for _, r := range returns {
-		if r <= first {
+	f.countUntil(h, first)
+	slices.Sort(broken)
+	f.promise = strings.Join(slices.Compact(broken), ", ")
+	return len(broken) > 0
+}
+
+// countUntil adds the operations, faults and time up to end to the totals of all tries.
+func (f *found) countUntil(h *history.History, end time.Duration) {
+	for i := range h.Operations {
+		if h.Operations[i].Return <= end {
 			f.operations++
 		}
 	}
-	f.after += first // include the earlier tries
+	f.after += end
 	for _, e := range h.Events {
-		if e.From <= first {
+		if e.From <= end {
 			f.faults++
 		}
 	}
-	slices.Sort(broken)
-	f.promise = strings.Join(broken, ", ")
-	return len(broken) > 0
 }

@@ -51,22 +51,7 @@ type plantedOptions struct {
 }
 
 func (o *options) parse(args []string, stderr io.Writer) error {
-	f := flag.NewFlagSet("chaos", flag.ContinueOnError)
-	f.SetOutput(stderr)
-	f.StringVar(&o.target, "target", "process", "what to break: "+targetNames())
-	f.DurationVar(&o.duration, "duration", time.Minute, "how long load and faults go on")
-	f.Uint64Var(&o.seed, "seed", 0, "of the schedule of faults and of the clients; 0: any")
-	f.IntVar(&o.clients, "clients", 18, "clients, spread over all nodes")
-	f.IntVar(&o.rate, "rate", 600, "steps per second of all clients, each of one or a few requests; 0: no bound")
-	f.DurationVar(&o.skew, "skew", 0, "how far the clocks of nodes may be apart; 0: what the target says")
-	f.StringVar(&o.out, "out", "", "folder for the history and the logs; default: a new one, removed after a good run")
-	f.StringVar(&o.binary, "binary", "", "the server; default: built from this module")
-	f.BoolVar(&o.planted.run, "planted", false, "run every planted bug, on processes")
-	f.StringVar(&o.planted.only, "only", "", "with -planted: this one alone")
-	f.StringVar(&o.judge.file, "judge", "", "judge this history and run nothing")
-	f.StringVar(&o.judge.without, "without", "", "promises that are not judged, as in P10,lost")
-	o.compose.flags(f)
-	f.BoolVar(&o.quiet, "quiet", false, "no progress")
+	f := o.flagSet(stderr)
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -89,6 +74,27 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 		o.seed = uint64(rand.Uint32()) + 1
 	}
 	return nil
+}
+
+// flagSet returns the flags that set o.
+func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
+	f := flag.NewFlagSet("chaos", flag.ContinueOnError)
+	f.SetOutput(stderr)
+	f.StringVar(&o.target, "target", "process", "kind of cluster to test: "+targetNames())
+	f.DurationVar(&o.duration, "duration", time.Minute, "duration of the load and the faults")
+	f.Uint64Var(&o.seed, "seed", 0, "seed of the fault schedule and the clients; 0: random")
+	f.IntVar(&o.clients, "clients", 18, "number of clients, spread over all nodes")
+	f.IntVar(&o.rate, "rate", 600, "steps per second of all clients, each of one or a few requests; 0: no bound")
+	f.DurationVar(&o.skew, "skew", 0, "maximum clock difference between nodes; 0: the target's default")
+	f.StringVar(&o.out, "out", "", "folder for the history and the logs; default: a new one, removed after a good run")
+	f.StringVar(&o.binary, "binary", "", "path of the server binary; default: built from this module")
+	f.BoolVar(&o.planted.run, "planted", false, "run every planted bug, on processes")
+	f.StringVar(&o.planted.only, "only", "", "with -planted: run only the bug with this name")
+	f.StringVar(&o.judge.file, "judge", "", "check this recorded history instead of running a cluster")
+	f.StringVar(&o.judge.without, "without", "", "promises to ignore, for example P10,lost")
+	o.compose.flags(f)
+	f.BoolVar(&o.quiet, "quiet", false, "do not print progress")
+	return f
 }
 
 func main() {

@@ -18,7 +18,8 @@ const shownViolations = 12
 // report prints the timeline, the statistics and the verdict.
 func report(out io.Writer, h *history.History, r *check.Report) {
 	timeline(out, h)
-	figures(out, h, r)
+	figures(out, h)
+	coverage(out, h, r)
 	if len(r.Violations) == 0 {
 		fmt.Fprintln(out, "\nVERDICT: every promise held")
 		return
@@ -36,16 +37,14 @@ func report(out io.Writer, h *history.History, r *check.Report) {
 	}
 }
 
-// figures prints the statistics of operations, faults and tokens.
-func figures(out io.Writer, h *history.History, r *check.Report) {
+// figures prints the statistics of operations and faults.
+func figures(out io.Writer, h *history.History) {
 	kinds, outcomes, faults := map[string]int{}, map[string]int{}, map[string]int{}
 	failures := map[string]int{}
-	var last time.Duration
 	for i := range h.Operations {
 		o := &h.Operations[i]
 		kinds[o.Kind.String()]++
 		outcomes[o.Outcome.String()]++
-		last = max(last, o.Return)
 		if o.Failed() {
 			failures[fmt.Sprintf("%s %d", o.Outcome, o.Answer.Status)]++
 		}
@@ -54,13 +53,17 @@ func figures(out io.Writer, h *history.History, r *check.Report) {
 		faults[e.Kind]++
 	}
 	rate := 0.0
-	if last > 0 {
+	if last := lastReturn(h); last > 0 {
 		rate = float64(len(h.Operations)) / last.Seconds()
 	}
 	fmt.Fprintf(out, "\noperations  %d (%.0f/s): %s\n", len(h.Operations), rate, counts(kinds))
 	fmt.Fprintf(out, "outcomes    %s\n", counts(outcomes))
 	fmt.Fprintf(out, "failures    %s\n", counts(failures))
 	fmt.Fprintf(out, "faults      %d of %d kinds: %s\n", len(h.Events), len(faults), counts(faults))
+}
+
+// coverage prints how much of the history the checkers and the audit have covered.
+func coverage(out io.Writer, h *history.History, r *check.Report) {
 	fmt.Fprintf(out, "tokens      %d\n", r.Tokens)
 	if a := h.Audit; a != nil {
 		fmt.Fprintf(out, "audit       %d live tokens on %d nodes\n", len(a.Rows), len(a.Live))
@@ -91,10 +94,7 @@ const columns = 100
 
 // timeline prints throughput and faults over time. A column is one second, or more in long runs.
 func timeline(out io.Writer, h *history.History) {
-	var last time.Duration
-	for i := range h.Operations {
-		last = max(last, h.Operations[i].Return)
-	}
+	last := lastReturn(h)
 	step := time.Second
 	for last/step >= columns {
 		step *= 2
@@ -109,11 +109,25 @@ func timeline(out io.Writer, h *history.History) {
 			done[o.Return/step]++
 		}
 	}
-	fmt.Fprintf(out, "\ntimeline: a column is %s; answers (a full block: %d/s), failures, faults by kind (# from begin to well again)\n",
+	fmt.Fprintf(out, "\ntimeline: a column is %s; answers (a full block: %d/s), failures, faults by kind (# from injection to recovery)\n",
 		step, int(float64(slices.Max(done))/step.Seconds()))
 	fmt.Fprintf(out, "  %-16s %s\n  %-16s %s\n", "answers", bars(done), "failures", bars(failed))
+	faultRows(out, h.Events, step, n)
+}
+
+// lastReturn returns the time at which the last operation returned.
+func lastReturn(h *history.History) time.Duration {
+	var last time.Duration
+	for i := range h.Operations {
+		last = max(last, h.Operations[i].Return)
+	}
+	return last
+}
+
+// faultRows prints one row of n columns for each kind of fault.
+func faultRows(out io.Writer, events []history.Event, step time.Duration, n int) {
 	kinds := map[string][]byte{}
-	for _, e := range h.Events {
+	for _, e := range events {
 		row := kinds[e.Kind]
 		if row == nil {
 			row = []byte(strings.Repeat(".", n))

@@ -1,5 +1,5 @@
-// Package damage does to the data directory of a node that is down what disks and operators do to
-// it.
+// Package damage corrupts the data directory of a stopped node, to simulate disk faults and
+// operator mistakes.
 package damage
 
 import (
@@ -12,12 +12,11 @@ import (
 	"path/filepath"
 )
 
-// written is the length of a file without the zeros at its end: a log segment is filled with zeros
-// before it is used.
+// written returns the length of b without trailing zeros, with which log segments are preallocated.
 func written(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 
-// FlipBit flips one bit of the byte that at chooses among those that were written. An empty file
-// stays as it is.
+// FlipBit flips one bit of a file. at receives the length without trailing zeros and returns the
+// offset of the byte to change. An empty file is left unchanged.
 func FlipBit(file string, at func(written int) int) error {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -39,7 +38,7 @@ func FlipBit(file string, at func(written int) int) error {
 	return f.Close()
 }
 
-// Halve cuts off the second half of what was written to a file.
+// Halve truncates a file to half of its length, not counting trailing zeros.
 func Halve(file string) error {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -59,7 +58,7 @@ func Files(dir string) (files []string, err error) {
 	return files, err
 }
 
-// Copy copies a directory with what is below it, and leaves holes where files are zero.
+// Copy copies a directory recursively. Blocks of zeros become holes in sparse files.
 func Copy(to, from string) error {
 	return filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -108,8 +107,8 @@ func copyFile(to, from string) error {
 	}
 }
 
-// Any damages one file of a data directory, and says which and how. level, from 0 to 99, chooses
-// the file, and the place in it; one in five is cut off, the others have a bit flipped.
+// Any damages one file of a data directory and describes the damage. level, from 0 to 99, selects
+// the file and the offset. Every fifth level truncates the file; the others flip a bit.
 func Any(dir string, level int) (what string, err error) {
 	files, err := Files(dir)
 	if err != nil || len(files) == 0 {

@@ -1,10 +1,9 @@
-// Package freeport finds ports of 127.0.0.1 for the servers of tests.
+// Package freeport finds free ports on 127.0.0.1 for test servers.
 //
-// All are below those that systems give to outgoing connections, and to who asks for any port: a
-// server that starts later, or is down for a while, does not lose its port to them. Nor to the
-// tests of another package, which run at the same time: each process has a block of its own, as
-// long as it lives. No two calls of a process return the same port, until all of its block were
-// given out.
+// All ports are below the ephemeral range, so the operating system does not reassign the port of a
+// server that starts late or restarts. Each process reserves its own block of ports, so test
+// packages can run in parallel. A process returns a port again only after it has used its whole
+// block.
 package freeport
 
 import (
@@ -14,51 +13,52 @@ import (
 	"sync"
 )
 
-const first, count, blocks = 12000, 750, 24 // of each block, and how many
+const firstPort, blockSize, blocks = 12000, 750, 24
 
-// doors is where the first block's owner listens, and the next ones behind it.
-const doors = first - blocks
+// firstLockPort is the lock of block 0. A process reserves block n by listening on firstLockPort+n.
+const firstLockPort = firstPort - blocks
 
-// own is the block of this process, and which port of it is looked at next.
+// own is the block of this process. next is the offset of the next port to try.
 var own struct {
 	sync.Mutex
 	first, next int
-	door        net.Listener // open until the process ends
+	lock        net.Listener // open until the process ends
 }
 
-// enter takes a block that no other process has. own is locked.
-func enter() error {
+// reserveBlock reserves a block that no other process uses. own is locked.
+func reserveBlock() error {
 	for i := range blocks {
 		n := (os.Getpid() + i) % blocks
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", doors+n))
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstLockPort+n))
 		if err != nil {
 			continue
 		}
-		own.door, own.first = l, first+n*count
+		own.lock, own.first = l, firstPort+n*blockSize
 		return nil
 	}
-	return fmt.Errorf("%d other processes have ports for tests", blocks)
+	return fmt.Errorf("all %d port blocks are reserved by other processes", blocks)
 }
 
-// Get returns a port that is free with the next n-1, for TCP and UDP. Safe for concurrent use.
+// Get returns the first of n consecutive ports that are free for TCP and UDP. It is safe for
+// concurrent use.
 func Get(n int) (int, error) {
 	own.Lock()
 	defer own.Unlock()
-	if n > count {
-		return 0, fmt.Errorf("%d ports in a row: there are %d", n, count)
+	if n > blockSize {
+		return 0, fmt.Errorf("cannot reserve %d consecutive ports: a block has only %d", n, blockSize)
 	}
-	if own.door == nil {
-		if err := enter(); err != nil {
+	if own.lock == nil {
+		if err := reserveBlock(); err != nil {
 			return 0, err
 		}
 	}
 	found := 0
-	for range count + n {
-		if own.next >= count {
+	for range blockSize + n {
+		if own.next >= blockSize {
 			own.next, found = 0, 0
 		}
 		found++
-		if !free(own.first + own.next) {
+		if !isFree(own.first + own.next) {
 			found = 0
 		}
 		own.next++
@@ -66,10 +66,10 @@ func Get(n int) (int, error) {
 			return own.first + own.next - n, nil
 		}
 	}
-	return 0, fmt.Errorf("no %d free ports in a row between %d and %d", n, own.first, own.first+count)
+	return 0, fmt.Errorf("no %d free ports in a row between %d and %d", n, own.first, own.first+blockSize)
 }
 
-func free(port int) bool {
+func isFree(port int) bool {
 	at := fmt.Sprintf("127.0.0.1:%d", port)
 	l, err := net.Listen("tcp", at)
 	if err != nil {

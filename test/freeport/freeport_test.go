@@ -28,8 +28,8 @@ func TestOthers(t *testing.T) {
 		_, rest, _ := strings.Cut(string(out), "port ")
 		text, _, _ := strings.Cut(rest, "\n")
 		other, e := strconv.Atoi(text)
-		if err != nil || e != nil || other >= own.first && other < own.first+count {
-			t.Errorf("another process got port %d, %v, %v; this one has those from %d to %d\n%s", other, err, e, own.first, own.first+count-1, out)
+		if err != nil || e != nil || other >= own.first && other < own.first+blockSize {
+			t.Errorf("another process got port %d, %v, %v; this one has those from %d to %d\n%s", other, err, e, own.first, own.first+blockSize-1, out)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func TestFree(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range 3 {
-			if seen[p+i] || p+i < own.first || p+i >= own.first+count {
+			if seen[p+i] || p+i < own.first || p+i >= own.first+blockSize {
 				t.Fatalf("port %d was given out before, or is not of this process", p+i)
 			}
 			seen[p+i] = true
@@ -65,7 +65,7 @@ func TestTaken(t *testing.T) {
 	if got, err := Get(3); err != nil || (got <= busy && busy < got+3) {
 		t.Errorf("Get(3) = %d, %v, and %d is taken", got, err, busy)
 	}
-	if _, err := Get(count + 1); err == nil {
+	if _, err := Get(blockSize + 1); err == nil {
 		t.Error("more ports than there are")
 	}
 }

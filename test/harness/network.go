@@ -11,19 +11,19 @@ import (
 	"github.com/tokengrove/grove/test/freeport"
 )
 
-// network decides which links are cut.
+// network tracks the connections between nodes and the links that are cut.
 type network struct {
-	mu    sync.Mutex
-	cut   map[[2]string]bool // from a node's name to an address
-	tried map[[2]string]int  // dials over cut links
-	conns map[net.Conn][2]string
+	mu          sync.Mutex
+	cut         map[[2]string]bool // from a node's name to an address
+	failedDials map[[2]string]int  // dials over cut links
+	conns       map[net.Conn][2]string
 }
 
 func newNetwork() network {
-	return network{cut: map[[2]string]bool{}, tried: map[[2]string]int{}, conns: map[net.Conn][2]string{}}
+	return network{cut: map[[2]string]bool{}, failedDials: map[[2]string]int{}, conns: map[net.Conn][2]string{}}
 }
 
-// Isolate cuts all links of n, both ways, also those that are open.
+// Isolate partitions n from all other nodes.
 func (c *Cluster) Isolate(n *Node) {
 	var others []*Node
 	for _, o := range c.Nodes {
@@ -34,7 +34,7 @@ func (c *Cluster) Isolate(n *Node) {
 	c.Partition([]*Node{n}, others)
 }
 
-// Partition cuts all links between the two sides, both ways, also those that are open.
+// Partition cuts all links between a and b in both directions, and closes their connections.
 func (c *Cluster) Partition(a, b []*Node) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
@@ -52,8 +52,8 @@ func (c *Cluster) Partition(a, b []*Node) {
 	}
 }
 
-// Drop closes all open connections that n has dialed; it may dial again at once. Answers
-// that are under way are lost, also those to what has been applied.
+// Drop closes all connections that n has dialed; n can reconnect immediately. Responses in flight
+// are lost, including those to applied commands.
 func (c *Cluster) Drop(n *Node) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
@@ -72,7 +72,7 @@ func (c *Cluster) Heal() {
 	c.net.cut = map[[2]string]bool{}
 }
 
-// errCut is what a dial over a cut link gives.
+// errCut is the error of dialing over a cut link.
 var errCut = errors.New("the link is cut")
 
 // dial is a node's dialer.
@@ -101,21 +101,20 @@ func (nw *network) isCut(link [2]string) bool {
 	nw.mu.Lock()
 	defer nw.mu.Unlock()
 	if nw.cut[link] {
-		nw.tried[link]++
+		nw.failedDials[link]++
 	}
 	return nw.cut[link]
 }
 
-// FailedDials is how often n has dialed another node over a cut link.
+// FailedDials returns the number of times that n has dialed a node over a cut link.
 func (n *Node) FailedDials(to *Node) int {
 	nw := &n.c.net
 	nw.mu.Lock()
 	defer nw.mu.Unlock()
-	return nw.tried[[2]string{n.Name, to.addr}]
+	return nw.failedDials[[2]string{n.Name, to.addr}]
 }
 
-// freeAddr returns an address on loopback that is free, with the port after it, which is for
-// gossip.
+// freeAddr returns a free loopback address. The following port is also free, for gossip.
 func freeAddr(t testing.TB) string {
 	t.Helper()
 	p, err := freeport.Get(2)

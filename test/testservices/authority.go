@@ -20,33 +20,33 @@ import (
 type Authority struct {
 	t    testing.TB
 	Cert *x509.Certificate
-	// Chain are the authorities that a client must send along.
+	// Chain holds the intermediate certificates that a client must send.
 	Chain [][]byte
 	key   *ecdsa.PrivateKey
 }
 
-// NewAuthority makes a root. Its certificate, and those that it issues, hold from an hour before
-// now until a day after, unless they say otherwise.
+// NewAuthority creates a root CA. By default, its certificate and all that it issues are valid from
+// an hour before now until a day after.
 func NewAuthority(t testing.TB, name string, now time.Time) *Authority {
 	t.Helper()
 	a := &Authority{t: t}
-	return a.sign(authority(name, now))
+	return a.sign(caTemplate(name, now))
 }
 
-func authority(name string, now time.Time) *x509.Certificate {
+func caTemplate(name string, now time.Time) *x509.Certificate {
 	return &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 }
 
-// Key is what the authority signs with.
+// Key returns the signing key.
 func (a *Authority) Key() crypto.Signer { return a.key }
 
-// Below makes an authority that this one vouches for.
+// Below creates an intermediate CA signed by a.
 func (a *Authority) Below(name string, change ...func(c *x509.Certificate)) *Authority {
 	a.t.Helper()
-	c := authority(name, a.Cert.NotBefore.Add(time.Hour))
+	c := caTemplate(name, a.Cert.NotBefore.Add(time.Hour))
 	for _, f := range change {
 		f(c)
 	}
@@ -55,7 +55,7 @@ func (a *Authority) Below(name string, change ...func(c *x509.Certificate)) *Aut
 	return b
 }
 
-// sign makes a key and a certificate for it; by itself, if a has none yet.
+// sign generates a key and a certificate for it. The certificate is self-signed if a has none.
 func (a *Authority) sign(c *x509.Certificate) *Authority {
 	a.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -82,7 +82,7 @@ func (a *Authority) sign(c *x509.Certificate) *Authority {
 	return &Authority{t: a.t, Cert: made, key: key}
 }
 
-// Issue makes a client's certificate with its key. change says what else is in it.
+// Issue creates a client certificate and its key. The change functions modify the template.
 func (a *Authority) Issue(name string, change ...func(c *x509.Certificate)) *tls.Certificate {
 	a.t.Helper()
 	c := &x509.Certificate{
@@ -96,10 +96,10 @@ func (a *Authority) Issue(name string, change ...func(c *x509.Certificate)) *tls
 	return &tls.Certificate{Certificate: append([][]byte{made.Cert.Raw}, a.Chain...), PrivateKey: made.key, Leaf: made.Cert}
 }
 
-// PEM is the authority's certificate.
+// PEM returns the CA certificate in PEM.
 func (a *Authority) PEM() string { return PEM(a.Cert) }
 
-// PEM writes certificates one after the other.
+// PEM encodes certificates as a PEM bundle.
 func PEM(certs ...*x509.Certificate) string {
 	text := ""
 	for _, c := range certs {
@@ -108,7 +108,7 @@ func PEM(certs ...*x509.Certificate) string {
 	return text
 }
 
-// Revoke makes a list of revoked certificates, in PEM.
+// Revoke returns a PEM-encoded CRL that lists certs.
 func (a *Authority) Revoke(certs ...*x509.Certificate) string {
 	a.t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: a.Cert.NotBefore, NextUpdate: a.Cert.NotAfter}
@@ -122,7 +122,7 @@ func (a *Authority) Revoke(certs ...*x509.Certificate) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}))
 }
 
-// Files writes a certificate with its chain, and its key, and returns the files.
+// Files writes a certificate chain and its key to temporary files and returns their paths.
 func Files(t testing.TB, c *tls.Certificate) (cert, key string) {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(c.PrivateKey)
@@ -135,7 +135,7 @@ func Files(t testing.TB, c *tls.Certificate) (cert, key string) {
 	}
 	dir := t.TempDir()
 	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	// order: two files
+	// order: the files are independent
 	for file, b := range map[string][]byte{cert: chain, key: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})} {
 		if err := os.WriteFile(file, b, 0o600); err != nil {
 			t.Fatal(err)
@@ -144,7 +144,7 @@ func Files(t testing.TB, c *tls.Certificate) (cert, key string) {
 	return cert, key
 }
 
-// State is a connection on which a client has shown a certificate.
+// State returns the state of a TLS connection on which the client presented c.
 func State(t testing.TB, c *tls.Certificate) *tls.ConnectionState {
 	t.Helper()
 	s := &tls.ConnectionState{HandshakeComplete: true}

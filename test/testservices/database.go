@@ -18,49 +18,49 @@ import (
 	"github.com/tokengrove/grove/test/freeport"
 )
 
-// Database is a real server of databases, from its Debian package: a process on loopback, with its
-// files in a folder of the test.
+// Database is a real database server from a Debian package. It listens on loopback and keeps its
+// files in a temporary directory.
 type Database struct {
 	Host string
 	Port int
-	// Username and Password are of an account that may do everything.
+	// Username and Password are the credentials of a superuser.
 	Username, Password string
-	// CA is who vouches for it as 127.0.0.1 and db.example if one speaks TLS, in PEM.
+	// CA is the PEM certificate of the CA that certifies the server as 127.0.0.1 and db.example.
 	CA string
 
-	cert, key string    // files
-	quit      os.Signal // ends it at once; nil: it is killed
+	cert, key string    // file paths
+	quit      os.Signal // stops the server immediately; nil means os.Kill
 	cmd       *exec.Cmd
 	ended     chan struct{}
 }
 
-// Addr is host and port.
+// Addr returns the address as host:port.
 func (d *Database) Addr() string { return net.JoinHostPort(d.Host, strconv.Itoa(d.Port)) }
 
-// Stop ends the server, as a power cut does.
+// Stop stops the server without a clean shutdown.
 func (d *Database) Stop() {
 	how := d.quit
 	if how == nil {
 		how = os.Kill
 	}
-	d.cmd.Process.Signal(how) // it may have ended by itself
+	d.cmd.Process.Signal(how) // fails if the server has already exited
 	<-d.ended
 }
 
-// program finds a program, or skips the test.
-func program(t testing.TB, name, pkg string) string {
+// findProgram finds a program, or skips the test.
+func findProgram(t testing.TB, name, pkg string) string {
 	t.Helper()
-	// where daemons are, and not every user looks
+	// Daemons are in /usr/sbin, which is not in every user's PATH.
 	for _, try := range []string{name, "/usr/sbin/" + name} {
 		if path, err := exec.LookPath(try); err == nil {
 			return path
 		}
 	}
-	t.Skipf("NO %s: WHAT GROVE DOES WITH IT IS NOT TESTED (install the package %s)", strings.ToUpper(name), pkg)
+	t.Skipf("NO %s: ITS DATABASE PLUGIN IS NOT TESTED (install the package %s)", strings.ToUpper(name), pkg)
 	return ""
 }
 
-// newDatabase is a server that can be started, on a free port.
+// newDatabase prepares a port, a certificate and credentials for a server.
 func newDatabase(t testing.TB) *Database {
 	t.Helper()
 	free, err := freeport.Get(1)
@@ -74,15 +74,15 @@ func newDatabase(t testing.TB) *Database {
 	return &Database{Host: "127.0.0.1", Port: free, Username: "grove", Password: "root-pw", CA: a.PEM(), cert: cert, key: key}
 }
 
-func write(t testing.TB, path, text string) {
+func writeFile(t testing.TB, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// start runs the server until the end of the test, and returns when it answers. hello is what a
-// client says first; "": the server does.
+// start runs the server until the end of the test, and waits until it responds. hello is the
+// client's first message, or empty if the server sends first.
 func (d *Database) start(t testing.TB, hello string, cmd *exec.Cmd) {
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
@@ -100,7 +100,7 @@ func (d *Database) start(t testing.TB, hello string, cmd *exec.Cmd) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for again := time.NewTicker(20 * time.Millisecond); ; {
-		err := d.answers(ctx, hello)
+		err := d.probe(ctx, hello)
 		if err == nil {
 			return
 		}
@@ -110,18 +110,18 @@ func (d *Database) start(t testing.TB, hello string, cmd *exec.Cmd) {
 		case <-d.ended:
 		case <-ctx.Done():
 		}
-		text, _ := os.ReadFile(log.Name()) // it is for a person to read
+		text, _ := os.ReadFile(log.Name()) // only for the failure message
 		t.Fatalf("%s does not serve: %v\n%s", cmd.Path, err, text)
 	}
 }
 
-func (d *Database) answers(ctx context.Context, hello string) error {
+func (d *Database) probe(ctx context.Context, hello string) error {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", d.Addr())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	// fails on a closed connection only, as the next call does
+	// SetDeadline fails only on a closed connection, which the write reports.
 	c.SetDeadline(time.Now().Add(10 * time.Second))
 	if _, err := io.WriteString(c, hello); err != nil {
 		return err
@@ -129,10 +129,10 @@ func (d *Database) answers(ctx context.Context, hello string) error {
 	if _, err := c.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("waiting for a first byte: %w", err)
 	}
-	return nil // a connection that it breaks off, because it wants to hear TLS, is an answer, too
+	return nil // a TLS server responds by closing the connection
 }
 
-// Silent is a server that takes connections, and never says anything.
+// Silent starts a server that accepts connections and never responds.
 func Silent(t testing.TB) (host string, port int) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

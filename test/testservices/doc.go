@@ -1,5 +1,5 @@
-// Package testservices has servers that login methods ask: small ones that speak the published APIs
-// of Kubernetes, of GitHub and of LDAP directories, an authority for client certificates, and a
-// real slapd where it is installed. The small ones are as strict as the real ones where a client
-// could be wrong, and each has a hook by which it fails.
+// Package testservices provides the external services that engines use in tests: fakes of
+// Kubernetes, GitHub and LDAP, a certificate authority, and real OpenLDAP and database servers if
+// they are installed. The fakes reject client mistakes as the real services do, and each has a hook
+// to inject failures.
 package testservices

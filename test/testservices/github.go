@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// GitHub is its REST API, below /api/v3 as that of an enterprise: the user of a token, their
-// organizations and teams, and organizations by name.
+// GitHub is a fake of the GitHub Enterprise REST API under /api/v3. It serves the user of a token,
+// the user's organizations and teams, and organizations by name.
 type GitHub struct {
 	server
 	mu    sync.Mutex
@@ -18,19 +18,19 @@ type GitHub struct {
 	orgs  map[string]int64
 }
 
-// User is a user and what they are in: organizations by name, teams by organization.
+// User is a GitHub user with memberships in organizations and teams.
 type User struct {
 	Login string
 	Orgs  []string
 	Teams []Team
-	// NoOrgs: the token has not the scope read:org.
+	// NoOrgs means that the token lacks the scope read:org.
 	NoOrgs bool
 }
 
 // Team is a team of an organization.
 type Team struct{ Org, Name, Slug string }
 
-// NewGitHub runs one until the end of the test, with organizations numbered from 1001 on.
+// NewGitHub runs a fake GitHub until the end of the test. Organization IDs start at 1001.
 func NewGitHub(t testing.TB, secure bool, orgs ...string) *GitHub {
 	t.Helper()
 	g := &GitHub{users: map[string]User{}, orgs: map[string]int64{}}
@@ -38,30 +38,30 @@ func NewGitHub(t testing.TB, secure bool, orgs ...string) *GitHub {
 		g.orgs[name] = int64(1001 + i)
 	}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /api/v3/user", g.as(g.user))
-	mux.HandleFunc("GET /api/v3/user/orgs", g.as(g.userOrgs))
-	mux.HandleFunc("GET /api/v3/user/teams", g.as(g.userTeams))
+	mux.HandleFunc("GET /api/v3/user", g.authenticated(g.user))
+	mux.HandleFunc("GET /api/v3/user/orgs", g.authenticated(g.userOrgs))
+	mux.HandleFunc("GET /api/v3/user/teams", g.authenticated(g.userTeams))
 	mux.HandleFunc("GET /api/v3/orgs/{name}", g.org)
 	g.start(t, secure, mux)
 	g.URL += "/api/v3"
 	return g
 }
 
-// Put makes a token of a user, or changes who it is of.
+// Put assigns a token to a user.
 func (g *GitHub) Put(token string, u User) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.users[token] = u
 }
 
-// Revoke takes a token back.
+// Revoke invalidates a token.
 func (g *GitHub) Revoke(token string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.users, token)
 }
 
-// Rename renames an organization; its number stays.
+// Rename renames an organization and keeps its ID.
 func (g *GitHub) Rename(from, to string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -69,11 +69,11 @@ func (g *GitHub) Rename(from, to string) {
 	delete(g.orgs, from)
 }
 
-// as finds the user of the token, as GitHub does before anything else.
-func (g *GitHub) as(serve func(http.ResponseWriter, *http.Request, User)) http.HandlerFunc {
+// authenticated returns a handler that looks up the user of the token and then calls serve.
+func (g *GitHub) authenticated(serve func(http.ResponseWriter, *http.Request, User)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("User-Agent") == "" {
-			answer(w, http.StatusForbidden, map[string]any{"message": "Request forbidden by administrative rules."})
+			writeJSON(w, http.StatusForbidden, map[string]any{"message": "Request forbidden by administrative rules."})
 			return
 		}
 		bearer, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -81,7 +81,7 @@ func (g *GitHub) as(serve func(http.ResponseWriter, *http.Request, User)) http.H
 		defer g.mu.Unlock()
 		u, ok := g.users[bearer]
 		if !ok {
-			answer(w, http.StatusUnauthorized, map[string]any{"message": "Bad credentials", "documentation_url": "https://docs.github.com/rest"})
+			writeJSON(w, http.StatusUnauthorized, map[string]any{"message": "Bad credentials", "documentation_url": "https://docs.github.com/rest"})
 			return
 		}
 		serve(w, r, u)
@@ -89,19 +89,19 @@ func (g *GitHub) as(serve func(http.ResponseWriter, *http.Request, User)) http.H
 }
 
 func (g *GitHub) user(w http.ResponseWriter, _ *http.Request, u User) {
-	answer(w, http.StatusOK, map[string]any{"login": u.Login, "id": 7, "type": "User"})
+	writeJSON(w, http.StatusOK, map[string]any{"login": u.Login, "id": 7, "type": "User"})
 }
 
 func (g *GitHub) userOrgs(w http.ResponseWriter, r *http.Request, u User) {
 	if u.NoOrgs {
-		answer(w, http.StatusForbidden, map[string]any{"message": "You need at least read:org scope or user scope to list your organizations."})
+		writeJSON(w, http.StatusForbidden, map[string]any{"message": "You need at least read:org scope or user scope to list your organizations."})
 		return
 	}
 	var all []any
 	for _, name := range u.Orgs {
 		all = append(all, map[string]any{"login": name, "id": g.orgs[name]})
 	}
-	page(w, r, all)
+	writePage(w, r, all)
 }
 
 func (g *GitHub) userTeams(w http.ResponseWriter, r *http.Request, u User) {
@@ -109,7 +109,7 @@ func (g *GitHub) userTeams(w http.ResponseWriter, r *http.Request, u User) {
 	for i, t := range u.Teams {
 		all = append(all, map[string]any{"id": i, "name": t.Name, "slug": t.Slug, "organization": map[string]any{"login": t.Org, "id": g.orgs[t.Org]}})
 	}
-	page(w, r, all)
+	writePage(w, r, all)
 }
 
 func (g *GitHub) org(w http.ResponseWriter, r *http.Request) {
@@ -117,14 +117,14 @@ func (g *GitHub) org(w http.ResponseWriter, r *http.Request) {
 	defer g.mu.Unlock()
 	id, ok := g.orgs[r.PathValue("name")]
 	if !ok {
-		answer(w, http.StatusNotFound, map[string]any{"message": "Not Found"})
+		writeJSON(w, http.StatusNotFound, map[string]any{"message": "Not Found"})
 		return
 	}
-	answer(w, http.StatusOK, map[string]any{"login": r.PathValue("name"), "id": id})
+	writeJSON(w, http.StatusOK, map[string]any{"login": r.PathValue("name"), "id": id})
 }
 
-// page answers with one page of a list, and says in a Link header whether there is another.
-func page(w http.ResponseWriter, r *http.Request, all []any) {
+// writePage responds with one page of a list, and with a Link header if more pages follow.
+func writePage(w http.ResponseWriter, r *http.Request, all []any) {
 	size, err := strconv.Atoi(r.FormValue("per_page"))
 	if err != nil || size < 1 || size > 100 {
 		size = 30
@@ -137,5 +137,5 @@ func page(w http.ResponseWriter, r *http.Request, all []any) {
 	if to < len(all) {
 		w.Header().Set("Link", fmt.Sprintf(`<https://%s%s?per_page=%d&page=%d>; rel="next", <https://%[1]s%[2]s?page=9>; rel="last"`, r.Host, r.URL.Path, size, n+1))
 	}
-	answer(w, http.StatusOK, append([]any{}, all[from:to]...))
+	writeJSON(w, http.StatusOK, append([]any{}, all[from:to]...))
 }

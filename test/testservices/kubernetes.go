@@ -18,23 +18,22 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// Reviewer is the bearer token that may review others.
+// Reviewer is the bearer token that may review other tokens.
 const Reviewer = "the.reviewers.token"
 
-// Kubernetes is the API of a cluster: POST of authentication.k8s.io/v1 TokenReview, and GET of a
-// namespace.
+// Kubernetes is a fake API server. It serves authentication.k8s.io/v1 TokenReviews and namespaces.
 type Kubernetes struct {
 	server
 	key    *ecdsa.PrivateKey
 	mu     sync.Mutex
 	issued map[string]Account           // by token; deleted accounts are not in it
-	labels map[string]map[string]string // by namespace; others do not exist
+	labels map[string]map[string]string // by namespace; only these namespaces exist
 }
 
-// Account is a service account. Audience is what its tokens are for.
+// Account is a service account. Audience is the audience of its tokens.
 type Account struct{ Namespace, Name, UID, Audience string }
 
-// NewKubernetes runs one until the end of the test.
+// NewKubernetes runs a fake API server until the end of the test.
 func NewKubernetes(t testing.TB) *Kubernetes {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -49,7 +48,7 @@ func NewKubernetes(t testing.TB) *Kubernetes {
 	return k
 }
 
-// PublicKey is what tokens are signed with, in PEM.
+// PublicKey returns the key that verifies tokens, in PEM.
 func (k *Kubernetes) PublicKey() string {
 	b, err := x509.MarshalPKIXPublicKey(&k.key.PublicKey)
 	if err != nil {
@@ -58,7 +57,7 @@ func (k *Kubernetes) PublicKey() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: b}))
 }
 
-// Issue makes a token of an account, for an hour from now.
+// Issue returns a token for an account that is valid for an hour from now.
 func (k *Kubernetes) Issue(a Account, now time.Time) string {
 	k.t.Helper()
 	text := k.Sign(Claims(a, now))
@@ -68,7 +67,7 @@ func (k *Kubernetes) Issue(a Account, now time.Time) string {
 	return text
 }
 
-// Claims are those of a projected token.
+// Claims returns the claims of a projected service account token.
 func Claims(a Account, now time.Time) map[string]any {
 	return map[string]any{
 		"iss": "https://kubernetes.default.svc.cluster.local", "sub": "system:serviceaccount:" + a.Namespace + ":" + a.Name, "aud": []string{a.Audience},
@@ -77,7 +76,7 @@ func Claims(a Account, now time.Time) map[string]any {
 	}
 }
 
-// Sign signs claims that no review takes, unless they are those of a token that was issued.
+// Sign returns a signed token without registering it, so a TokenReview rejects it.
 func (k *Kubernetes) Sign(claims map[string]any) string {
 	k.t.Helper()
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: k.key}, nil)
@@ -91,8 +90,7 @@ func (k *Kubernetes) Sign(claims map[string]any) string {
 	return text
 }
 
-// Legacy issues a token of the kind that is kept in a secret: with long names, without audience and
-// end.
+// Legacy issues a Secret-based token, which has prefixed claim names and no audience or expiry.
 func (k *Kubernetes) Legacy(a Account, secret string) string {
 	k.t.Helper()
 	const prefix = "kubernetes.io/serviceaccount/"
@@ -109,21 +107,21 @@ func (k *Kubernetes) Legacy(a Account, secret string) string {
 func (k *Kubernetes) Delete(a Account) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for text, of := range k.issued { // order: each by itself
-		if of == a {
+	for text, account := range k.issued { // order: the deletions are independent
+		if account == a {
 			delete(k.issued, text)
 		}
 	}
 }
 
-// Label makes a namespace with labels, or changes them.
+// Label sets the labels of a namespace, and creates the namespace if needed.
 func (k *Kubernetes) Label(namespace string, labels map[string]string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.labels[namespace] = labels
 }
 
-// namespace answers the reviewer only.
+// namespace serves a namespace. Only Reviewer has access.
 func (k *Kubernetes) namespace(w http.ResponseWriter, r *http.Request) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -131,30 +129,30 @@ func (k *Kubernetes) namespace(w http.ResponseWriter, r *http.Request) {
 	labels, ok := k.labels[name]
 	switch {
 	case r.Header.Get("Authorization") != "Bearer "+Reviewer:
-		answer(w, http.StatusForbidden, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Forbidden", "code": 403})
+		writeJSON(w, http.StatusForbidden, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Forbidden", "code": 403})
 	case !ok:
-		answer(w, http.StatusNotFound, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound", "code": 404})
+		writeJSON(w, http.StatusNotFound, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound", "code": 404})
 	default:
-		answer(w, http.StatusOK, map[string]any{"kind": "Namespace", "apiVersion": "v1", "metadata": map[string]any{"name": name, "labels": labels}})
+		writeJSON(w, http.StatusOK, map[string]any{"kind": "Namespace", "apiVersion": "v1", "metadata": map[string]any{"name": name, "labels": labels}})
 	}
 }
 
-func (k *Kubernetes) of(text string) (Account, bool) {
+func (k *Kubernetes) accountOf(text string) (Account, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	a, ok := k.issued[text]
 	return a, ok
 }
 
-// review is what the API server does: who asks needs the right to, and the token must be for one of
-// the audiences.
+// review serves a TokenReview. The caller must be authorized, and the token must have one of the
+// requested audiences.
 func (k *Kubernetes) review(w http.ResponseWriter, r *http.Request) {
 	bearer, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	if _, own := k.of(bearer); !own && bearer != Reviewer {
-		answer(w, http.StatusUnauthorized, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Unauthorized", "code": 401})
+	if _, own := k.accountOf(bearer); !own && bearer != Reviewer {
+		writeJSON(w, http.StatusUnauthorized, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Unauthorized", "code": 401})
 		return
 	}
-	var asked struct {
+	var request struct {
 		APIVersion string `json:"apiVersion"`
 		Kind       string `json:"kind"`
 		Spec       struct {
@@ -164,21 +162,21 @@ func (k *Kubernetes) review(w http.ResponseWriter, r *http.Request) {
 	}
 	d := json.NewDecoder(r.Body)
 	d.DisallowUnknownFields()
-	if err := d.Decode(&asked); err != nil || asked.APIVersion != "authentication.k8s.io/v1" || asked.Kind != "TokenReview" || r.Header.Get("Content-Type") != "application/json" {
-		k.t.Errorf("not a TokenReview: %+v %v", asked, err)
+	if err := d.Decode(&request); err != nil || request.APIVersion != "authentication.k8s.io/v1" || request.Kind != "TokenReview" || r.Header.Get("Content-Type") != "application/json" {
+		k.t.Errorf("not a TokenReview: %+v %v", request, err)
 	}
 	status := map[string]any{"user": map[string]any{}, "error": "[invalid bearer token, service account token has been invalidated]"}
-	a, ok := k.of(asked.Spec.Token)
-	if ok && (a.Audience == "" || len(asked.Spec.Audiences) == 0 || slices.Contains(asked.Spec.Audiences, a.Audience)) {
+	a, ok := k.accountOf(request.Spec.Token)
+	if ok && (a.Audience == "" || len(request.Spec.Audiences) == 0 || slices.Contains(request.Spec.Audiences, a.Audience)) {
 		status = map[string]any{"authenticated": true, "user": map[string]any{
 			"username": "system:serviceaccount:" + a.Namespace + ":" + a.Name, "uid": a.UID, "groups": []string{"system:serviceaccounts"},
 		}}
 		switch {
-		case len(asked.Spec.Audiences) == 0:
-			status["audiences"] = []string{"https://kubernetes.default.svc"} // its own
+		case len(request.Spec.Audiences) == 0:
+			status["audiences"] = []string{"https://kubernetes.default.svc"} // the default audience
 		case a.Audience != "":
 			status["audiences"] = []string{a.Audience}
 		}
 	}
-	answer(w, http.StatusCreated, map[string]any{"kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "metadata": map[string]any{}, "spec": asked.Spec, "status": status})
+	writeJSON(w, http.StatusCreated, map[string]any{"kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "metadata": map[string]any{}, "spec": request.Spec, "status": status})
 }

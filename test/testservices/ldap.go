@@ -11,29 +11,29 @@ import (
 	"github.com/go-ldap/ldap/v3"
 )
 
-// LDAP is a directory in clear text. It knows binds and searches, and finds what was put at exactly
-// the filter that is asked for.
+// LDAP is a fake directory without TLS. It supports binds and searches. A search returns the
+// entries that were registered for exactly its filter.
 type LDAP struct {
 	URL string
 
-	t      testing.TB
-	mu     sync.Mutex
-	people map[string]string // passwords by DN
-	found  map[string][]*ldap.Entry
-	slow   time.Duration
-	broken func(net.Conn)
-	asked  []string
-	conns  map[net.Conn]bool
+	t         testing.TB
+	mu        sync.Mutex
+	passwords map[string]string // passwords by DN
+	found     map[string][]*ldap.Entry
+	slow      time.Duration
+	broken    func(net.Conn)
+	requests  []string
+	conns     map[net.Conn]bool
 }
 
-// NewLDAP runs one until the end of the test.
+// NewLDAP runs a fake directory until the end of the test.
 func NewLDAP(t testing.TB) *LDAP {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &LDAP{URL: "ldap://" + l.Addr().String(), t: t, people: map[string]string{}, found: map[string][]*ldap.Entry{}, conns: map[net.Conn]bool{}}
+	d := &LDAP{URL: "ldap://" + l.Addr().String(), t: t, passwords: map[string]string{}, found: map[string][]*ldap.Entry{}, conns: map[net.Conn]bool{}}
 	var all sync.WaitGroup
 	all.Go(func() {
 		for {
@@ -50,7 +50,7 @@ func NewLDAP(t testing.TB) *LDAP {
 	t.Cleanup(func() {
 		l.Close()
 		d.mu.Lock()
-		for c := range d.conns { // order: all of them
+		for c := range d.conns { // order: irrelevant for closing
 			c.Close()
 		}
 		d.mu.Unlock()
@@ -59,41 +59,41 @@ func NewLDAP(t testing.TB) *LDAP {
 	return d
 }
 
-// Put makes somebody with a password, and changes it.
+// Put sets the password of a user, and creates the user if needed.
 func (d *LDAP) Put(dn, password string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.people[dn] = password
+	d.passwords[dn] = password
 }
 
-// Find says what a filter finds.
+// Find registers the entries that a search with filter returns.
 func (d *LDAP) Find(filter string, found ...*ldap.Entry) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.found[filter] = found
 }
 
-// Slow is how long it hashes the passwords of those whom it knows.
+// Slow delays the binds of existing users, to simulate password hashing.
 func (d *LDAP) Slow(t time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.slow = t
 }
 
-// Break has it treat connections by f; nil: as it should again.
+// Break makes f handle all new connections. A nil f restores normal behavior.
 func (d *LDAP) Break(f func(net.Conn)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.broken = f
 }
 
-// Asked returns what it was asked since the last call: "bind DN" and "search BASE FILTER".
+// Asked returns the requests since the last call, as "bind DN" and "search BASE FILTER".
 func (d *LDAP) Asked() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	asked := d.asked
-	d.asked = nil
-	return asked
+	requests := d.requests
+	d.requests = nil
+	return requests
 }
 
 func (d *LDAP) serve(c net.Conn) {
@@ -146,8 +146,8 @@ func text(p *ber.Packet) string { return p.Data.String() }
 // bind is as strict as slapd: a name without a password is refused.
 func (d *LDAP) bind(dn, password string) uint16 {
 	d.mu.Lock()
-	d.asked = append(d.asked, "bind "+dn)
-	want, known := d.people[dn]
+	d.requests = append(d.requests, "bind "+dn)
+	want, known := d.passwords[dn]
 	slow := d.slow
 	d.mu.Unlock()
 	if known {
@@ -169,14 +169,14 @@ func (d *LDAP) search(op *ber.Packet) []*ldap.Entry {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.asked = append(d.asked, strings.TrimSpace("search "+text(op.Children[0])+" "+filter))
+	d.requests = append(d.requests, strings.TrimSpace("search "+text(op.Children[0])+" "+filter))
 	return d.found[filter]
 }
 
 func result(tag ber.Tag, code uint16) *ber.Packet {
 	p := ber.Encode(ber.ClassApplication, ber.TypeConstructed, tag, nil, "")
 	p.AppendChild(ber.NewInteger(ber.ClassUniversal, ber.TypePrimitive, ber.TagEnumerated, int64(code), ""))
-	p.AppendChild(octets("")) // the name that was matched
+	p.AppendChild(octets("")) // matchedDN
 	p.AppendChild(octets("s3cret"))
 	return p
 }

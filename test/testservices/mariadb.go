@@ -11,20 +11,20 @@ import (
 // NewMariaDB runs a MariaDB until the end of the test.
 func NewMariaDB(t testing.TB) *Database {
 	t.Helper()
-	daemon, install := program(t, "mariadbd", "mariadb-server"), program(t, "mariadb-install-db", "mariadb-server")
+	daemon, install := findProgram(t, "mariadbd", "mariadb-server"), findProgram(t, "mariadb-install-db", "mariadb-server")
 	dir := t.TempDir()
 	d := newDatabase(t)
 	data, users := filepath.Join(dir, "data"), filepath.Join(dir, "users.sql")
-	write(t, users, fmt.Sprintf("CREATE USER '%s'@'%%' IDENTIFIED BY '%s';\nGRANT ALL PRIVILEGES ON *.* TO '%[1]s'@'%%' WITH GRANT OPTION;\n", d.Username, d.Password))
+	writeFile(t, users, fmt.Sprintf("CREATE USER '%s'@'%%' IDENTIFIED BY '%s';\nGRANT ALL PRIVILEGES ON *.* TO '%[1]s'@'%%' WITH GRANT OPTION;\n", d.Username, d.Password))
 	args := []string{"--no-defaults", "--datadir=" + data}
 	if os.Geteuid() == 0 {
-		args = append(args, "--user=root") // it refuses to run as root unless it is told to
+		args = append(args, "--user=root") // MariaDB refuses to run as root without this flag
 	}
 	if out, err := exec.Command(install, append(args, "--skip-test-db", "--auth-root-authentication-method=normal")...).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", install, err, out)
 	}
 	d.start(t, "", exec.Command(daemon, append(args, "--bind-address="+d.Host, fmt.Sprintf("--port=%d", d.Port), "--init-file="+users,
-		"--socket=s", // below its data: the path of a socket has some 100 bytes at most
+		"--socket=s", // relative to the data directory: socket paths are limited to about 100 bytes
 		"--ssl-cert="+d.cert, "--ssl-key="+d.key, "--skip-log-bin", "--innodb-buffer-pool-size=8M", "--innodb-log-file-size=4M")...))
 	return d
 }

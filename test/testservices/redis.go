@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-// NewRedis runs a Redis until the end of the test. With secure it speaks TLS only.
+// NewRedis runs Redis until the end of the test. If secure is set, it accepts only TLS.
 func NewRedis(t testing.TB, secure bool) *Database {
 	t.Helper()
-	daemon, dir := program(t, "redis-server", "redis-server"), t.TempDir()
+	daemon, dir := findProgram(t, "redis-server", "redis-server"), t.TempDir()
 	d := newDatabase(t)
 	conf := fmt.Sprintf("port %d\n", d.Port)
 	if secure {
 		conf = fmt.Sprintf("port 0\ntls-port %d\ntls-cert-file %s\ntls-key-file %s\ntls-auth-clients no\n", d.Port, d.cert, d.key)
 	}
 	conf += fmt.Sprintf("bind %s\ndir %s\nsave \"\"\nuser default off\nuser %s on >%s ~* &* +@all\n", d.Host, dir, d.Username, d.Password)
-	write(t, filepath.Join(dir, "conf"), conf)
+	writeFile(t, filepath.Join(dir, "conf"), conf)
 	cmd := exec.Command(daemon, "conf")
 	cmd.Dir = dir
 	d.start(t, "PING\r\n", cmd)

@@ -13,9 +13,9 @@ import (
 	"testing"
 )
 
-// server is what they have in common.
+// server is the HTTP server of a fake service.
 type server struct {
-	// URL is where it is, and CA the certificate that it shows, in PEM; "": it does not speak TLS.
+	// URL is the base URL. CA is the server's certificate in PEM, or empty without TLS.
 	URL, CA string
 
 	t      testing.TB
@@ -24,7 +24,7 @@ type server struct {
 	broken http.HandlerFunc
 }
 
-// start runs until the end of the test.
+// start serves h until the end of the test.
 func (s *server) start(t testing.TB, secure bool, h http.Handler) {
 	t.Helper()
 	s.t = t
@@ -39,7 +39,7 @@ func (s *server) start(t testing.TB, secure bool, h http.Handler) {
 		}
 		h.ServeHTTP(w, r)
 	}))
-	hs.Config.ErrorLog = log.New(io.Discard, "", 0) // of clients that do not trust it
+	hs.Config.ErrorLog = log.New(io.Discard, "", 0) // hides expected handshake errors
 	if secure {
 		hs.StartTLS()
 		s.CA = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: hs.Certificate().Raw}))
@@ -50,30 +50,30 @@ func (s *server) start(t testing.TB, secure bool, h http.Handler) {
 	t.Cleanup(hs.Close)
 }
 
-// Break makes it answer by h; nil: as it should again.
+// Break makes h handle all requests. A nil h restores normal behavior.
 func (s *server) Break(h http.HandlerFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.broken = h
 }
 
-// Calls is how often it was asked.
+// Calls returns the number of requests received.
 func (s *server) Calls() int { return int(s.calls.Load()) }
 
-func answer(w http.ResponseWriter, status int, body any) {
+func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(body) // whoever has gone does not read it
+	json.NewEncoder(w).Encode(body) // the client may have disconnected
 }
 
-// Failure is a way in which a server can fail, and a part of what is said of it.
+// Failure is a faulty handler, and a substring of the error that the client should report.
 type Failure struct {
 	Handler http.HandlerFunc
 	Text    string
 }
 
-// Failures are those that any server can have, by name. What they answer holds the text "s3cret".
-// The slow one answers when the client has gone.
+// Failures returns generic HTTP failures by name. Their responses contain "s3cret", so that tests
+// can detect leaks. The slow handler blocks until the client disconnects.
 func Failures() map[string]Failure {
 	return map[string]Failure{
 		"500":       {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "s3cret", http.StatusInternalServerError) }, "status 500"},
@@ -82,7 +82,7 @@ func Failures() map[string]Failure {
 			io.WriteString(w, `"`+strings.Repeat("s3cret", 1<<19)+`"`)
 		}, "more than"},
 		"slow": {func(_ http.ResponseWriter, r *http.Request) {
-			io.Copy(io.Discard, r.Body) // until then nobody notices that the client goes
+			io.Copy(io.Discard, r.Body) // net/http detects a disconnect only after the body is read
 			<-r.Context().Done()
 		}, "did not answer in time"},
 		"broken off": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "cannot be reached"},

@@ -26,23 +26,23 @@ import (
 
 // Slapd is a real OpenLDAP server with a few people and groups below dc=example,dc=org.
 type Slapd struct {
-	// URL takes clear text and StartTLS, SecureURL TLS only.
+	// URL accepts clear text and StartTLS. SecureURL accepts only TLS.
 	URL, SecureURL string
-	// Certificate and Key are the server's, in PEM. The certificate is its own authority, and that
-	// of clients.
+	// Certificate and Key are the server's self-signed key pair, in PEM. The certificate is also
+	// the CA for client certificates.
 	Certificate, Key string
-	// Reader may search, and nobody else but the users themselves.
+	// Reader and Password are the credentials of a search account. Anonymous searches are denied.
 	Reader, Password string
 
 	admin, log string
 }
 
-// Strange is the name of a user that means something else wherever it is not escaped. Its password
-// is as that of all people: their uid, and "-pw".
+// Strange is a user name that needs escaping in DNs and filters. As for all users, the password is
+// the uid followed by "-pw".
 const Strange = `eve (*)\, cn=admin+x`
 
-// people is what the directory has: amy is in groups by her DN, bob by his name.
-const people = `dn: dc=example,dc=org
+// baseLDIF holds the base entries and groups. Groups list amy by DN and bob by uid.
+const baseLDIF = `dn: dc=example,dc=org
 objectClass: domain
 dc: example
 
@@ -78,7 +78,7 @@ gidNumber: 1000
 memberUid: bob
 `
 
-const configuration = `include /etc/ldap/schema/core.schema
+const slapdConfig = `include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/nis.schema
 include /etc/ldap/schema/inetorgperson.schema
@@ -99,8 +99,8 @@ access to attrs=userPassword by anonymous auth by * none
 access to * by dn="cn=reader,dc=example,dc=org" read by users read by * none
 `
 
-// NewSlapd starts one on free ports of the loopback interface, until the end of the test. Options
-// are further lines of its configuration. Where it is not installed the test is skipped.
+// NewSlapd runs slapd on loopback until the end of the test. options are additional configuration
+// lines. It skips the test if slapd is not installed.
 func NewSlapd(t testing.TB, options ...string) *Slapd {
 	t.Helper()
 	installed := "/usr/sbin/slapd"
@@ -108,19 +108,19 @@ func NewSlapd(t testing.TB, options ...string) *Slapd {
 		t.Skip("NO SLAPD: LDAP LOGINS AT A REAL DIRECTORY ARE NOT TESTED (install the packages slapd and ldap-utils)")
 	}
 	dir := t.TempDir()
-	// AppArmor lets the installed program read its own folders only; it knows it by its path.
+	// Run a copy: the AppArmor profile of the installed path denies access to the test's files.
 	bin := filepath.Join(dir, "slapd")
 	program, err := os.ReadFile(installed)
 	s := &Slapd{Reader: "cn=reader,dc=example,dc=org", Password: "readers-pw", admin: rand.Text(), log: filepath.Join(dir, "log")}
 	if err == nil {
-		s.Certificate, s.Key, err = certificate()
+		s.Certificate, s.Key, err = selfSignedCertificate()
 	}
 	if err == nil {
 		err = os.Mkdir(filepath.Join(dir, "data"), 0o700)
 	}
-	for name, text := range map[string]string{ // order: each by itself
-		"slapd": string(program), "certificate": s.Certificate, "key": s.Key, "people": people + person("amy") + person("bob") + person(Strange) + odd,
-		"conf": fmt.Sprintf(configuration, dir, s.admin, strings.Join(options, "\n")),
+	for name, text := range map[string]string{ // order: the files are independent
+		"slapd": string(program), "certificate": s.Certificate, "key": s.Key, "people": baseLDIF + userLDIF("amy") + userLDIF("bob") + userLDIF(Strange) + strangeGroup,
+		"conf": fmt.Sprintf(slapdConfig, dir, s.admin, strings.Join(options, "\n")),
 	} {
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700)
@@ -133,29 +133,29 @@ func NewSlapd(t testing.TB, options ...string) *Slapd {
 	if out, err := exec.Command(bin, "-Tadd", "-f", conf, "-l", filepath.Join(dir, "people")).CombinedOutput(); err != nil {
 		t.Fatalf("filling the directory: %v\n%s", err, out)
 	}
-	for range 5 { // somebody else may take a port that was free
+	for range 5 { // another process may take a port before slapd binds it
 		if s.start(t, bin, conf) {
 			return s
 		}
 	}
-	said, _ := os.ReadFile(s.log) // what there is of it
-	t.Fatalf("slapd does not start:\n%s", said)
+	output, _ := os.ReadFile(s.log) // only for the failure message
+	t.Fatalf("slapd does not start:\n%s", output)
 	return nil
 }
 
-// odd is a group of who has a strange name.
-var odd = "\ndn: cn=odd,ou=groups,dc=example,dc=org\nobjectClass: groupOfNames\ncn: odd\nmember: " + dnOf(Strange) + "\n"
+// strangeGroup is a group with the member Strange.
+var strangeGroup = "\ndn: cn=odd,ou=groups,dc=example,dc=org\nobjectClass: groupOfNames\ncn: odd\nmember: " + dnOf(Strange) + "\n"
 
 // dnOf does not use ldap.EscapeDN, which is under test.
 func dnOf(uid string) string {
 	return "uid=" + strings.NewReplacer(`\`, `\5c`, ",", `\2c`, "+", `\2b`, "=", `\3d`).Replace(uid) + ",ou=people,dc=example,dc=org"
 }
 
-func person(uid string) string {
+func userLDIF(uid string) string {
 	return fmt.Sprintf("\ndn: %s\nobjectClass: inetOrgPerson\nuid: %s\ncn: %[2]s\nsn: x\nuserPassword: %[2]s-pw\n", dnOf(uid), uid)
 }
 
-// start reports whether it runs.
+// start starts slapd and reports whether it accepts connections.
 func (s *Slapd) start(t testing.TB, bin, conf string) bool {
 	plain, secure := freeAddress(t), freeAddress(t)
 	s.URL, s.SecureURL = "ldap://"+plain, "ldaps://"+secure
@@ -171,7 +171,7 @@ func (s *Slapd) start(t testing.TB, bin, conf string) bool {
 	}
 	ended := make(chan struct{})
 	go func() {
-		cmd.Wait() // that it was ended is no news
+		cmd.Wait() // the exit status is irrelevant
 		close(ended)
 	}()
 	stop := func() {
@@ -194,7 +194,7 @@ func (s *Slapd) start(t testing.TB, bin, conf string) bool {
 			t.Cleanup(stop)
 			return true
 		}
-		time.Sleep(10 * time.Millisecond) // until the next look
+		time.Sleep(10 * time.Millisecond) // polling interval
 	}
 	stop()
 	return false
@@ -208,7 +208,7 @@ func freeAddress(t testing.TB) string {
 	return fmt.Sprintf("127.0.0.1:%d", p)
 }
 
-// Change does something to the directory as its administrator.
+// Change calls do with a connection that is bound as the administrator.
 func (s *Slapd) Change(t testing.TB, do func(*ldap.Conn) error) {
 	t.Helper()
 	c, err := ldap.DialURL(s.URL)
@@ -224,8 +224,8 @@ func (s *Slapd) Change(t testing.TB, do func(*ldap.Conn) error) {
 	}
 }
 
-// certificate makes one for 127.0.0.1 that has signed itself.
-func certificate() (cert, key string, err error) {
+// selfSignedCertificate returns a certificate for 127.0.0.1 and its key, in PEM.
+func selfSignedCertificate() (cert, key string, err error) {
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return "", "", err

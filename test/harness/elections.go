@@ -5,24 +5,24 @@ import (
 	"testing"
 )
 
-// terms checks in every test that no term has two leaders (Election Safety in the Raft paper).
-type terms struct {
+// elections checks in every test that no term has two leaders (Election Safety in the Raft paper).
+type elections struct {
 	t testing.TB
 
 	mu  sync.Mutex
 	won map[uint64]string // the node that was elected, by term
 }
 
-// ForgetElections is for a test that takes all running nodes back to an earlier time: their next
-// leader may have a term that another node had then.
+// ForgetElections clears the recorded elections. A test calls it when it rolls all running nodes
+// back to an earlier state, because terms can then repeat with other leaders.
 func (c *Cluster) ForgetElections() {
-	c.terms.mu.Lock()
-	defer c.terms.mu.Unlock()
-	clear(c.terms.won)
+	c.elections.mu.Lock()
+	defer c.elections.mu.Unlock()
+	clear(c.elections.won)
 }
 
-// note takes the arguments of Raft's message that a node has won an election.
-func (s *terms) note(node string, args []any) {
+// record records an election from the arguments of Raft's "election won" log message.
+func (s *elections) record(node string, args []any) {
 	for i := 0; i+1 < len(args); i += 2 {
 		term, ok := args[i+1].(uint64)
 		if args[i] != "term" || !ok {
