@@ -135,7 +135,7 @@ func TestTidy(t *testing.T) {
 	w := newTestMount(t)
 	w.role(values{})
 	kept := w.Write("role/r/secret-id", values{"ttl": time.Hour})["secret_id"].(string)
-	for range tidyMost + 5 {
+	for range tidyLimit + 5 {
 		w.Write("role/r/secret-id", values{"ttl": time.Minute})
 	}
 	w.Now = w.Now.Add(time.Minute)
@@ -335,7 +335,7 @@ func TestSecretIDRefusals(t *testing.T) {
 func TestMetadata(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{`{"k":"v","l":"w"}`, "k=v, l = w", "eyJrIjoidiIsImwiOiJ3In0="} {
-		if m, err := metadata(text); err != nil || len(m) != 2 || m["k"] != "v" || m["l"] != "w" {
+		if m, err := parseMetadata(text); err != nil || len(m) != 2 || m["k"] != "v" || m["l"] != "w" {
 			t.Errorf("%q: %v %v", text, m, err)
 		}
 	}

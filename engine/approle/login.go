@@ -12,39 +12,45 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-const wrong = "invalid role or secret ID"
+const invalidCredentials = "invalid role or secret ID"
 
-// nobody is the role of a role ID that nobody has: its secret ID is looked for as that of every
-// other.
-var nobody = &role{name: "-", Key: make([]byte, 32)}
+// dummyRole stands in for the role of an unknown role ID, so that the login does the same work as
+// for a known one.
+var dummyRole = &role{name: "-", Key: make([]byte, 32)}
 
-// login checks a role ID and a secret ID, and takes one use of the latter. A role ID that nobody
-// has is answered, and counted, as a wrong secret ID.
+// login checks a role ID and a secret ID, and consumes one use of the secret ID. An unknown role ID
+// gets the same response as a wrong secret ID, and counts toward lockout in the same way.
 func login(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	id := strings.TrimSpace(rq.Text("role_id"))
 	switch {
 	case id == "":
 		return nil, engine.Invalid("missing role_id")
-	case len(id) > lockout.MaxAlias, len(rq.Text("secret_id")) > maxSecret:
-		return nil, &engine.Denied{Text: wrong} // there is none so long
+	case len(id) > lockout.MaxAlias, len(rq.Text("secret_id")) > maxSecretID:
+		return nil, &engine.Denied{Text: invalidCredentials} // too long to be valid
 	case rq.Locked(id):
 		return nil, engine.ErrForbidden
 	}
-	r, err := byRoleID(rq, id)
+	r, err := findByRoleID(rq, id)
 	if err != nil {
 		return nil, err
 	}
-	s := new(secret)
-	if !r.Unbound {
-		if s, err = proof(rq, r, id); err != nil {
+	s := new(secretEntry)
+	if !r.NoSecretID {
+		if s, err = authenticate(rq, r, id); err != nil {
 			return nil, err
 		}
 	}
 	if !engine.AddressAllowed(r.SecretCIDRs, rq.Client.Address) {
-		return nil, elsewhere(rq, "role")
+		return nil, addressError(rq, "role")
 	}
+	return r.loginResponse(s)
+}
+
+// loginResponse builds the login. Token CIDRs of the secret ID override those of the role.
+func (r *role) loginResponse(s *secretEntry) (*engine.Response, error) {
 	params := r.TokenParams
 	if len(s.TokenCIDRs) > 0 {
+		var err error
 		if params.BoundCIDRs, err = engine.ParseCIDRs(s.TokenCIDRs); err != nil {
 			return nil, err
 		}
@@ -57,73 +63,79 @@ func login(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	return &engine.Response{Login: &engine.Login{TokenParams: params, Alias: r.ID, Metadata: meta, Data: r.name}}, nil
 }
 
-// byRoleID loads the role with a role ID, or nobody.
-func byRoleID(rq *engine.Request, id string) (*role, error) {
+// findByRoleID loads the role with the given role ID. It returns dummyRole if there is none.
+func findByRoleID(rq *engine.Request, id string) (*role, error) {
 	name, ok := rq.Storage.Find(roleIDKey(id))
 	if !ok {
-		name = []byte(nobody.name)
+		name = []byte(dummyRole.name)
 	}
-	r, err := load(rq.Storage, string(name))
+	r, err := loadRole(rq.Storage, string(name))
 	if err == nil && r == nil {
-		r = nobody
+		r = dummyRole
 	}
 	return r, err
 }
 
-// proof checks the secret ID that was sent, and takes one use of it.
-func proof(rq *engine.Request, r *role, id string) (*secret, error) {
+// authenticate validates the secret ID of the request and consumes one use of it.
+func authenticate(rq *engine.Request, r *role, id string) (*secretEntry, error) {
 	text := strings.TrimSpace(rq.Text("secret_id"))
-	if text == "" { // also for nobody
+	if text == "" { // the same error for dummyRole
 		return nil, engine.Invalid("missing secret_id")
 	}
-	sum := r.sum(text)
-	s, err := r.secretAt(rq, sum)
+	sum := r.hashSecret(text)
+	s, err := r.loadSecret(rq, sum)
 	switch {
 	case err != nil:
 		return nil, err
-	case s == nil && random(text):
-		return nil, &engine.Denied{Alias: id, Text: wrong, Uncounted: true}
+	case s == nil && looksGenerated(text):
+		return nil, &engine.Denied{Alias: id, Text: invalidCredentials, Uncounted: true}
 	case s == nil:
-		return nil, &engine.Denied{Alias: id, Text: wrong}
+		return nil, &engine.Denied{Alias: id, Text: invalidCredentials}
 	case !engine.CIDRsWithin(s.CIDRs, r.SecretCIDRs):
-		return nil, notInside(s.CIDRs, r.SecretCIDRs)
+		return nil, notSubsetError(s.CIDRs, r.SecretCIDRs)
 	case !engine.CIDRsWithin(s.TokenCIDRs, r.BoundCIDRs):
-		return nil, notInside(s.TokenCIDRs, r.BoundCIDRs)
+		return nil, notSubsetError(s.TokenCIDRs, r.BoundCIDRs)
 	case !engine.AddressAllowed(s.CIDRs, rq.Client.Address):
-		return nil, elsewhere(rq, "secret ID")
+		return nil, addressError(rq, "secret ID")
 	}
-	switch s.Uses {
-	case 0:
-	case 1:
-		r.drop(rq.Storage, sum, s)
-	default:
-		s.Uses--
-		s.Updated = rq.Now
-		err = rq.Storage.Save(r.secretKey(sum), s)
-	}
-	return s, err
+	return s, r.consumeUse(rq, sum, s)
 }
 
-// randomID is the form of the secret IDs that Grove mints.
-var randomID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+// consumeUse decrements the uses of a limited secret ID, and deletes it after the last one.
+func (r *role) consumeUse(rq *engine.Request, sum string, s *secretEntry) error {
+	switch s.Uses {
+	case 0:
+		return nil
+	case 1:
+		r.deleteSecret(rq.Storage, sum, s)
+		return nil
+	}
+	s.Uses--
+	s.Updated = rq.Now
+	return rq.Storage.Save(r.secretKey(sum), s)
+}
 
-// random reports whether a secret ID may have been minted. Nobody guesses one of these, and
-// failures with them do not count: they come from clients whose secret ID is spent, and would lock
-// out all others of the role.
-func random(text string) bool { return randomID.MatchString(text) }
+// generatedID matches the format of the secret IDs that Grove generates.
+var generatedID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// elsewhere refuses a client for where it is. No use is taken.
-func elsewhere(rq *engine.Request, what string) error {
+// looksGenerated reports whether text has the format of a generated secret ID. Such IDs cannot be
+// guessed, so failed logins with them do not count toward lockout. They come from clients with a
+// used-up secret ID, which would otherwise lock out all other clients of the role.
+func looksGenerated(text string) bool { return generatedID.MatchString(text) }
+
+// addressError reports that the client's address is outside the CIDRs of a role or secret ID. The
+// failed login consumes no use.
+func addressError(rq *engine.Request, owner string) error {
 	host, _, err := net.SplitHostPort(rq.Client.Address)
 	if err != nil {
 		host = rq.Client.Address
 	}
-	return engine.Invalid("source address %q unauthorized by CIDR restrictions on the %s", host, what)
+	return engine.Invalid("source address %q unauthorized by CIDR restrictions on the %s", host, owner)
 }
 
-// Renew implements engine.Method: the role must be there, and its TTLs hold.
+// Renew implements engine.Method. The role must still exist, and its current TTLs apply.
 func (method) Renew(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
-	r, err := load(rq.Storage, rec.Login.Data)
+	r, err := loadRole(rq.Storage, rec.Login.Data)
 	if err == nil && r == nil {
 		err = engine.Invalid("role %q does not exist during renewal", rec.Login.Data)
 	}

@@ -23,8 +23,8 @@ func (w *testMount) denied(v values) string {
 	w.Helper()
 	_, err := w.Do(engine.Write, "login", v)
 	var d *engine.Denied
-	if !errors.As(err, &d) || d.Text != wrong {
-		w.Fatalf("login %v: got %v, want %q", v, err, wrong)
+	if !errors.As(err, &d) || d.Text != invalidCredentials {
+		w.Fatalf("login %v: got %v, want %q", v, err, invalidCredentials)
 	}
 	if d.Uncounted {
 		return ""

@@ -13,13 +13,13 @@ import (
 	"github.com/tokengrove/grove/fsm/lockout"
 )
 
-// role is what is stored of one.
+// role is the stored form of a role.
 type role struct {
 	engine.TokenParams
-	Old         engine.DeprecatedParams `json:"old,omitzero"`
+	Deprecated  engine.DeprecatedParams `json:"old,omitzero"`
 	ID          string                  `json:"role_id"`
-	Key         []byte                  `json:"hmac_key"` // of the HMACs of its secret IDs
-	Unbound     bool                    `json:"unbound,omitempty"`
+	Key         []byte                  `json:"hmac_key"` // the HMAC key for secret IDs
+	NoSecretID  bool                    `json:"unbound,omitempty"`
 	SecretUses  uint32                  `json:"secret_id_num_uses,omitempty"`
 	SecretTTL   time.Duration           `json:"secret_id_ttl,omitempty"`
 	SecretCIDRs []string                `json:"secret_id_bound_cidrs,omitempty"`
@@ -27,17 +27,17 @@ type role struct {
 	name        string
 }
 
-func nameOf(rq *engine.Request) string { return strings.ToLower(rq.Text("role_name")) }
+func roleName(rq *engine.Request) string { return strings.ToLower(rq.Text("role_name")) }
 
-// roleIDKey is where the name of the role with a role ID is. Role IDs are chosen freely, keys are
-// not.
+// roleIDKey returns the storage key that maps a role ID to its role's name. The ID is hashed
+// because it may be any string, while keys are restricted.
 func roleIDKey(id string) string {
 	h := sha256.Sum256([]byte(id))
 	return "role_id/" + hex.EncodeToString(h[:])
 }
 
-// load reads a role; nil if there is none.
-func load(tx *engine.Tx, name string) (*role, error) {
+// loadRole returns the named role, or nil if it does not exist.
+func loadRole(tx *engine.Tx, name string) (*role, error) {
 	r := &role{name: name}
 	ok, err := tx.Load("role/"+name, r)
 	if err != nil || !ok {
@@ -46,19 +46,19 @@ func load(tx *engine.Tx, name string) (*role, error) {
 	return r, nil
 }
 
-// named loads the role that a path needs.
-func named(rq *engine.Request) (*role, error) {
-	r, err := load(rq.Storage, nameOf(rq))
+// requireRole loads the role named in the request path and fails if it does not exist.
+func requireRole(rq *engine.Request) (*role, error) {
+	r, err := loadRole(rq.Storage, roleName(rq))
 	if err == nil && r == nil {
-		err = engine.Missing("role %q does not exist", nameOf(rq))
+		err = engine.Missing("role %q does not exist", roleName(rq))
 	}
 	return r, err
 }
 
 func (r *role) save(rq *engine.Request) error { return rq.Storage.Save("role/"+r.name, r) }
 
-func exists(rq *engine.Request) bool {
-	_, ok := rq.Storage.Find("role/" + nameOf(rq))
+func roleExists(rq *engine.Request) bool {
+	_, ok := rq.Storage.Find("role/" + roleName(rq))
 	return ok
 }
 
@@ -67,7 +67,7 @@ func listRoles(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 }
 
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	r, err := load(rq.Storage, nameOf(rq))
+	r, err := loadRole(rq.Storage, roleName(rq))
 	if err == nil && r == nil {
 		err = engine.ErrNotFound
 	}
@@ -79,17 +79,17 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 
 func (r *role) show() map[string]any {
 	data := map[string]any{
-		"bind_secret_id": !r.Unbound, "local_secret_ids": r.Local, "secret_id_bound_cidrs": r.SecretCIDRs,
+		"bind_secret_id": !r.NoSecretID, "local_secret_ids": r.Local, "secret_id_bound_cidrs": r.SecretCIDRs,
 		"secret_id_num_uses": r.SecretUses, "secret_id_ttl": engine.Whole(r.SecretTTL),
 	}
 	r.Show(data)
-	r.Old.Show(data)
+	r.Deprecated.Show(data)
 	return data
 }
 
 // deleteRole deletes a role with all its secret IDs.
 func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	r, err := load(rq.Storage, nameOf(rq))
+	r, err := loadRole(rq.Storage, roleName(rq))
 	if err != nil || r == nil {
 		return nil, err
 	}
@@ -100,9 +100,9 @@ func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	return nil, nil
 }
 
-// writeRole makes or changes a role.
+// writeRole creates or updates a role.
 func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	r, err := load(rq.Storage, nameOf(rq))
+	r, err := loadRole(rq.Storage, roleName(rq))
 	if err != nil {
 		return nil, err
 	}
@@ -122,34 +122,38 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 			return nil, engine.Invalid("invalid role_id supplied, or failed to generate a role_id")
 		}
 	}
-	if err := r.identify(rq, id); err != nil {
+	if err := r.setRoleID(rq, id); err != nil {
 		return nil, err
 	}
-	if err := r.take(rq.Values, rq.Mount.MaxTTL); err != nil {
+	if err := r.applyFields(rq.Values, rq.Mount.MaxTTL); err != nil {
 		return nil, err
 	}
-	rs := &engine.Response{}
-	if kind, ok := strings.CutPrefix(rq.Text("token_type"), "default-"); ok {
-		rs.Warnings = append(rs.Warnings, fmt.Sprintf("default-%s has no useful meaning; adjusting to %[1]s", kind))
-	}
-	if r.MaxTTL > rq.Mount.MaxTTL {
-		rs.Warnings = append(rs.Warnings, "token_max_ttl is greater than the backend mount's maximum TTL value; issued tokens' max TTL value will be truncated")
-	}
-	return rs, r.save(rq)
+	return &engine.Response{Warnings: r.warnings(rq)}, r.save(rq)
 }
 
-// newRole makes a role and a role ID for it.
-func newRole(rq *engine.Request) (*role, string, error) {
-	r := &role{name: nameOf(rq), Key: make([]byte, 32), Local: rq.Boolean("local_secret_ids")}
-	if _, err := io.ReadFull(rq.Rand, r.Key); err != nil {
-		return nil, "", fmt.Errorf("random bytes: %w", err)
+// warnings describes the settings that do not take effect as written.
+func (r *role) warnings(rq *engine.Request) (all []string) {
+	if kind, ok := strings.CutPrefix(rq.Text("token_type"), "default-"); ok {
+		all = append(all, fmt.Sprintf("default-%s has no useful meaning; adjusting to %[1]s", kind))
 	}
-	id, err := uuid(rq.Rand)
+	if r.MaxTTL > rq.Mount.MaxTTL {
+		all = append(all, "token_max_ttl is greater than the backend mount's maximum TTL value; issued tokens' max TTL value will be truncated")
+	}
+	return all
+}
+
+// newRole returns a role with a new HMAC key, and a random role ID for it.
+func newRole(rq *engine.Request) (*role, string, error) {
+	r := &role{name: roleName(rq), Key: make([]byte, 32), Local: rq.Boolean("local_secret_ids")}
+	if _, err := io.ReadFull(rq.Rand, r.Key); err != nil {
+		return nil, "", fmt.Errorf("reading random bytes: %w", err)
+	}
+	id, err := newUUID(rq.Rand)
 	return r, id, err
 }
 
-// identify gives a role its role ID, which no other role may have.
-func (r *role) identify(rq *engine.Request, id string) error {
+// setRoleID assigns a role ID, which must be unique in the mount, and updates the index.
+func (r *role) setRoleID(rq *engine.Request, id string) error {
 	if id == r.ID {
 		return nil
 	}
@@ -167,38 +171,38 @@ func (r *role) identify(rq *engine.Request, id string) error {
 	return nil
 }
 
-// take changes what was sent. longest is the mount's longest TTL.
-func (r *role) take(v engine.Values, longest time.Duration) error {
+// applyFields validates and applies the fields that are present in v.
+func (r *role) applyFields(v engine.Values, maxTTL time.Duration) error {
 	if err := r.Update(v); err != nil {
 		return err
 	}
-	if err := r.Old.Update(v, &r.TokenParams); err != nil {
+	if err := r.Deprecated.Update(v, &r.TokenParams); err != nil {
 		return err
 	}
-	if r.Old.Period > longest { // a token_period is bounded when it is used
-		return tooLong(r.Old.Period, longest)
+	if r.Deprecated.Period > maxTTL { // token_period is capped at login instead
+		return periodTooLongError(r.Deprecated.Period, maxTTL)
 	}
 	if v.Has("bind_secret_id") {
-		r.Unbound = !v.Boolean("bind_secret_id")
+		r.NoSecretID = !v.Boolean("bind_secret_id")
 	}
-	if err := r.takeSecrets(v); err != nil {
+	if err := r.applySecretIDFields(v); err != nil {
 		return err
 	}
-	if r.Unbound && len(r.SecretCIDRs) == 0 && len(r.BoundCIDRs) == 0 {
+	if r.NoSecretID && len(r.SecretCIDRs) == 0 && len(r.BoundCIDRs) == 0 {
 		return engine.Invalid("at least one constraint should be enabled on the role: bind_secret_id, secret_id_bound_cidrs or token_bound_cidrs")
 	}
 	return nil
 }
 
-func tooLong(period, longest time.Duration) error {
-	return engine.Invalid("period of %q is greater than the backend's maximum lease TTL of %q", period, longest)
+func periodTooLongError(period, maxTTL time.Duration) error {
+	return engine.Invalid("period of %q is greater than the backend's maximum lease TTL of %q", period, maxTTL)
 }
 
-// takeSecrets takes what a role says of its secret IDs.
-func (r *role) takeSecrets(v engine.Values) error {
+// applySecretIDFields applies the fields that restrict the role's secret IDs.
+func (r *role) applySecretIDFields(v engine.Values) error {
 	for _, name := range []string{"bound_cidr_list", "secret_id_bound_cidrs"} {
 		if v.Has(name) {
-			cidrs, err := cidrList(v.Strings(name))
+			cidrs, err := parseCIDRList(v.Strings(name))
 			if err != nil {
 				return err
 			}
@@ -206,7 +210,7 @@ func (r *role) takeSecrets(v engine.Values) error {
 		}
 	}
 	if v.Has("secret_id_num_uses") {
-		n, err := uses("secret_id_num_uses", v.Integer("secret_id_num_uses"))
+		n, err := parseUses("secret_id_num_uses", v.Integer("secret_id_num_uses"))
 		if err != nil {
 			return err
 		}
@@ -216,8 +220,9 @@ func (r *role) takeSecrets(v engine.Values) error {
 	return nil
 }
 
-// cidrList checks prefixes and keeps them as they were spelled; none are nil.
-func cidrList(in []string) ([]string, error) {
+// parseCIDRList validates CIDRs and returns them trimmed and in lower case, but otherwise as
+// written. An empty list yields nil.
+func parseCIDRList(in []string) ([]string, error) {
 	var out []string
 	for _, c := range in {
 		out = append(out, strings.ToLower(strings.TrimSpace(c)))
@@ -228,14 +233,14 @@ func cidrList(in []string) ([]string, error) {
 	return out, nil
 }
 
-// uses checks how often something may be used.
-func uses(name string, n int64) (uint32, error) {
-	const most = 1<<31 - 1
+// parseUses validates the use count n of the named field.
+func parseUses(name string, n int64) (uint32, error) {
+	const maxUses = 1<<31 - 1
 	switch {
 	case n < 0:
 		return 0, engine.Invalid("%s cannot be negative", name)
-	case n > most:
-		return 0, engine.Invalid("field %s: at most %d uses can be counted", name, most)
+	case n > maxUses:
+		return 0, engine.Invalid("field %s: at most %d uses are allowed", name, maxUses)
 	}
 	return uint32(n), nil
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// subPath is a part of a role that can be read, written and reset by itself. The first field is the
-// one that a reset sets to what a new role has.
-type subPath struct {
+// fieldPath is a path below a role that reads, writes or resets a single setting. A DELETE sets the
+// first of its fields to the value of reset.
+type fieldPath struct {
 	name   string
 	fields []string
-	reset  any // nil: it can not be
+	reset  any // nil if the path does not support DELETE
 }
 
-var subPaths = []subPath{
+var fieldPaths = []fieldPath{
 	{"role-id", []string{"role_id"}, nil},
 	{"local-secret-ids", []string{"local_secret_ids"}, nil},
 	{"bind-secret-id", []string{"bind_secret_id"}, true},
@@ -34,7 +34,7 @@ var subPaths = []subPath{
 	{"token-bound-cidrs", []string{"token_bound_cidrs"}, []string{}},
 }
 
-func (s subPath) ops() ops {
+func (s fieldPath) ops() ops {
 	out := ops{engine.Read: s.read}
 	if s.name != "local-secret-ids" {
 		out[engine.Write] = s.write
@@ -45,8 +45,8 @@ func (s subPath) ops() ops {
 	return out
 }
 
-func (s subPath) read(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	r, err := load(rq.Storage, nameOf(rq))
+func (s fieldPath) read(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	r, err := loadRole(rq.Storage, roleName(rq))
 	if err == nil && r == nil {
 		err = engine.ErrNotFound
 	}
@@ -54,7 +54,7 @@ func (s subPath) read(_ context.Context, rq *engine.Request) (*engine.Response, 
 		return nil, err
 	}
 	all, data := r.show(), map[string]any{}
-	// none are null here
+	// On these paths an empty CIDR list is rendered as null.
 	all["role_id"], all["bound_cidr_list"], all["token_bound_cidrs"] = r.ID, r.SecretCIDRs, r.BoundCIDRs
 	for _, name := range s.fields {
 		if v, ok := all[name]; ok {
@@ -68,53 +68,61 @@ func (s subPath) read(_ context.Context, rq *engine.Request) (*engine.Response, 
 	return rs, nil
 }
 
-func (s subPath) write(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	r, err := load(rq.Storage, nameOf(rq))
+func (s fieldPath) write(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	r, err := loadRole(rq.Storage, roleName(rq))
 	if err == nil && r == nil {
-		err = engine.Missing("unsupported path: role %q does not exist", nameOf(rq))
+		err = engine.Missing("unsupported path: role %q does not exist", roleName(rq))
 	}
 	if err != nil {
 		return nil, err
 	}
 	if !slices.ContainsFunc(s.fields, rq.Has) {
 		if strings.Contains(s.name, "cidr") {
-			return nil, nil // no error there, as in the reference
+			return nil, nil // Vault accepts an empty write on the CIDR paths
 		}
 		return nil, engine.Invalid("missing %s", s.fields[len(s.fields)-1])
 	}
-	if rq.Has("role_id") {
-		id := strings.TrimSpace(rq.Text("role_id"))
-		if id == "" {
-			return nil, engine.Invalid("missing role_id")
-		}
-		if err := r.identify(rq, id); err != nil {
-			return nil, err
-		}
-	}
-	v := maps.Clone(rq.Values)
-	if err := s.tighten(v, r); err != nil {
+	if err := s.apply(rq, r); err != nil {
 		return nil, err
-	}
-	if err := r.take(v, rq.Mount.MaxTTL); err != nil {
-		return nil, err
-	}
-	if s.name == "period" && r.Period > rq.Mount.MaxTTL {
-		return nil, tooLong(r.Period, rq.Mount.MaxTTL)
 	}
 	return nil, r.save(rq)
 }
 
-// tighten does what is done to a part only when it is written by itself: policies are tidied, and
-// an address list cannot be emptied, which is what deleting is for. A TTL that does not fit the
-// other one is refused in words of its own.
-func (s subPath) tighten(v engine.Values, r *role) error {
+// apply validates the request's value and sets it in r.
+func (s fieldPath) apply(rq *engine.Request, r *role) error {
+	if rq.Has("role_id") {
+		id := strings.TrimSpace(rq.Text("role_id"))
+		if id == "" {
+			return engine.Invalid("missing role_id")
+		}
+		if err := r.setRoleID(rq, id); err != nil {
+			return err
+		}
+	}
+	v := maps.Clone(rq.Values)
+	if err := s.applyPathRules(v, r); err != nil {
+		return err
+	}
+	if err := r.applyFields(v, rq.Mount.MaxTTL); err != nil {
+		return err
+	}
+	if s.name == "period" && r.Period > rq.Mount.MaxTTL {
+		return periodTooLongError(r.Period, rq.Mount.MaxTTL)
+	}
+	return nil
+}
+
+// applyPathRules applies the rules that hold on a field's own path but not on the role's path.
+// Policies are normalized, conflicting TTLs have different error texts, and a CIDR list for secret
+// IDs can only be cleared with DELETE.
+func (s fieldPath) applyPathRules(v engine.Values, r *role) error {
 	switch s.name {
 	case "token-ttl":
 		if r.MaxTTL > 0 && v.Seconds("token_ttl") > r.MaxTTL {
 			return engine.Invalid("token_ttl should not be greater than token_max_ttl")
 		}
 	case "token-max-ttl":
-		if longest := v.Seconds("token_max_ttl"); longest > 0 && r.TTL > longest {
+		if maxTTL := v.Seconds("token_max_ttl"); maxTTL > 0 && r.TTL > maxTTL {
 			return engine.Invalid("token_max_ttl should be greater than or equal to token_ttl")
 		}
 	case "policies":
@@ -129,13 +137,13 @@ func (s subPath) tighten(v engine.Values, r *role) error {
 	return nil
 }
 
-// delete resets the part. Of a role that is not there, it is reset already.
-func (s subPath) delete(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	r, err := load(rq.Storage, nameOf(rq))
+// delete resets the setting to its default. It also succeeds if the role does not exist.
+func (s fieldPath) delete(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	r, err := loadRole(rq.Storage, roleName(rq))
 	if err != nil || r == nil {
 		return nil, err
 	}
-	if err := r.take(engine.Values{s.fields[0]: s.reset}, rq.Mount.MaxTTL); err != nil {
+	if err := r.applyFields(engine.Values{s.fields[0]: s.reset}, rq.Mount.MaxTTL); err != nil {
 		return nil, err
 	}
 	return nil, r.save(rq)

@@ -1,16 +1,19 @@
-// Package cert is the login method of TLS client certificates: an entry says which authorities, or
-// which certificates themselves, it trusts, and what must be in a certificate for it to log in.
+// Package cert implements Vault's login method for TLS client certificates. An entry trusts either
+// CAs or individual (pinned) certificates, and lists constraints that the client's certificate must
+// satisfy.
 //
-// A certificate is verified against all that the mount trusts, whichever entry the client names,
-// and only then do entries count: neither answer nor time tells which names there are. Storage:
+// A login first verifies the certificate against all entries of the mount, even if the client names
+// one. So neither the response nor its timing reveals which entry names exist.
 //
-//	config       whether a renewal needs the certificate again
-//	cert/NAME    an entry; names are lower case
-//	crl/NAME     the revoked serial numbers of a list, each of serialSize bytes, sorted
+// Storage:
 //
-// Each login therefore reads all entries and lists, at about 50 µs for each. OCSP responders are
-// asked at every login: a cache would admit a revoked certificate for as long as the last answer is
-// valid. CRLs are written by operators and not fetched, which one node would have to do on time.
+//	config     whether a renewal needs the certificate again
+//	cert/NAME  an entry; names are lower case
+//	crl/NAME   the sorted serial numbers of a CRL, serialSize bytes each
+//
+// Each login reads all entries and CRLs, at about 50 µs each. OCSP responses are not cached,
+// because a cache would accept a revoked certificate until the cached response expires. Operators
+// upload CRLs. Grove does not fetch them, because one node would have to do that on a schedule.
 package cert
 
 import (
@@ -20,15 +23,14 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// method implements engine.Method. Of requests it keeps nothing but how many wait for OCSP
-// responders.
+// method implements engine.Method. Its only state is the number of OCSP queries in flight.
 type method struct {
 	responders remote.Semaphore
-	wait       time.Duration // for all responders, retries included
+	timeout    time.Duration // for all responders, retries included
 }
 
-// New returns the method.
-func New() engine.Method { return method{remote.NewSemaphore(), statusWait} }
+// New returns the certificate login method.
+func New() engine.Method { return method{remote.NewSemaphore(), ocspTimeout} }
 
 type ops = map[engine.Operation]engine.Handler
 
@@ -36,7 +38,7 @@ var (
 	entryFields = engine.Fields{
 		"certificate": engine.Text, "display_name": engine.Text, "required_extensions": engine.Strings, "allowed_metadata_extensions": engine.Strings,
 		"lease": engine.Seconds, // the oldest name of ttl
-	}.With(allowedFields(), statusFields(), engine.TokenParamFields, engine.DeprecatedFields.Only("policies", "ttl", "max_ttl", "period", "bound_cidrs"))
+	}.With(allowedFields(), ocspFields(), engine.TokenParamFields, engine.DeprecatedFields.Only("policies", "ttl", "max_ttl", "period", "bound_cidrs"))
 	configFields = engine.Fields{"disable_binding": engine.Boolean, "enable_identity_alias_metadata": engine.Boolean, "ocsp_cache_size": engine.Integer}
 )
 

@@ -31,11 +31,11 @@ type testMount struct {
 func newTestMount(t *testing.T, more values) *testMount {
 	t.Helper()
 	m := New().(method)
-	m.wait = time.Minute // for a busy machine
+	m.timeout = time.Minute // for a busy machine
 	w := &testMount{TestMount: enginetest.New(t, m)}
 	w.ca = w.authority("root")
 	v := values{"certificate": w.ca.PEM(), "token_policies": []string{"p"}, "token_ttl": time.Minute}
-	for name, x := range more { // order: a map of them
+	for name, x := range more {
 		v[name] = x
 	}
 	w.Write("certs/web", v)
@@ -251,14 +251,14 @@ func TestEntries(t *testing.T) {
 		return testservices.PEM(w.ca.Issue("x", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{usage} }).Leaf)
 	}
 	for text, v := range map[string]values{
-		"failed to parse certificate: want":          {"certificate": "nonsense"},
-		"failed to parse certificate: block 2":       {"certificate": w.ca.PEM() + w.ca.Revoke()},
-		"should have TLS client authentication":      {"certificate": leaf(x509.ExtKeyUsageServerAuth)},
-		"certificate 2 is none of an authority":      {"certificate": w.ca.PEM() + leaf(x509.ExtKeyUsageClientAuth)},
-		"ocsp_servers_override: \"x\" is no http":    {"ocsp_servers_override": []string{"x"}},
-		"ocsp_ca_certificates: want one or more":     {"ocsp_ca_certificates": "x"},
-		"ocsp_max_retries: 11 is not between 0":      {"ocsp_max_retries": int64(11)},
-		"'token_ttl' cannot be greater than 'token_": {"token_ttl": 72 * time.Hour},
+		"failed to parse certificate: want":           {"certificate": "nonsense"},
+		"failed to parse certificate: block 2":        {"certificate": w.ca.PEM() + w.ca.Revoke()},
+		"should have TLS client authentication":       {"certificate": leaf(x509.ExtKeyUsageServerAuth)},
+		"certificate 2 is not a CA":                   {"certificate": w.ca.PEM() + leaf(x509.ExtKeyUsageClientAuth)},
+		"ocsp_servers_override: \"x\" is not an http": {"ocsp_servers_override": []string{"x"}},
+		"ocsp_ca_certificates: want one or more":      {"ocsp_ca_certificates": "x"},
+		"ocsp_max_retries: 11 is not between 0":       {"ocsp_max_retries": int64(11)},
+		"'token_ttl' cannot be greater than 'token_":  {"token_ttl": 72 * time.Hour},
 	} {
 		w.Refused(fsm.Invalid, text, engine.Write, "certs/web", v)
 	}

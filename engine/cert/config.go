@@ -6,14 +6,14 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// config is what is stored of the mount itself.
+// config is the stored configuration of a mount.
 type config struct {
-	// Unbound: a token is renewed without the certificate that it was issued for.
-	Unbound bool `json:"disable_binding,omitempty"`
-	// AliasMetadata is kept and shown: there are no identities to keep metadata of yet.
+	// DisableBinding allows the renewal of a token without the certificate of its login.
+	DisableBinding bool `json:"disable_binding,omitempty"`
+	// AliasMetadata is stored but has no effect, because Grove has no identity store.
 	AliasMetadata bool `json:"enable_identity_alias_metadata,omitempty"`
-	// StatusCache is kept and shown: every login asks anew.
-	StatusCache int64 `json:"ocsp_cache_size,omitempty"`
+	// OCSPCacheSize is stored but has no effect, because OCSP responses are not cached.
+	OCSPCacheSize int64 `json:"ocsp_cache_size,omitempty"`
 }
 
 const configKey = "config"
@@ -29,7 +29,7 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	if err != nil {
 		return nil, err
 	}
-	return &engine.Response{Data: map[string]any{"disable_binding": c.Unbound, "enable_identity_alias_metadata": c.AliasMetadata, "ocsp_cache_size": c.StatusCache}}, nil
+	return &engine.Response{Data: map[string]any{"disable_binding": c.DisableBinding, "enable_identity_alias_metadata": c.AliasMetadata, "ocsp_cache_size": c.OCSPCacheSize}}, nil
 }
 
 func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -37,14 +37,14 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 	if err != nil {
 		return nil, err
 	}
-	engine.Set(rq.Values, "disable_binding", &c.Unbound)
+	engine.Set(rq.Values, "disable_binding", &c.DisableBinding)
 	engine.Set(rq.Values, "enable_identity_alias_metadata", &c.AliasMetadata)
-	engine.Set(rq.Values, "ocsp_cache_size", &c.StatusCache)
+	engine.Set(rq.Values, "ocsp_cache_size", &c.OCSPCacheSize)
 	rs := &engine.Response{}
 	if c.AliasMetadata {
-		rs.Warnings = append(rs.Warnings, "enable_identity_alias_metadata has no effect yet: there are no identities to keep metadata of")
+		rs.Warnings = append(rs.Warnings, "enable_identity_alias_metadata has no effect: Grove has no identity store")
 	}
-	if c.StatusCache != 0 {
+	if c.OCSPCacheSize != 0 {
 		rs.Warnings = append(rs.Warnings, "ocsp_cache_size has no effect: OCSP responders are asked at every login")
 	}
 	return rs, rq.Storage.Save(configKey, c)

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// serialSize is the longest serial number that RFC 5280 allows.
+	// serialSize is the maximum length of a serial number in bytes (RFC 5280).
 	serialSize = 20
-	// maxRevoked is how many of them fit in one entry of the storage.
+	// maxRevoked is the number of serial numbers that fit in one storage entry.
 	maxRevoked = storage.MaxValue / serialSize
 )
 
@@ -24,13 +24,13 @@ func listCRLs(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	return &engine.Response{Keys: rq.Storage.List("crl/")}, nil
 }
 
-// writeCRL keeps the serial numbers of a list. Its signature and times do not count, as in the
-// reference: whoever may write it says so.
+// writeCRL stores the serial numbers of a CRL. Like Vault, it checks neither the signature nor the
+// validity period: a client with write access to the path is trusted.
 func writeCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	text := rq.Text("crl")
 	switch {
 	case rq.Text("url") != "":
-		return nil, engine.Invalid("url is not supported: write the list itself as crl, again whenever there is a new one")
+		return nil, engine.Invalid("url is not supported: upload the CRL in the crl field, and repeat that whenever it changes")
 	case text == "":
 		return nil, engine.Invalid("one of 'crl' or 'url' must be provided")
 	}
@@ -47,7 +47,7 @@ func writeCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	}
 	serials := make([][]byte, 0, len(list.RevokedCertificateEntries))
 	for _, r := range list.RevokedCertificateEntries {
-		s, ok := serialOf(r.SerialNumber)
+		s, ok := encodeSerial(r.SerialNumber)
 		if !ok {
 			return nil, engine.Invalid("the CRL has a serial number of more than %d bytes, or below zero: %s", serialSize, r.SerialNumber)
 		}
@@ -55,7 +55,7 @@ func writeCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	}
 	slices.SortFunc(serials, bytes.Compare)
 	if _, ok := rq.Storage.Find("crl/" + nameOf(rq)); !ok {
-		if err := room(rq.Storage); err != nil {
+		if err := checkCapacity(rq.Storage); err != nil {
 			return nil, err
 		}
 	}
@@ -63,8 +63,9 @@ func writeCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	return nil, nil
 }
 
-// serialOf is a serial number as lists keep it.
-func serialOf(n *big.Int) ([]byte, bool) {
+// encodeSerial returns the fixed-width stored form of a serial number, or false if n is out of
+// range.
+func encodeSerial(n *big.Int) ([]byte, bool) {
 	if n.Sign() < 0 || n.BitLen() > 8*serialSize {
 		return nil, false
 	}
@@ -74,7 +75,7 @@ func serialOf(n *big.Int) ([]byte, bool) {
 func readCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	list, ok := rq.Storage.Find("crl/" + nameOf(rq))
 	if !ok {
-		return nil, noCRL(rq)
+		return nil, noSuchCRLError(rq)
 	}
 	serials := map[string]any{}
 	for s := range slices.Chunk(list, serialSize) {
@@ -85,30 +86,30 @@ func readCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 
 func deleteCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	if _, ok := rq.Storage.Find("crl/" + nameOf(rq)); !ok {
-		return nil, noCRL(rq)
+		return nil, noSuchCRLError(rq)
 	}
 	rq.Storage.Delete("crl/" + nameOf(rq))
 	return nil, nil
 }
 
-func noCRL(rq *engine.Request) error { return engine.Invalid("no such CRL %s", nameOf(rq)) }
+func noSuchCRLError(rq *engine.Request) error { return engine.Invalid("no such CRL %s", nameOf(rq)) }
 
-// withoutRevoked leaves out the chains with a certificate that any list has, whoever has issued it,
-// as the reference does.
+// withoutRevoked removes the chains that contain a revoked certificate. Like Vault, it compares
+// only serial numbers and ignores the issuer.
 func withoutRevoked(tx *engine.Tx, chains [][]*x509.Certificate) [][]*x509.Certificate {
 	for _, name := range tx.List("crl/") {
 		list, _ := tx.Find("crl/" + name)
 		chains = slices.DeleteFunc(chains, func(chain []*x509.Certificate) bool {
-			return slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return revoked(list, c) })
+			return slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return isRevoked(list, c) })
 		})
 	}
 	return chains
 }
 
-func revoked(list []byte, c *x509.Certificate) bool {
-	serial, ok := serialOf(c.SerialNumber)
+func isRevoked(list []byte, c *x509.Certificate) bool {
+	serial, ok := encodeSerial(c.SerialNumber)
 	if !ok {
-		return false // no list can have it
+		return false // writeCRL rejects such serial numbers
 	}
 	n := len(list) / serialSize
 	_, found := sort.Find(n, func(i int) int { return bytes.Compare(serial, list[i*serialSize:(i+1)*serialSize]) })

@@ -8,25 +8,25 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// entry is what is stored of one.
+// entry is the stored form of certs/NAME: trusted certificates, constraints and token parameters.
 type entry struct {
 	engine.TokenParams
-	Old         engine.DeprecatedParams `json:"old,omitzero"`
+	Deprecated  engine.DeprecatedParams `json:"old,omitzero"`
 	Certificate string                  `json:"certificate"` // PEM, as it was written
 	DisplayName string                  `json:"display_name"`
-	// Allowed are the patterns of each field in names.
+	// Allowed holds the glob patterns of each field in nameConstraints.
 	Allowed map[string][]string `json:"allowed,omitempty"`
-	// Required are "OID:pattern" and "hex:OID:pattern".
+	// Required lists mandatory extensions as "OID:pattern" or "hex:OID:pattern".
 	Required []string `json:"required_extensions,omitempty"`
-	// Metadata are the OIDs of extensions that the token's metadata gets.
-	Metadata []string    `json:"allowed_metadata_extensions,omitempty"`
-	Status   statusCheck `json:"ocsp,omitzero"`
+	// Metadata lists the OIDs of the extensions that are copied into the token's metadata.
+	Metadata []string   `json:"allowed_metadata_extensions,omitempty"`
+	OCSP     ocspConfig `json:"ocsp,omitzero"`
 	name     string
 }
 
 func nameOf(rq *engine.Request) string { return strings.ToLower(rq.Text("name")) }
 
-// loadEntry reads an entry; nil if there is none.
+// loadEntry returns the named entry, or nil if it does not exist.
 func loadEntry(tx *engine.Tx, name string) (*entry, error) {
 	e := &entry{name: name}
 	ok, err := tx.Load("cert/"+name, e)
@@ -54,55 +54,55 @@ func readEntry(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 		return nil, err
 	}
 	data := map[string]any{
-		"certificate": e.Certificate, "display_name": e.DisplayName, "required_extensions": listed(e.Required), "allowed_metadata_extensions": listed(e.Metadata),
+		"certificate": e.Certificate, "display_name": e.DisplayName, "required_extensions": nonNil(e.Required), "allowed_metadata_extensions": nonNil(e.Metadata),
 	}
-	for field := range names { // order: a map of them
-		data[field] = listed(e.Allowed[field])
+	for field := range nameConstraints {
+		data[field] = nonNil(e.Allowed[field])
 	}
 	e.Show(data)
-	e.Old.Show(data)
-	e.Status.show(data)
+	e.Deprecated.Show(data)
+	e.OCSP.show(data)
 	return &engine.Response{Data: data}, nil
 }
 
-// listed is a list that JSON shows as one, also when it is empty.
-func listed(l []string) []string { return append([]string{}, l...) }
+// nonNil returns a copy of l that JSON encodes as [] instead of null when it is empty.
+func nonNil(l []string) []string { return append([]string{}, l...) }
 
-// writeEntry makes or changes an entry.
+// writeEntry creates or updates an entry.
 func writeEntry(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	e, err := loadEntry(rq.Storage, nameOf(rq))
 	if err != nil {
 		return nil, err
 	}
 	if e == nil {
-		if err := room(rq.Storage); err != nil {
+		if err := checkCapacity(rq.Storage); err != nil {
 			return nil, err
 		}
-		e = &entry{name: nameOf(rq), Status: statusCheck{Retries: usualRetries}}
+		e = &entry{name: nameOf(rq), OCSP: ocspConfig{Retries: defaultRetries}}
 	}
 	if err := e.Update(rq.Values); err != nil {
 		return nil, err
 	}
-	if err := e.Old.Update(rq.Values, &e.TokenParams); err != nil {
+	if err := e.Deprecated.Update(rq.Values, &e.TokenParams); err != nil {
 		return nil, err
 	}
 	if !rq.Has("ttl") && !rq.Has("token_ttl") && rq.Has("lease") {
-		e.TTL, e.Old.TTL = rq.Seconds("lease"), rq.Seconds("lease")
+		e.TTL, e.Deprecated.TTL = rq.Seconds("lease"), rq.Seconds("lease")
 	}
 	if err := e.CheckTTLs("ttl should be shorter than max_ttl"); err != nil {
 		return nil, err
 	}
-	if err := e.take(rq.Values); err != nil {
+	if err := e.applyFields(rq.Values); err != nil {
 		return nil, err
 	}
-	if err := e.Status.take(rq.Values); err != nil {
+	if err := e.OCSP.applyFields(rq.Values); err != nil {
 		return nil, err
 	}
 	return &engine.Response{Warnings: e.warnings(&rq.Mount)}, rq.Storage.Save("cert/"+e.name, e)
 }
 
-// take changes what was sent of certificates and what must be in them.
-func (e *entry) take(v engine.Values) error {
+// applyFields validates and applies the certificates and constraints that are present in v.
+func (e *entry) applyFields(v engine.Values) error {
 	engine.Set(v, "certificate", &e.Certificate)
 	engine.Set(v, "display_name", &e.DisplayName)
 	engine.Set(v, "required_extensions", &e.Required)
@@ -110,7 +110,7 @@ func (e *entry) take(v engine.Values) error {
 	if e.DisplayName == "" {
 		e.DisplayName = e.name
 	}
-	for field := range names { // order: each by itself
+	for field := range nameConstraints {
 		if v.Has(field) {
 			if e.Allowed == nil {
 				e.Allowed = map[string][]string{}
@@ -119,7 +119,7 @@ func (e *entry) take(v engine.Values) error {
 		}
 	}
 	for _, text := range e.Required {
-		if _, ok := parseRequirement(text); !ok {
+		if _, ok := parseRequiredExtension(text); !ok {
 			return engine.Invalid("required_extensions: %q is neither OID:PATTERN nor hex:OID:PATTERN", text)
 		}
 	}
@@ -127,16 +127,16 @@ func (e *entry) take(v engine.Values) error {
 	return err
 }
 
-// warnings are those of TTLs that the mount will cut.
-func (e *entry) warnings(at *engine.Mount) []string {
+// warnings returns a warning for each TTL that exceeds the mount's maximum.
+func (e *entry) warnings(mount *engine.Mount) []string {
 	var all []string
-	warn := func(what string, d, most time.Duration) {
-		if d > most {
-			all = append(all, "Given "+what+" of "+d.String()+" is greater than the mount's or the system's, "+most.String()+": tokens get no more than that")
+	warn := func(field string, d, limit time.Duration) {
+		if d > limit {
+			all = append(all, "Given "+field+" of "+d.String()+" is greater than the mount or system maximum of "+limit.String()+": tokens are limited to that maximum")
 		}
 	}
-	warn("ttl", e.TTL, at.MaxTTL)
-	warn("max_ttl", e.MaxTTL, at.MaxTTL)
-	warn("period", e.Period, at.MaxTTL)
+	warn("ttl", e.TTL, mount.MaxTTL)
+	warn("max_ttl", e.MaxTTL, mount.MaxTTL)
+	warn("period", e.Period, mount.MaxTTL)
 	return all
 }

@@ -13,16 +13,16 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Refusals, in the reference's words. None depends on the name that the client gives.
+// Login errors, with Vault's texts. None reveals whether the entry that the client names exists.
 var (
-	errNoTLS     = engine.Invalid("tls connection required")
-	errNone      = engine.Invalid("client certificate must be supplied")
-	errUntrusted = engine.Invalid("invalid certificate or no client certificate supplied")
-	errUnfit     = engine.Invalid("no chain matching all constraints could be found for this login certificate")
+	errNoTLS         = engine.Invalid("tls connection required")
+	errNoCertificate = engine.Invalid("client certificate must be supplied")
+	errUntrusted     = engine.Invalid("invalid certificate or no client certificate supplied")
+	errNoMatch       = engine.Invalid("no chain matching all constraints could be found for this login certificate")
 )
 
-// login makes a token for who holds a certificate, by the first entry that admits it, or by the one
-// that the client names.
+// login authenticates the client's certificate. It uses the entry that the client names, or else
+// the first entry that matches.
 func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	a, err := m.authenticate(ctx, rq, nameOf(rq))
 	if err != nil {
@@ -35,55 +35,57 @@ func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response
 	rs := &engine.Response{Login: &engine.Login{
 		TokenParams: e.TokenParams, Alias: aliasOf(c), DisplayName: e.DisplayName, Metadata: e.metadata(c), Data: e.name + " " + fingerprint(c),
 	}}
-	if a.doubt != nil {
-		rs.Warnings = []string{"whether the certificate is revoked is not known: " + a.doubt.Error()}
+	if a.ocspErr != nil {
+		rs.Warnings = []string{"the revocation status of the certificate is unknown: " + a.ocspErr.Error()}
 	}
 	return rs, nil
 }
 
-// admission is a certificate, and the entry that admits it.
-type admission struct {
+// authResult is a verified client certificate and the entry that it matches.
+type authResult struct {
 	entry *entry
 	cert  *x509.Certificate
-	// why nobody could tell whether it is revoked; nil: somebody did, or nobody was asked
-	doubt error
+	// ocspErr is the OCSP failure that was ignored because of ocsp_fail_open, if any.
+	ocspErr error
 }
 
-// authenticate returns the certificate of this connection's client, and the entry that admits it;
-// only that of a name, unless it is "". TLS has proven that the client has the key.
-func (m method) authenticate(ctx context.Context, rq *engine.Request, name string) (*admission, error) {
+// authenticate verifies the client's certificate and finds the entry that matches it. If name is
+// not empty, only that entry can match. The TLS handshake has already proven that the client holds
+// the private key.
+func (m method) authenticate(ctx context.Context, rq *engine.Request, name string) (*authResult, error) {
 	switch {
 	case rq.Client.TLS == nil:
 		return nil, errNoTLS
 	case len(rq.Client.TLS.PeerCertificates) == 0:
-		return nil, errNone
+		return nil, errNoCertificate
 	}
-	all, err := loadTrust(rq.Storage)
+	all, err := loadTrustStore(rq.Storage)
 	if err != nil {
 		return nil, err
 	}
 	sent := rq.Client.TLS.PeerCertificates
 	chains, err := all.chains(sent, rq.Now.Time())
 	switch {
-	case errors.As(err, new(x509.UnknownAuthorityError)): // which names the authorities that it has tried
+	case errors.As(err, new(x509.UnknownAuthorityError)): // its text would reveal the trusted CAs
 		return nil, errUntrusted
 	case err != nil:
 		return nil, engine.Invalid("failed to verify client's certificate: %v", err)
 	}
 	chains = withoutRevoked(rq.Storage, chains)
-	i := slices.IndexFunc(all.entries, func(t *trusted) bool { return (name == "" || name == t.name) && t.admits(chains) })
+	i := slices.IndexFunc(all.entries, func(t *trustedEntry) bool { return (name == "" || name == t.name) && t.matches(chains) })
 	if i < 0 {
-		return nil, errUnfit
+		return nil, errNoMatch
 	}
 	e := all.entries[i].entry
-	doubt, err := m.confirm(ctx, e, chains, sent, rq.Now.Time())
+	ocspErr, err := m.checkOCSP(ctx, e, chains, sent, rq.Now.Time())
 	if err != nil {
 		return nil, err
 	}
-	return &admission{e, sent[0], doubt}, nil
+	return &authResult{e, sent[0], ocspErr}, nil
 }
 
-// aliasOf names who a certificate is for. Those of workloads often have no common name.
+// aliasOf returns the name of the certificate's holder. It falls back to the SANs and then to the
+// fingerprint, because workload certificates often have no common name.
 func aliasOf(c *x509.Certificate) string {
 	for _, s := range slices.Concat(commonName(c), uris(c), c.DNSNames, c.EmailAddresses) {
 		if s != "" {
@@ -98,20 +100,21 @@ func fingerprint(c *x509.Certificate) string {
 	return hex.EncodeToString(h[:])
 }
 
-// Renew implements engine.Method: the entry must be there with the same policies, and, unless the
-// mount says otherwise, still admit the certificate of the login, which the client shows again.
+// Renew implements engine.Method. The entry must still exist and have the same policies. Unless
+// disable_binding is set, the client must also present the certificate of the login, and that
+// certificate must still match the entry.
 func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
-	name, print, _ := strings.Cut(rec.Login.Data, " ")
+	name, loginFingerprint, _ := strings.Cut(rec.Login.Data, " ")
 	c, err := loadConfig(rq.Storage)
 	if err != nil {
 		return engine.RenewalTTLs{}, err
 	}
-	if !c.Unbound {
+	if !c.DisableBinding {
 		a, err := m.authenticate(ctx, rq, name)
 		if err != nil {
 			return engine.RenewalTTLs{}, err
 		}
-		if fingerprint(a.cert) != print {
+		if fingerprint(a.cert) != loginFingerprint {
 			return engine.RenewalTTLs{}, engine.Invalid("client identity during renewal not matching client identity used during login")
 		}
 	}

@@ -20,47 +20,47 @@ import (
 )
 
 const (
-	usualRetries = 4
-	maxRetries   = 10
-	retryPause   = 100 * time.Millisecond
-	statusWait   = 10 * time.Second
-	maxStatus    = 64 << 10 // bytes of an answer
-	// statusSkew is how far the clock of a responder may be off.
-	statusSkew = 5 * time.Minute
+	defaultRetries  = 4
+	maxRetries      = 10
+	retryDelay      = 100 * time.Millisecond
+	ocspTimeout     = 10 * time.Second
+	maxOCSPResponse = 64 << 10 // bytes
+	// ocspClockSkew is the tolerated error of a responder's clock.
+	ocspClockSkew = 5 * time.Minute
 )
 
-// statusCheck is how an entry asks the issuer of a certificate, at every login and renewal, whether
-// it has revoked it: OCSP, RFC 6960.
-type statusCheck struct {
+// ocspConfig holds an entry's settings for the OCSP revocation check (RFC 6960), which runs at
+// every login and renewal.
+type ocspConfig struct {
 	Enabled bool `json:"enabled,omitempty"`
-	// Signers may sign answers, or vouch for who does, besides the issuer. PEM.
+	// Signers holds PEM certificates that, like the issuer, may sign responses or delegate signing.
 	Signers string `json:"signers,omitempty"`
-	// Servers are asked instead of those that the certificate names.
+	// Servers overrides the responders that the certificate names.
 	Servers []string `json:"servers,omitempty"`
-	// FailOpen admits a certificate of which nobody can tell.
+	// FailOpen accepts a certificate if its status cannot be determined.
 	FailOpen bool `json:"fail_open,omitempty"`
-	// All responders must say that it is good, not just the first that answers.
+	// All requires a good status from every responder, not only from the first that responds.
 	All bool `json:"all,omitempty"`
-	// MaxAge of what a responder says; 0: until the responder's own time is over.
+	// MaxAge limits the age of a response. If it is 0, only the response's NextUpdate applies.
 	MaxAge  time.Duration `json:"max_age,omitempty"`
 	Retries int64         `json:"retries,omitempty"`
 }
 
-func statusFields() engine.Fields {
+func ocspFields() engine.Fields {
 	return engine.Fields{
 		"ocsp_enabled": engine.Boolean, "ocsp_ca_certificates": engine.Text, "ocsp_servers_override": engine.Strings, "ocsp_fail_open": engine.Boolean,
 		"ocsp_query_all_servers": engine.Boolean, "ocsp_this_update_max_age": engine.Seconds, "ocsp_max_retries": engine.Integer,
 	}
 }
 
-func (s *statusCheck) show(data map[string]any) {
-	data["ocsp_enabled"], data["ocsp_ca_certificates"], data["ocsp_servers_override"] = s.Enabled, s.Signers, listed(s.Servers)
+func (s *ocspConfig) show(data map[string]any) {
+	data["ocsp_enabled"], data["ocsp_ca_certificates"], data["ocsp_servers_override"] = s.Enabled, s.Signers, nonNil(s.Servers)
 	data["ocsp_fail_open"], data["ocsp_query_all_servers"] = s.FailOpen, s.All
 	data["ocsp_this_update_max_age"], data["ocsp_max_retries"] = int64(s.MaxAge.Seconds()), s.Retries
 }
 
-// take changes what was sent.
-func (s *statusCheck) take(v engine.Values) error {
+// applyFields validates and applies the OCSP fields that are present in v.
+func (s *ocspConfig) applyFields(v engine.Values) error {
 	engine.Set(v, "ocsp_enabled", &s.Enabled)
 	engine.Set(v, "ocsp_servers_override", &s.Servers)
 	engine.Set(v, "ocsp_fail_open", &s.FailOpen)
@@ -71,7 +71,7 @@ func (s *statusCheck) take(v engine.Values) error {
 		return engine.Invalid("ocsp_max_retries: %d is not between 0 and %d", s.Retries, maxRetries)
 	}
 	if text := v.Text("ocsp_ca_certificates"); v.Has("ocsp_ca_certificates") {
-		if b, err := base64.StdEncoding.DecodeString(text); err == nil { // the reference's form
+		if b, err := base64.StdEncoding.DecodeString(text); err == nil { // Vault expects base64
 			text = string(b)
 		}
 		if _, err := parseCertificates(text); err != nil && text != "" {
@@ -79,35 +79,36 @@ func (s *statusCheck) take(v engine.Values) error {
 		}
 		s.Signers = text
 	}
-	for _, to := range s.Servers {
-		if u, err := url.Parse(to); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return engine.Invalid("ocsp_servers_override: %q is no http or https URL", to)
+	for _, server := range s.Servers {
+		if u, err := url.Parse(server); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+			return engine.Invalid("ocsp_servers_override: %q is not an http or https URL", server)
 		}
 	}
 	return nil
 }
 
-// confirm asks whether the issuer of the client's certificate, the first of those that were sent,
-// has revoked it, if the entry wants that. doubt is why nobody could tell, if the entry admits it
-// all the same.
-func (m method) confirm(ctx context.Context, e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate, now time.Time) (doubt, err error) {
-	if !e.Status.Enabled {
+// checkOCSP checks whether the client's certificate, sent[0], is revoked, if the entry enables
+// OCSP. If the status is unknown and the entry fails open, the failure is returned as ignored, and
+// err is nil.
+func (m method) checkOCSP(ctx context.Context, e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate, now time.Time) (ignored, err error) {
+	if !e.OCSP.Enabled {
 		return nil, nil
 	}
-	err = m.status(ctx, &e.Status, sent[0], issuerOf(e, chains, sent), now)
+	err = m.queryResponders(ctx, &e.OCSP, sent[0], issuerOf(e, chains, sent), now)
 	if errors.Is(err, errRevoked) {
-		return nil, errUnfit // as one that a list has
+		return nil, errNoMatch // the same error as for a certificate on a CRL
 	}
-	if e.Status.FailOpen {
+	if e.OCSP.FailOpen {
 		return err, nil
 	}
 	return nil, err
 }
 
-// issuerOf is the certificate of who has signed the client's, nil if nobody has shown it. Chains to
-// a pinned certificate do not have it.
+// issuerOf returns the certificate that signed sent[0], or nil if it is not available. The chain of
+// a pinned certificate lacks the issuer, so the certificates of the client and of the entry are
+// searched too.
 func issuerOf(e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate) *x509.Certificate {
-	written, _ := parseCertificates(e.Certificate) // it was parsed a moment ago
+	written, _ := parseCertificates(e.Certificate) // validated by loadTrustStore
 	for _, c := range slices.Concat(slices.Concat(chains...), sent, written) {
 		if sent[0].CheckSignatureFrom(c) == nil {
 			return c
@@ -118,41 +119,42 @@ func issuerOf(e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate) 
 
 var errRevoked = errors.New("the certificate is revoked")
 
-// status is nil if c is good, errRevoked, or why nobody can tell.
-func (m method) status(ctx context.Context, s *statusCheck, c, issuer *x509.Certificate, now time.Time) error {
-	left := s.Servers
-	if len(left) == 0 {
-		left = c.OCSPServer
+// queryResponders returns nil if c is good and errRevoked if it is revoked. Any other error means
+// that the status is unknown.
+func (m method) queryResponders(ctx context.Context, s *ocspConfig, c, issuer *x509.Certificate, now time.Time) error {
+	pending := s.Servers
+	if len(pending) == 0 {
+		pending = c.OCSPServer
 	}
 	switch {
 	case issuer == nil:
-		return engine.Invalid("whether the certificate is revoked cannot be asked: send that of its issuer, too")
-	case len(left) == 0:
-		return engine.Invalid("whether the certificate is revoked cannot be asked: it names no OCSP responder, and ocsp_servers_override is empty")
+		return engine.Invalid("cannot check the revocation status of the certificate: send the issuer's certificate, too")
+	case len(pending) == 0:
+		return engine.Invalid("cannot check the revocation status of the certificate: it names no OCSP responder, and ocsp_servers_override is empty")
 	}
-	q := query{s: s, c: c, issuer: issuer, now: now}
+	q := ocspQuery{config: s, cert: c, issuer: issuer, now: now}
 	var err error
 	if q.body, err = ocsp.CreateRequest(c, issuer, nil); err != nil {
-		return fmt.Errorf("asking for the status of a certificate: %w", err)
+		return fmt.Errorf("creating an OCSP request: %w", err)
 	}
 	const name = "the OCSP responder"
 	if err := m.responders.Acquire(name); err != nil {
 		return err
 	}
 	defer m.responders.Release()
-	if q.client, err = remote.NewClient(s.Signers, remote.Bounds{Wait: m.wait, Answer: maxStatus, AlsoSystem: true}); err != nil {
-		return fmt.Errorf("a client for OCSP responders: %w", err)
+	if q.client, err = remote.NewClient(s.Signers, remote.Bounds{Timeout: m.timeout, MaxBody: maxOCSPResponse, AlsoSystem: true}); err != nil {
+		return fmt.Errorf("creating the OCSP client: %w", err)
 	}
 	defer q.client.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, m.wait)
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
 	for try := int64(0); ; try++ {
-		if left, err = q.round(ctx, left); err == nil || errors.Is(err, errRevoked) {
+		if pending, err = q.tryServers(ctx, pending); err == nil || errors.Is(err, errRevoked) {
 			return err
 		}
 		if try < s.Retries {
 			select {
-			case <-time.After(retryPause << try):
+			case <-time.After(retryDelay << try):
 				continue
 			case <-ctx.Done():
 			}
@@ -161,37 +163,37 @@ func (m method) status(ctx context.Context, s *statusCheck, c, issuer *x509.Cert
 	}
 }
 
-// query is one question, whoever answers it.
-type query struct {
-	s         *statusCheck
-	c, issuer *x509.Certificate
-	now       time.Time
-	body      []byte
-	client    *http.Client
+// ocspQuery is a status request for one certificate. It may be sent to several responders.
+type ocspQuery struct {
+	config       *ocspConfig
+	cert, issuer *x509.Certificate
+	now          time.Time
+	body         []byte
+	client       *http.Client
 }
 
-// round asks responders, and returns those that could not tell, with the reason of the last one; no
-// error if enough of them say that the certificate is good.
-func (q *query) round(ctx context.Context, servers []string) (left []string, err error) {
-	for _, to := range servers {
-		switch e := q.ask(ctx, to); {
+// tryServers sends the query to the servers in order. It returns no error if enough of them report
+// a good status. Otherwise it returns errRevoked, or the servers that failed and the last error.
+func (q *ocspQuery) tryServers(ctx context.Context, servers []string) (pending []string, err error) {
+	for _, server := range servers {
+		switch e := q.send(ctx, server); {
 		case errors.Is(e, errRevoked):
 			return nil, e
 		case e != nil:
-			left, err = append(left, to), e
-		case !q.s.All:
+			pending, err = append(pending, server), e
+		case !q.config.All:
 			return nil, nil
 		}
 	}
-	return left, err
+	return pending, err
 }
 
-// ask asks one responder, by POST: caches between would tell what was true once. Its errors go on
-// after "the OCSP responder".
-func (q *query) ask(ctx context.Context, to string) error {
-	rq, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(q.body))
+// send queries one responder. It uses POST, because an HTTP cache could answer a GET with an
+// outdated status. The caller prefixes the error texts with "the OCSP responder".
+func (q *ocspQuery) send(ctx context.Context, server string) error {
+	rq, err := http.NewRequestWithContext(ctx, http.MethodPost, server, bytes.NewReader(q.body))
 	if err != nil {
-		return errors.New("has an address that is none")
+		return errors.New("has an invalid URL")
 	}
 	rq.Header.Set("Content-Type", "application/ocsp-request")
 	rq.Header.Set("Accept", "application/ocsp-response")
@@ -207,22 +209,22 @@ func (q *query) ask(ctx context.Context, to string) error {
 	if err != nil {
 		return errors.New(remote.Reason(err))
 	}
-	a, err := ocsp.ParseResponseForCert(b, q.c, nil)
-	if err != nil || !isAbout(a.TBSResponseData, q.c, q.issuer, a.IssuerHash) {
-		return errors.New("answers with something else than the status of the certificate")
+	a, err := ocsp.ParseResponseForCert(b, q.cert, nil)
+	if err != nil || !matchesIssuer(a.TBSResponseData, q.cert, q.issuer, a.IssuerHash) {
+		return errors.New("answers with something other than the status of the certificate")
 	}
-	return q.judge(a)
+	return q.checkResponse(a)
 }
 
-// judge believes who may say it, for as long as it holds.
-func (q *query) judge(a *ocsp.Response) error {
+// checkResponse checks the signer, the validity period and the status of a response.
+func (q *ocspQuery) checkResponse(a *ocsp.Response) error {
 	switch {
-	case !q.signed(a):
-		return errors.New("answers with a signature of somebody who may not tell")
-	case a.ThisUpdate.After(q.now.Add(statusSkew)),
-		!a.NextUpdate.IsZero() && a.NextUpdate.Before(q.now.Add(-statusSkew)),
-		q.s.MaxAge > 0 && a.ThisUpdate.Before(q.now.Add(-q.s.MaxAge)):
-		return errors.New("answers with a status of another time")
+	case !q.hasTrustedSigner(a):
+		return errors.New("answers with the signature of an unauthorized signer")
+	case a.ThisUpdate.After(q.now.Add(ocspClockSkew)),
+		!a.NextUpdate.IsZero() && a.NextUpdate.Before(q.now.Add(-ocspClockSkew)),
+		q.config.MaxAge > 0 && a.ThisUpdate.Before(q.now.Add(-q.config.MaxAge)):
+		return errors.New("answers with a status that is outdated or not yet valid")
 	case a.Status == ocsp.Revoked:
 		return errRevoked
 	case a.Status != ocsp.Good:
@@ -231,20 +233,20 @@ func (q *query) judge(a *ocsp.Response) error {
 	return nil
 }
 
-// signed reports whether the issuer, or one of the entry's signers, has signed an answer, or has
-// vouched for who has: with a certificate that is for this and nothing else (RFC 6960, 4.2.2.2).
-// Any other that the issuer has signed may be that of the client itself.
-func (q *query) signed(a *ocsp.Response) bool {
+// hasTrustedSigner reports whether a response is signed by the issuer, by one of the entry's
+// signers, or by a delegate of either. A delegate needs the OCSP signing key usage (RFC 6960,
+// 4.2.2.2). Otherwise a client could sign a response with its own certificate.
+func (q *ocspQuery) hasTrustedSigner(a *ocsp.Response) bool {
 	signers := []*x509.Certificate{q.issuer}
-	if q.s.Signers != "" {
-		more, _ := parseCertificates(q.s.Signers) // it was when it was written
+	if q.config.Signers != "" {
+		more, _ := parseCertificates(q.config.Signers) // validated when the entry was written
 		signers = append(signers, more...)
 	}
-	by := a.Certificate // which has signed the answer, as was verified with it; nil: it brings none
+	signer := a.Certificate // optional; the parser has verified that it signed the response
 	return slices.ContainsFunc(signers, func(s *x509.Certificate) bool {
-		if by == nil || by.Equal(s) {
+		if signer == nil || signer.Equal(s) {
 			return a.CheckSignatureFrom(s) == nil
 		}
-		return by.CheckSignatureFrom(s) == nil && slices.Contains(by.ExtKeyUsage, x509.ExtKeyUsageOCSPSigning) && !q.now.Before(by.NotBefore) && !q.now.After(by.NotAfter)
+		return signer.CheckSignatureFrom(s) == nil && slices.Contains(signer.ExtKeyUsage, x509.ExtKeyUsageOCSPSigning) && !q.now.Before(signer.NotBefore) && !q.now.After(signer.NotAfter)
 	})
 }

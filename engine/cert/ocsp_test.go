@@ -88,17 +88,17 @@ func TestOCSP(t *testing.T) {
 		"good":            {set: func(*testMount, *responder) {}},
 		"revoked":         {func(_ *testMount, r *responder) { r.status = ocsp.Revoked }, fsm.Invalid, unfit, true},
 		"unknown":         {func(_ *testMount, r *responder) { r.status = ocsp.Unknown }, fsm.Unavailable, "does not know the certificate", false},
-		"old":             {func(_ *testMount, r *responder) { r.this, r.next = r.this.Add(-2*hour), r.this.Add(-hour) }, fsm.Unavailable, "a status of another time", false},
-		"of the future":   {func(_ *testMount, r *responder) { r.this = r.this.Add(hour) }, fsm.Unavailable, "a status of another time", false},
-		"older than said": {func(_ *testMount, r *responder) { r.this = r.this.Add(-3 * hour) }, fsm.Unavailable, "a status of another time", false},
+		"old":             {func(_ *testMount, r *responder) { r.this, r.next = r.this.Add(-2*hour), r.this.Add(-hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
+		"of the future":   {func(_ *testMount, r *responder) { r.this = r.this.Add(hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
+		"older than said": {func(_ *testMount, r *responder) { r.this = r.this.Add(-3 * hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
 		"without an end":  {set: func(_ *testMount, r *responder) { r.next = time.Time{} }},
-		"of another one":  {func(_ *testMount, r *responder) { r.serial = big.NewInt(7) }, fsm.Unavailable, "something else than the status", false},
+		"of another one":  {func(_ *testMount, r *responder) { r.serial = big.NewInt(7) }, fsm.Unavailable, "something other than the status", false},
 		"of another authority's": {func(w *testMount, r *responder) {
 			s := w.authority("another")
 			r.issuer = s.Cert
 			r.signer(s.Cert, s.Key())
 			w.Write("certs/web", values{"ocsp_ca_certificates": s.PEM()})
-		}, fsm.Unavailable, "something else than the status", false},
+		}, fsm.Unavailable, "something other than the status", false},
 		"down": {func(w *testMount, _ *responder) {
 			w.Write("certs/web", values{"ocsp_servers_override": []string{"http://" + enginetest.ClosedPort(w)}})
 		}, fsm.Unavailable, "refuses connections", false},
@@ -113,15 +113,15 @@ func TestOCSP(t *testing.T) {
 				c.ExtKeyUsage, c.NotAfter = []x509.ExtKeyUsage{x509.ExtKeyUsageOCSPSigning}, w.Now.Time().Add(-time.Second)
 			})
 			r.signer(d.Leaf, d.PrivateKey.(crypto.Signer))
-		}, fsm.Unavailable, "somebody who may not tell", false},
+		}, fsm.Unavailable, "an unauthorized signer", false},
 		"by the client itself": {func(w *testMount, r *responder) {
 			d := w.ca.Issue("bob")
 			r.signer(d.Leaf, d.PrivateKey.(crypto.Signer))
-		}, fsm.Unavailable, "somebody who may not tell", false},
+		}, fsm.Unavailable, "an unauthorized signer", false},
 		"by a stranger": {func(w *testMount, r *responder) {
 			s := w.authority("root") // of the same name
 			r.signer(s.Cert, s.Key())
-		}, fsm.Unavailable, "somebody who may not tell", false},
+		}, fsm.Unavailable, "an unauthorized signer", false},
 		"by who the entry names": {set: func(w *testMount, r *responder) {
 			s := w.authority("another")
 			r.signer(s.Cert, s.Key())
@@ -190,7 +190,7 @@ func TestOCSPOfPinned(t *testing.T) {
 	r := w.responder()
 	bob := w.ca.Issue("bob", func(c *x509.Certificate) { c.OCSPServer = []string{r.URL} })
 	w.Write("certs/pin", values{"certificate": testservices.PEM(bob.Leaf), "ocsp_enabled": true})
-	w.by("", "send that of its issuer", bob, nil)
+	w.by("", "send the issuer's certificate", bob, nil)
 	w.Write("certs/pin", values{"certificate": testservices.PEM(bob.Leaf, w.ca.Cert)})
 	w.by("pin", "", bob, nil)
 	r.status = ocsp.Revoked

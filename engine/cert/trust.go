@@ -12,38 +12,38 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// trusted is an entry with its certificates.
-type trusted struct {
+// trustedEntry is an entry with its parsed certificates.
+type trustedEntry struct {
 	*entry
 	certs []*x509.Certificate
-	// pinned: these certificates log in themselves, and nothing that they may have signed.
+	// pinned means that certs are client certificates. Certificates signed by them are not trusted.
 	pinned bool
 }
 
-// parseTrusted reads the certificates of an entry. The first one decides: behind an authority there
-// are more authorities; behind a client's certificate there may be others, and the authorities of a
-// chain as files often have it, which are not trusted.
-func parseTrusted(e *entry) (*trusted, error) {
+// parseTrusted parses the certificates of an entry. If the first is a CA, all must be CAs.
+// Otherwise the entry pins its client certificates and ignores any CAs, which PEM files often
+// include as the chain.
+func parseTrusted(e *entry) (*trustedEntry, error) {
 	certs, err := parseCertificates(e.Certificate)
 	if err != nil {
 		return nil, engine.Invalid("failed to parse certificate: %v", err)
 	}
-	t := &trusted{entry: e, certs: certs}
+	t := &trustedEntry{entry: e, certs: certs}
 	isCA := func(c *x509.Certificate) bool { return c.IsCA }
 	if t.pinned = !isCA(t.certs[0]); t.pinned {
 		t.certs = slices.DeleteFunc(t.certs, isCA)
-		if !slices.ContainsFunc(t.certs, forClients) {
+		if !slices.ContainsFunc(t.certs, allowsClientAuth) {
 			return nil, engine.Invalid("nonCA certificates should have TLS client authentication set as an extended key usage")
 		}
 		return t, nil
 	}
 	if i := slices.IndexFunc(t.certs, func(c *x509.Certificate) bool { return !c.IsCA }); i >= 0 {
-		return nil, engine.Invalid("certificate %d is none of an authority, as the first is: give it an entry of its own", i+1)
+		return nil, engine.Invalid("certificate %d is not a CA, but the first one is: put it in a separate entry", i+1)
 	}
 	return t, nil
 }
 
-// parseCertificates reads one or more certificates in PEM.
+// parseCertificates parses one or more PEM certificates.
 func parseCertificates(text string) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for rest := []byte(text); ; {
@@ -53,43 +53,44 @@ func parseCertificates(text string) ([]*x509.Certificate, error) {
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil || block.Type != "CERTIFICATE" {
-			return nil, fmt.Errorf("block %d, a %s, is no certificate", len(all)+1, block.Type)
+			return nil, fmt.Errorf("block %d, a %s, is not a valid certificate", len(all)+1, block.Type)
 		}
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("want one or more in PEM")
+		return nil, errors.New("want one or more PEM certificates")
 	}
 	return all, nil
 }
 
-// forClients reports whether a certificate may be shown by a client.
-func forClients(c *x509.Certificate) bool {
+// allowsClientAuth reports whether the extended key usage of c permits TLS client authentication.
+func allowsClientAuth(c *x509.Certificate) bool {
 	return len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
-// trust is all that a mount trusts.
-type trust struct {
-	entries []*trusted // pinned ones first, each kind by name
+// trustStore holds all entries of a mount and the pool of their CAs.
+type trustStore struct {
+	entries []*trustedEntry // pinned entries first, then sorted by name
 	roots   *x509.CertPool
 }
 
-// maxTrusted is how many entries and CRLs a mount has: a login reads all of them, and a transaction
-// has at most fsm.MaxTransactItems reads. It leaves room for some that are made at the same moment.
+// maxTrusted limits the total of entries and CRLs in a mount. A login reads all of them, and a
+// transaction has at most fsm.MaxTransactItems reads. The margin allows for concurrent creations
+// that exceed maxTrusted.
 const maxTrusted = 4000
 
-// room refuses one more entry or CRL where there are as many as may be.
-func room(tx *engine.Tx) error {
+// checkCapacity fails if the mount cannot hold another entry or CRL.
+func checkCapacity(tx *engine.Tx) error {
 	if len(tx.Names("cert/", "", maxTrusted))+len(tx.Names("crl/", "", maxTrusted)) >= maxTrusted {
 		return engine.Invalid("a mount has at most %d entries and CRLs together: use another mount, or one entry for an authority instead of many for its certificates", maxTrusted)
 	}
 	return nil
 }
 
-// loadTrust reads all entries, and thereby relies on all of them: which one a certificate logs in
-// by depends on those before it.
-func loadTrust(tx *engine.Tx) (*trust, error) {
-	all := &trust{roots: x509.NewCertPool()}
+// loadTrustStore reads all entries. All of them belong in the transaction's read set, because the
+// first match wins and a change to any entry can alter the result.
+func loadTrustStore(tx *engine.Tx) (*trustStore, error) {
+	all := &trustStore{roots: x509.NewCertPool()}
 	for _, name := range tx.List("cert/") {
 		e, err := loadEntry(tx, name)
 		if err != nil {
@@ -97,8 +98,8 @@ func loadTrust(tx *engine.Tx) (*trust, error) {
 		}
 		t, err := parseTrusted(e)
 		if err != nil {
-			// not the client's fault
-			return nil, fmt.Errorf("what is stored of %q: %w", name, errors.New(err.Error()))
+			// Drop the error code: a corrupt entry is an internal error, not a bad request.
+			return nil, fmt.Errorf("parsing stored certificate entry %q: %w", name, errors.New(err.Error()))
 		}
 		if !t.pinned {
 			for _, c := range t.certs {
@@ -107,7 +108,7 @@ func loadTrust(tx *engine.Tx) (*trust, error) {
 		}
 		all.entries = append(all.entries, t)
 	}
-	slices.SortFunc(all.entries, func(a, b *trusted) int {
+	slices.SortFunc(all.entries, func(a, b *trustedEntry) int {
 		if a.pinned != b.pinned {
 			if a.pinned {
 				return -1
@@ -119,9 +120,9 @@ func loadTrust(tx *engine.Tx) (*trust, error) {
 	return all, nil
 }
 
-// chains are all ways from the client's certificate, the first of those that it has sent, to what
-// is trusted. The error is why there is none.
-func (t *trust) chains(sent []*x509.Certificate, now time.Time) ([][]*x509.Certificate, error) {
+// chains returns all chains from the client's certificate, sent[0], to a trusted certificate. If
+// there is none, it returns the verification error.
+func (t *trustStore) chains(sent []*x509.Certificate, now time.Time) ([][]*x509.Certificate, error) {
 	opts := x509.VerifyOptions{
 		Roots: t.roots, Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
@@ -129,8 +130,8 @@ func (t *trust) chains(sent []*x509.Certificate, now time.Time) ([][]*x509.Certi
 		opts.Intermediates.AddCert(c)
 	}
 	chains, err := sent[0].Verify(opts)
-	if slices.ContainsFunc(t.entries, func(e *trusted) bool { return e.pinned && e.has(sent[0]) }) {
-		// a pool of its own: nothing is verified by a client's certificate but itself
+	if slices.ContainsFunc(t.entries, func(e *trustedEntry) bool { return e.pinned && e.contains(sent[0]) }) {
+		// Use a separate pool, so that a pinned certificate verifies only itself.
 		opts.Roots = x509.NewCertPool()
 		opts.Roots.AddCert(sent[0])
 		var itself [][]*x509.Certificate
@@ -143,12 +144,14 @@ func (t *trust) chains(sent []*x509.Certificate, now time.Time) ([][]*x509.Certi
 	return nil, err
 }
 
-func (t *trusted) has(c *x509.Certificate) bool { return slices.ContainsFunc(t.certs, c.Equal) }
+func (t *trustedEntry) contains(c *x509.Certificate) bool {
+	return slices.ContainsFunc(t.certs, c.Equal)
+}
 
-// admits reports whether one of the chains has a certificate of the entry, and what the client
-// shows has what the entry wants.
-func (t *trusted) admits(chains [][]*x509.Certificate) bool {
+// matches reports whether one of the chains contains a certificate of the entry, and the client's
+// certificate satisfies the entry's constraints.
+func (t *trustedEntry) matches(chains [][]*x509.Certificate) bool {
 	return slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool {
-		return slices.ContainsFunc(chain, t.has) && t.fits(chain[0])
+		return slices.ContainsFunc(chain, t.contains) && t.allows(chain[0])
 	})
 }

@@ -5,9 +5,8 @@ import (
 	"testing"
 )
 
-// ClosedPort returns an address of this machine that refuses connections until the end of the test.
-// It is the near end of a connection: a port that was only let go would soon be that of somebody
-// else's server.
+// ClosedPort returns a loopback address that refuses connections until the test ends. It is the
+// client side of an open connection, because a released port could be reused by another server.
 func ClosedPort(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

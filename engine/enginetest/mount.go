@@ -1,5 +1,5 @@
-// Package enginetest is a mount for the tests of login methods: requests run one after the other,
-// on storage in memory.
+// Package enginetest provides a mount for testing engines. It runs requests sequentially against
+// in-memory storage.
 package enginetest
 
 import (
@@ -27,29 +27,29 @@ type TestMount struct {
 	Now      token.Instant
 	From     string // the client's address
 	TLS      *tls.ConnectionState
-	Locked   map[string]bool // aliases
+	Locked   map[string]bool // locked-out aliases
 	Sealer   engine.Sealer
 	Policies map[string]string // password policies
-	Last     *engine.Tx        // of the last request
+	Last     *engine.Tx        // the transaction of the last request
 
 	version uint64
 }
 
-// New makes an empty mount, and lets the test run beside others.
-func New(t *testing.T, m engine.Method) *TestMount {
+// New returns an empty mount and marks the test as parallel.
+func New(t *testing.T, method engine.Method) *TestMount {
 	t.Parallel()
-	return &TestMount{T: t, Method: m, Now: token.InstantOf(time.Unix(1_800_000_000, 0)), From: "192.0.2.1:7", Locked: map[string]bool{}, Sealer: NewSealer()}
+	return &TestMount{T: t, Method: method, Now: token.InstantOf(time.Unix(1_800_000_000, 0)), From: "192.0.2.1:7", Locked: map[string]bool{}, Sealer: NewSealer()}
 }
 
-// Request is one at path, before it runs.
-func (w *TestMount) Request(op engine.Operation, path string, v engine.Values) *engine.Request {
-	w.Last = engine.NewTx(w.Store)
+// Request builds a request with a new transaction, without running it.
+func (m *TestMount) Request(op engine.Operation, path string, v engine.Values) *engine.Request {
+	m.Last = engine.NewTx(m.Store)
 	return &engine.Request{
-		Op: op, Storage: w.Last, Path: path, Now: w.Now, Values: v, Rand: rand.Reader, Client: engine.Client{Address: w.From, TLS: w.TLS}, Sealer: w.Sealer,
+		Op: op, Storage: m.Last, Path: path, Now: m.Now, Values: v, Rand: rand.Reader, Client: engine.Client{Address: m.From, TLS: m.TLS}, Sealer: m.Sealer,
 		Mount:  engine.Mount{Path: "auth/ci/", UUID: "mount-1", DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour},
-		Locked: func(alias string) bool { return w.Locked[alias] },
+		Locked: func(alias string) bool { return m.Locked[alias] },
 		PasswordPolicy: func(name string) (*password.Policy, error) {
-			if text, ok := w.Policies[name]; ok {
+			if text, ok := m.Policies[name]; ok {
 				return password.Parse(text)
 			}
 			return nil, nil
@@ -57,49 +57,49 @@ func (w *TestMount) Request(op engine.Operation, path string, v engine.Values) *
 	}
 }
 
-// Do runs a request, and does what it wrote if it was not refused.
-func (w *TestMount) Do(op engine.Operation, path string, v engine.Values) (*engine.Response, error) {
-	w.Helper()
-	return w.DoIn(w.Context(), op, path, v)
+// Do runs a request and commits its writes unless the handler returns an error.
+func (m *TestMount) Do(op engine.Operation, path string, v engine.Values) (*engine.Response, error) {
+	m.Helper()
+	return m.DoIn(m.Context(), op, path, v)
 }
 
 // DoIn is Do with a context.
-func (w *TestMount) DoIn(ctx context.Context, op engine.Operation, path string, v engine.Values) (*engine.Response, error) {
-	w.Helper()
-	for _, p := range w.Method.Paths() {
+func (m *TestMount) DoIn(ctx context.Context, op engine.Operation, path string, v engine.Values) (*engine.Response, error) {
+	m.Helper()
+	for _, p := range m.Method.Paths() {
 		vars, ok := match(p.Pattern, path)
 		if !ok || p.Ops[op] == nil {
 			continue
 		}
-		for name, x := range v { // order: a map of them
+		for name, x := range v {
 			if _, ok := p.Fields[name]; ok {
 				vars[name] = x
 			}
 		}
-		return w.Serve(ctx, w.Request(op, path, vars), p.Ops[op])
+		return m.Serve(ctx, m.Request(op, path, vars), p.Ops[op])
 	}
-	w.Fatalf("no handler %d of %q", op, path)
+	m.Fatalf("no handler for operation %d at %q", op, path)
 	return nil, nil
 }
 
-// Serve runs a handler, and what it wants to do then. What each has written happens unless it
-// refuses.
-func (w *TestMount) Serve(ctx context.Context, rq *engine.Request, h engine.Handler) (*engine.Response, error) {
+// Serve runs a handler and its Response.Then continuations. It commits the writes of each step that
+// returns no error.
+func (m *TestMount) Serve(ctx context.Context, rq *engine.Request, h engine.Handler) (*engine.Response, error) {
 	rs, err := h(ctx, rq)
 	if err != nil {
 		return rs, err
 	}
-	w.commit(rq.Storage)
+	m.commit(rq.Storage)
 	switch {
 	case rs != nil && rs.Refusal != nil:
 		return nil, rs.Refusal
 	case rs == nil || rs.Then == nil:
 		return rs, nil
 	}
-	return w.Serve(ctx, w.Request(rq.Op, rq.Path, rq.Values), rs.Then)
+	return m.Serve(ctx, m.Request(rq.Op, rq.Path, rq.Values), rs.Then)
 }
 
-// match finds the variables of a pattern.
+// match matches path against a pattern and returns the path variables.
 func match(pattern, path string) (engine.Values, bool) {
 	want, got := strings.Split(pattern, "/"), strings.Split(path, "/")
 	if last := len(want) - 1; strings.HasSuffix(pattern, "...}") && len(got) > len(want) {
@@ -119,28 +119,28 @@ func match(pattern, path string) (engine.Values, bool) {
 	return vars, true
 }
 
-func (w *TestMount) commit(tx *engine.Tx) {
+func (m *TestMount) commit(tx *engine.Tx) {
 	var c fsm.Transact
 	tx.Into(&c)
-	w.version++
+	m.version++
 	for _, x := range c.Writes {
 		switch x.Kind {
 		case fsm.WritePut:
-			w.Store = w.Store.Put(x.Key, storage.Entry{Value: x.Value, Version: w.version})
+			m.Store = m.Store.Put(x.Key, storage.Entry{Value: x.Value, Version: m.version})
 		case fsm.WriteDelete:
-			w.Store = w.Store.Delete(x.Key)
+			m.Store = m.Store.Delete(x.Key)
 		case fsm.WriteDeletePrefix:
-			w.Store = w.Store.DeletePrefix(x.Key)
+			m.Store = m.Store.DeletePrefix(x.Key)
 		}
 	}
 }
 
-// Must is Do that succeeds, and returns the data.
-func (w *TestMount) Must(op engine.Operation, path string, v engine.Values) map[string]any {
-	w.Helper()
-	rs, err := w.Do(op, path, v)
+// Must calls Do, fails the test on an error, and returns the response data.
+func (m *TestMount) Must(op engine.Operation, path string, v engine.Values) map[string]any {
+	m.Helper()
+	rs, err := m.Do(op, path, v)
 	if err != nil {
-		w.Fatalf("%q %v: %v", path, v, err)
+		m.Fatalf("%q %v: %v", path, v, err)
 	}
 	if rs == nil {
 		return nil
@@ -148,55 +148,55 @@ func (w *TestMount) Must(op engine.Operation, path string, v engine.Values) map[
 	return rs.Data
 }
 
-// Write is Must of a write.
-func (w *TestMount) Write(path string, v engine.Values) map[string]any {
-	w.Helper()
-	return w.Must(engine.Write, path, v)
+// Write calls Must with a write operation.
+func (m *TestMount) Write(path string, v engine.Values) map[string]any {
+	m.Helper()
+	return m.Must(engine.Write, path, v)
 }
 
-// Refused wants an error of a code with a text in it.
-func (w *TestMount) Refused(code fsm.Code, text string, op engine.Operation, path string, v engine.Values) {
-	w.Helper()
-	_, err := w.Do(op, path, v)
-	w.Fails(code, text, err)
+// Refused asserts that a request fails with the given code and a message that contains text.
+func (m *TestMount) Refused(code fsm.Code, text string, op engine.Operation, path string, v engine.Values) {
+	m.Helper()
+	_, err := m.Do(op, path, v)
+	m.Fails(code, text, err)
 }
 
-// Fails wants err to be of a code, with a text in it.
-func (w *TestMount) Fails(code fsm.Code, text string, err error) {
-	w.Helper()
+// Fails asserts that err has the given code and a message that contains text.
+func (m *TestMount) Fails(code fsm.Code, text string, err error) {
+	m.Helper()
 	var e *fsm.Error
 	if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message, text) {
-		w.Errorf("got %v, want code %v with %q", err, code, text)
+		m.Errorf("got %v, want code %v with %q", err, code, text)
 	}
 }
 
-// Login is a login at "login" that succeeds.
-func (w *TestMount) Login(v engine.Values) *engine.Login {
-	w.Helper()
-	rs, err := w.Do(engine.Write, "login", v)
+// Login writes to the "login" path and fails the test unless the login succeeds.
+func (m *TestMount) Login(v engine.Values) *engine.Login {
+	m.Helper()
+	rs, err := m.Do(engine.Write, "login", v)
 	if err != nil || rs.Login == nil {
-		w.Fatalf("login: %v", err)
+		m.Fatalf("login: %v", err)
 	}
 	return rs.Login
 }
 
-// Renew renews a token that a login has made.
-func (w *TestMount) Renew(l *engine.Login) (engine.RenewalTTLs, error) {
-	w.Helper()
+// Renew renews the token of a login.
+func (m *TestMount) Renew(l *engine.Login) (engine.RenewalTTLs, error) {
+	m.Helper()
 	rec := &token.Record{Policies: l.Policies, Login: token.Login{Mount: "mount-1", Data: l.Data}}
-	return w.Method.Renew(w.Context(), w.Request(engine.Write, "login", engine.Values{}), rec)
+	return m.Method.Renew(m.Context(), m.Request(engine.Write, "login", engine.Values{}), rec)
 }
 
-// Keys counts what is stored below a prefix.
-func (w *TestMount) Keys(prefix string) (n int) {
-	w.Store.Walk(prefix, func(string, storage.Entry) bool { n++; return true })
+// Keys returns the number of stored keys with the given prefix.
+func (m *TestMount) Keys(prefix string) (n int) {
+	m.Store.Walk(prefix, func(string, storage.Entry) bool { n++; return true })
 	return n
 }
 
-// Is wants one of the data to be equal to something.
-func (w *TestMount) Is(data map[string]any, name string, want any) {
-	w.Helper()
+// Is asserts that data[name] equals want.
+func (m *TestMount) Is(data map[string]any, name string, want any) {
+	m.Helper()
 	if got := data[name]; !reflect.DeepEqual(got, want) {
-		w.Errorf("%s is %#v, want %#v", name, got, want)
+		m.Errorf("%s is %#v, want %#v", name, got, want)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // sealer seals with AES-GCM.
 type sealer struct{ cipher.AEAD }
 
-// NewSealer makes a sealer with a random key of its own.
+// NewSealer returns a sealer with a new random key.
 func NewSealer() engine.Sealer {
 	key := make([]byte, 32)
 	rand.Read(key) // never fails
@@ -21,7 +21,7 @@ func NewSealer() engine.Sealer {
 	}
 	aead, err := cipher.NewGCMWithRandomNonce(block)
 	if err != nil {
-		panic(err) // it is AES
+		panic(err) // cannot fail for an AES cipher
 	}
 	return sealer{aead}
 }

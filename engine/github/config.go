@@ -7,22 +7,22 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// config is what is stored of the organization, and of all tokens of its members.
+// config is the stored configuration of a mount: the organization and the token parameters.
 type config struct {
 	engine.TokenParams
-	Old            engine.DeprecatedParams `json:"old,omitzero"`
+	Deprecated     engine.DeprecatedParams `json:"old,omitzero"`
 	Organization   string                  `json:"organization"`
-	OrganizationID int64                   `json:"organization_id"` // names can be taken by others, numbers cannot
+	OrganizationID int64                   `json:"organization_id"` // unlike the name, never reassigned
 	BaseURL        string                  `json:"base_url,omitempty"`
 }
 
 const (
-	configKey = "config"
-	usualBase = "https://api.github.com"
+	configKey      = "config"
+	defaultBaseURL = "https://api.github.com"
 )
 
-// load reads the configuration; nil if there is none.
-func load(tx *engine.Tx) (*config, error) {
+// loadConfig returns the configuration, or nil if it has not been written.
+func loadConfig(tx *engine.Tx) (*config, error) {
 	c := new(config)
 	ok, err := tx.Load(configKey, c)
 	if err != nil || !ok {
@@ -32,7 +32,7 @@ func load(tx *engine.Tx) (*config, error) {
 }
 
 func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	c, err := load(rq.Storage)
+	c, err := loadConfig(rq.Storage)
 	if err == nil && c == nil {
 		err = engine.ErrNotFound
 	}
@@ -41,14 +41,14 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	}
 	data := map[string]any{"organization": c.Organization, "organization_id": c.OrganizationID, "base_url": c.BaseURL}
 	c.Show(data)
-	c.Old.Show(data)
+	c.Deprecated.Show(data)
 	return &engine.Response{Data: data}, nil
 }
 
-// writeConfig makes or changes the configuration. The number of an organization that is not sent is
-// asked of GitHub.
+// writeConfig creates or updates the configuration. It fetches the organization ID from GitHub if
+// the ID is not known.
 func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	c, err := load(rq.Storage)
+	c, err := loadConfig(rq.Storage)
 	if err != nil {
 		return nil, err
 	}
@@ -61,20 +61,20 @@ func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.R
 		return nil, engine.Invalid("organization is a required parameter")
 	}
 	if rq.Has("base_url") {
-		if c.BaseURL, err = base(rq.Text("base_url")); err != nil {
+		if c.BaseURL, err = parseBaseURL(rq.Text("base_url")); err != nil {
 			return nil, err
 		}
 	}
 	switch moved := c.Organization != before.Organization || c.BaseURL != before.BaseURL; {
 	case rq.Has("organization_id"):
 		c.OrganizationID = rq.Integer("organization_id")
-	case moved: // the number that is known is of another one
+	case moved: // the stored ID belongs to the previous organization
 		c.OrganizationID = 0
 	}
 	if err := c.Update(rq.Values); err != nil {
 		return nil, err
 	}
-	if err := c.Old.Update(rq.Values, &c.TokenParams); err != nil {
+	if err := c.Deprecated.Update(rq.Values, &c.TokenParams); err != nil {
 		return nil, err
 	}
 	if c.OrganizationID == 0 {
@@ -85,9 +85,8 @@ func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.R
 	return nil, rq.Storage.Save(configKey, c)
 }
 
-// base checks the address of another host than GitHub's own. It is kept as the reference shows it,
-// with a slash at its end.
-func base(text string) (string, error) {
+// parseBaseURL validates base_url and returns it with a trailing slash, as Vault does.
+func parseBaseURL(text string) (string, error) {
 	if text == "" {
 		return "", nil
 	}

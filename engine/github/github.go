@@ -1,18 +1,17 @@
-// Package github is the login method of members of a GitHub organization: GitHub says whose a
-// personal access token is and which teams they are in, and maps of teams and users say what
-// policies that means.
+// Package github implements Vault's login method for members of a GitHub organization. GitHub
+// resolves a personal access token to a user and teams, and the mount maps those to policies.
 //
-// The token is asked about again at each renewal, and is therefore kept with the token that it paid
-// for, sealed. Storage:
+// Each renewal checks the personal access token again, so it is stored, sealed, with the Grove
+// token.
 //
-//	config            the organization
-//	map/teams/NAME    policies of a team, by its name or slug; "default" is of everybody
-//	map/users/NAME    policies of a user; "default" likewise
+// Storage (names are lower case):
 //
-// Names are lower case.
+//	config          the organization
+//	map/teams/NAME  policies of a team, by name or slug; "default" applies to all members
+//	map/users/NAME  policies of a user; "default" applies to all members
 //
-// The package uses net/http, because it needs three GET requests, and go-github bounds neither
-// pages nor bodies.
+// The package uses net/http because it needs only a few GET requests, and go-github limits neither
+// the number of pages nor the size of bodies.
 package github
 
 import (
@@ -22,12 +21,12 @@ import (
 
 // method implements engine.Method.
 type method struct {
-	servers *remote.Servers
-	ca      string // PEM of whom to trust; "": whom the system does
+	servers *remote.Pool
+	ca      string // trusted CAs in PEM; empty means the system roots
 }
 
-// New returns the method.
-func New() engine.Method { return &method{servers: remote.NewServers("GitHub")} }
+// New returns the GitHub login method.
+func New() engine.Method { return &method{servers: remote.NewPool("GitHub")} }
 
 type ops = map[engine.Operation]engine.Handler
 

@@ -36,7 +36,7 @@ func newTestMount(t *testing.T, config values) *testMount {
 	t.Helper()
 	hub := testservices.NewGitHub(t, true, "acme", "other")
 	m := New().(*method)
-	m.ca, m.servers.Wait = hub.CA, time.Minute // for a busy machine
+	m.ca, m.servers.Timeout = hub.CA, time.Minute // for a busy machine
 	w := &testMount{enginetest.New(t, m), hub}
 	v := values{"organization": "acme", "base_url": hub.URL}
 	for name, x := range config {
@@ -142,7 +142,7 @@ func TestRenew(t *testing.T) {
 	w.Fails(fsm.Invalid, "has left the organization", err)
 	w.hub.Revoke(pat)
 	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, "does not take this login's token any more", err)
+	w.Fails(fsm.Invalid, "no longer accepts this login's token", err)
 	w.hub.Break(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(502) })
 	_, err = w.Renew(l)
 	w.Fails(fsm.Unavailable, "status 502", err)

@@ -14,10 +14,10 @@ import (
 
 const (
 	maxToken   = 1024 // bytes of a personal access token
-	tokenPlace = "login/token"
+	tokenLabel = "login/token"
 )
 
-// member is who a token is of, as GitHub says it.
+// member is an authenticated member of the organization.
 type member struct {
 	user, organization string
 	policies           []string
@@ -25,35 +25,35 @@ type member struct {
 	config             *config
 }
 
-// login asks GitHub whose token it is. A token that is no good and that of somebody who is no
-// member get the same answer.
+// login authenticates a personal access token. An invalid token and the token of a non-member get
+// the same response.
 func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	text := strings.TrimSpace(rq.Text("token"))
 	if text == "" {
 		return nil, engine.Invalid("missing token")
 	}
-	who, err := m.whose(ctx, rq, text)
-	if err == nil && !engine.AddressAllowed(who.config.BoundCIDRs, rq.Client.Address) {
+	caller, err := m.authenticate(ctx, rq, text)
+	if err == nil && !engine.AddressAllowed(caller.config.BoundCIDRs, rq.Client.Address) {
 		err = engine.ErrForbidden
 	}
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := rq.Seal(tokenPlace, []byte(text))
+	sealed, err := rq.Seal(tokenLabel, []byte(text))
 	if err != nil {
 		return nil, err
 	}
-	params := who.config.TokenParams
-	params.Policies = who.policies
-	return &engine.Response{Warnings: who.warnings, Login: &engine.Login{
-		TokenParams: params, Alias: who.user, DisplayName: who.user, Data: base64.RawStdEncoding.EncodeToString(sealed),
-		Metadata: map[string]string{"username": who.user, "org": who.organization},
+	params := caller.config.TokenParams
+	params.Policies = caller.policies
+	return &engine.Response{Warnings: caller.warnings, Login: &engine.Login{
+		TokenParams: params, Alias: caller.user, DisplayName: caller.user, Data: base64.RawStdEncoding.EncodeToString(sealed),
+		Metadata: map[string]string{"username": caller.user, "org": caller.organization},
 	}}, nil
 }
 
-// whose finds out who a token is of, and what policies that means.
-func (m *method) whose(ctx context.Context, rq *engine.Request, text string) (*member, error) {
-	c, err := load(rq.Storage)
+// authenticate resolves a personal access token to a member and the member's policies.
+func (m *method) authenticate(ctx context.Context, rq *engine.Request, text string) (*member, error) {
+	c, err := loadConfig(rq.Storage)
 	switch {
 	case err != nil:
 		return nil, err
@@ -62,31 +62,32 @@ func (m *method) whose(ctx context.Context, rq *engine.Request, text string) (*m
 	case len(text) > maxToken, strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return nil, engine.ErrForbidden
 	}
-	a, err := m.api(c, text)
+	gh, err := m.newClient(c, text)
 	if err != nil {
 		return nil, err
 	}
 	var user struct {
 		Login string `json:"login"`
 	}
-	found, _, err := a.get(ctx, "/user", nil, &user)
+	found, _, err := gh.get(ctx, "/user", nil, &user)
 	switch {
 	case err != nil:
 		return nil, err
 	case !found || user.Login == "":
 		return nil, engine.ErrForbidden
 	}
-	who := &member{user: user.Login, config: c}
-	if err := a.join(ctx, who); err != nil {
+	caller := &member{user: user.Login, config: c}
+	if err := gh.checkMembership(ctx, caller); err != nil {
 		return nil, err
 	}
-	return who, a.grant(ctx, rq.Storage, who)
+	return caller, gh.resolvePolicies(ctx, rq.Storage, caller)
 }
 
-// join finds the organization among those of the user.
-func (a *api) join(ctx context.Context, who *member) error {
-	c := who.config
-	all, found, err := pages[organization](ctx, a, "/user/orgs")
+// checkMembership verifies that the user belongs to the configured organization, and records the
+// organization's current name.
+func (gh *client) checkMembership(ctx context.Context, caller *member) error {
+	c := caller.config
+	all, found, err := getAllPages[organization](ctx, gh, "/user/orgs")
 	if err != nil {
 		return err
 	}
@@ -94,18 +95,18 @@ func (a *api) join(ctx context.Context, who *member) error {
 	if !found || i < 0 {
 		return engine.ErrForbidden
 	}
-	who.organization = all[i].Login
-	if !strings.EqualFold(who.organization, c.Organization) {
-		who.warnings = append(who.warnings, fmt.Sprintf("the organization name has changed to %q. It is recommended to verify and update the organization name in the config: organization_id=%d",
-			who.organization, c.OrganizationID))
+	caller.organization = all[i].Login
+	if !strings.EqualFold(caller.organization, c.Organization) {
+		caller.warnings = append(caller.warnings, fmt.Sprintf("the organization name has changed to %q. It is recommended to verify and update the organization name in the config: organization_id=%d",
+			caller.organization, c.OrganizationID))
 	}
 	return nil
 }
 
-// grant collects the policies of the configuration, of the user's teams in the organization, and of
-// the user.
-func (a *api) grant(ctx context.Context, tx *engine.Tx, who *member) error {
-	all, found, err := pages[team](ctx, a, "/user/teams")
+// resolvePolicies collects the policies of the configuration, of the user's teams in the
+// organization, and of the user.
+func (gh *client) resolvePolicies(ctx context.Context, tx *engine.Tx, caller *member) error {
+	all, found, err := getAllPages[team](ctx, gh, "/user/teams")
 	if err != nil {
 		return err
 	}
@@ -114,37 +115,38 @@ func (a *api) grant(ctx context.Context, tx *engine.Tx, who *member) error {
 	}
 	var names []string
 	for _, t := range all {
-		if t.Organization.ID == who.config.OrganizationID {
+		if t.Organization.ID == caller.config.OrganizationID {
 			names = append(names, t.Name, t.Slug)
 		}
 	}
-	ofTeams, err := teams.policies(tx, names...)
+	teamPolicies, err := teams.policies(tx, names...)
 	if err != nil {
 		return err
 	}
-	ofUser, err := users.policies(tx, who.user)
-	who.policies = engine.ParsePolicies(slices.Concat(who.config.Policies, ofTeams, ofUser))
+	userPolicies, err := users.policies(tx, caller.user)
+	caller.policies = engine.ParsePolicies(slices.Concat(caller.config.Policies, teamPolicies, userPolicies))
 	return err
 }
 
-// Renew implements engine.Method: GitHub is asked again, and the policies must still be the same.
+// Renew implements engine.Method. It authenticates the stored GitHub token again, and the policies
+// must be unchanged.
 func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	sealed, err := base64.RawStdEncoding.DecodeString(rec.Login.Data)
 	if err != nil {
-		return engine.RenewalTTLs{}, fmt.Errorf("the sealed GitHub token: %w", err)
+		return engine.RenewalTTLs{}, fmt.Errorf("decoding the sealed GitHub token: %w", err)
 	}
-	text, err := rq.Open(tokenPlace, sealed)
+	text, err := rq.Open(tokenLabel, sealed)
 	if err != nil {
 		return engine.RenewalTTLs{}, err
 	}
-	who, err := m.whose(ctx, rq, string(text))
+	caller, err := m.authenticate(ctx, rq, string(text))
 	switch {
 	case errors.Is(err, engine.ErrForbidden):
-		return engine.RenewalTTLs{}, engine.Invalid("GitHub does not take this login's token any more, or its user has left the organization: not renewing")
+		return engine.RenewalTTLs{}, engine.Invalid("GitHub no longer accepts this login's token, or its user has left the organization: not renewing")
 	case err != nil:
 		return engine.RenewalTTLs{}, err
-	case !engine.SamePolicies(who.policies, rec.Policies):
+	case !engine.SamePolicies(caller.policies, rec.Policies):
 		return engine.RenewalTTLs{}, engine.Invalid("policies do not match, not renewing")
 	}
-	return who.config.RenewalTTLs(), nil
+	return caller.config.RenewalTTLs(), nil
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// mapping says which policies the members of something get.
+// mapping maps team or user names to policies. Its value is both the API path and the storage
+// prefix.
 type mapping string
 
 const (
@@ -16,7 +17,7 @@ const (
 	users mapping = "map/users"
 )
 
-// entry is what is stored for one name.
+// entry is the stored mapping of one name.
 type entry struct {
 	Key   string `json:"key"` // as it was written
 	Value string `json:"value"`
@@ -36,7 +37,7 @@ func (m mapping) exists(rq *engine.Request) bool {
 	return ok
 }
 
-// list answers a read, too.
+// list serves both LIST and GET.
 func (m mapping) list(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	names := rq.Storage.List(string(m) + "/")
 	if rq.Op == engine.List {
@@ -54,7 +55,7 @@ func (m mapping) read(_ context.Context, rq *engine.Request) (*engine.Response, 
 	switch {
 	case err != nil:
 		return nil, err
-	case !ok: // no data, and no error, as in the reference
+	case !ok: // Vault responds with 200 and no data
 		return &engine.Response{Status: http.StatusOK}, nil
 	}
 	return &engine.Response{Data: map[string]any{"key": e.Key, "value": e.Value}}, nil
@@ -70,13 +71,13 @@ func (m mapping) delete(_ context.Context, rq *engine.Request) (*engine.Response
 	return nil, nil
 }
 
-// everybody is the name whose policies all members get.
-const everybody = "default"
+// defaultName names the entry that applies to all members.
+const defaultName = "default"
 
-// policies are those of some names, and of everybody.
+// policies returns the policies of the given names and of the default entry.
 func (m mapping) policies(tx *engine.Tx, names ...string) ([]string, error) {
 	var all []string
-	for _, name := range append([]string{everybody}, names...) {
+	for _, name := range append([]string{defaultName}, names...) {
 		var e entry
 		if _, err := tx.Load(m.key(name), &e); err != nil {
 			return nil, err

@@ -2,6 +2,7 @@ package jwt
 
 import (
 	"crypto"
+	"maps"
 	"slices"
 	"strings"
 
@@ -10,9 +11,9 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// algorithms are what a signature may be made with, and with what hash. All of them take a public
-// key: an HMAC under a text that is public, and "none", are refused before any key is looked at,
-// whatever a token or a key says of itself.
+// algorithms maps the supported signature algorithms to their hashes. All are asymmetric. "none"
+// and HMACs, which an attacker could compute with a public key as the secret, are rejected before
+// any key is used, regardless of the headers of the token or key.
 var algorithms = map[jose.SignatureAlgorithm]crypto.Hash{
 	jose.RS256: crypto.SHA256, jose.RS384: crypto.SHA384, jose.RS512: crypto.SHA512,
 	jose.ES256: crypto.SHA256, jose.ES384: crypto.SHA384, jose.ES512: crypto.SHA512,
@@ -20,26 +21,20 @@ var algorithms = map[jose.SignatureAlgorithm]crypto.Hash{
 	jose.EdDSA: crypto.SHA512,
 }
 
-// allAlgorithms are the names of all of them, sorted.
-var allAlgorithms = func() (all []jose.SignatureAlgorithm) {
-	for a := range algorithms { // order: sorted below
-		all = append(all, a)
-	}
-	slices.Sort(all)
-	return all
-}()
+// allAlgorithms lists the supported algorithms in sorted order.
+var allAlgorithms = slices.Sorted(maps.Keys(algorithms))
 
-// checkAlgorithms refuses names that are not among them.
+// checkAlgorithms rejects unsupported algorithm names.
 func checkAlgorithms(names []string) error {
 	for _, n := range names {
 		if _, ok := algorithms[jose.SignatureAlgorithm(n)]; !ok {
-			return engine.Invalid("invalid jwt_supported_algs: unsupported signing algorithm %q: %s are allowed", n, joined(allAlgorithms))
+			return engine.Invalid("invalid jwt_supported_algs: unsupported signing algorithm %q: %s are allowed", n, joinAlgorithms(allAlgorithms))
 		}
 	}
 	return nil
 }
 
-func joined(names []jose.SignatureAlgorithm) string {
+func joinAlgorithms(names []jose.SignatureAlgorithm) string {
 	var b strings.Builder
 	for i, n := range names {
 		if i > 0 {

@@ -14,11 +14,11 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// maxRedirect bounds the bytes of a redirect URI.
-const maxRedirect = 2048
+// maxRedirectURI is the maximum length of a redirect URI in bytes.
+const maxRedirectURI = 2048
 
-// authURL begins a login by browser. A redirect URI that is not allowed gets an empty URL, as in
-// the reference; it may be anybody who asks.
+// authURL starts a browser login. The caller is unauthenticated, so a disallowed redirect URI only
+// yields an empty URL, as in Vault.
 func (m *method) authURL(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
 	switch {
@@ -26,39 +26,39 @@ func (m *method) authURL(ctx context.Context, rq *engine.Request) (*engine.Respo
 		return nil, err
 	case c == nil:
 		return nil, engine.Invalid("could not load configuration")
-	case !c.browser():
+	case !c.oidcEnabled():
 		return nil, engine.Invalid("OIDC login is not configured for this mount")
 	}
-	name, redirect := roleOf(rq, c), rq.Text("redirect_uri")
+	name, redirect := requestedRole(rq, c), rq.Text("redirect_uri")
 	switch {
 	case name == "":
 		return nil, errNoRole
 	case redirect == "":
 		return nil, engine.Invalid("missing redirect_uri")
 	}
-	r, err := namedRole(rq, name)
+	r, err := requireRole(rq, name)
 	if err != nil {
 		return nil, err
 	}
 	namespace := ""
 	if c.Client.NamespaceInState {
-		redirect, namespace = takeNamespace(redirect)
+		redirect, namespace = splitNamespace(redirect)
 	}
-	if r.Type != typeOIDC || len(redirect) > maxRedirect || !validRedirect(redirect, r.Browser.Redirects) {
+	if r.Type != typeOIDC || len(redirect) > maxRedirectURI || !validRedirect(redirect, r.Browser.Redirects) {
 		return &engine.Response{
 			Data:     map[string]any{"auth_url": ""},
 			Warnings: []string{"no URL: either the role is of type jwt, or redirect_uri is not among its allowed_redirect_uris"},
 		}, nil
 	}
 	if c.Client.Mode == modeFormPost {
-		// what is posted comes to the API itself
+		// The form is posted to the API, not to the UI.
 		redirect = strings.Replace(redirect, "ui/vault", "v1", 1)
 	}
-	s, err := m.source(c)
+	s, err := m.keySource(c)
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.discovered(ctx)
+	p, err := s.getProvider(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -73,14 +73,14 @@ func (m *method) authURL(ctx context.Context, rq *engine.Request) (*engine.Respo
 	if namespace != "" {
 		state += namespaceMark + namespace
 	}
-	return &engine.Response{Data: map[string]any{"auth_url": c.begin(p, r, a, state)}}, nil
+	return &engine.Response{Data: map[string]any{"auth_url": c.authorizationURL(p, r, a, state)}}, nil
 }
 
-// begin is the URL of the provider that a browser goes to.
-func (c *config) begin(p *provider, r *role, a *attempt, state string) string {
+// authorizationURL returns the provider's URL that the browser must visit.
+func (c *config) authorizationURL(p *provider, r *role, a *attempt, state string) string {
 	options := []oauth2.AuthCodeOption{oidc.Nonce(a.nonce())}
 	switch {
-	case c.implicit():
+	case c.implicitFlow():
 		options = append(options, oauth2.SetAuthURLParam("response_mode", modeFormPost), oauth2.SetAuthURLParam("response_type", typeIDToken))
 	case c.Client.Mode == modeFormPost:
 		options = append(options, oauth2.SetAuthURLParam("response_mode", modeFormPost), oauth2.S256ChallengeOption(a.verifier()))
@@ -90,24 +90,24 @@ func (c *config) begin(p *provider, r *role, a *attempt, state string) string {
 	if r.Browser.MaxAge > 0 {
 		options = append(options, oauth2.SetAuthURLParam("max_age", strconv.FormatInt(engine.Whole(r.Browser.MaxAge), 10)))
 	}
-	return c.oauth(p, r, a.Redirect, "").AuthCodeURL(state, options...)
+	return c.oauthConfig(p, r, a.Redirect, "").AuthCodeURL(state, options...)
 }
 
-// oauth is the configuration of the OAuth library.
-func (c *config) oauth(p *provider, r *role, redirect, secret string) *oauth2.Config {
+// oauthConfig returns the configuration for the oauth2 package.
+func (c *config) oauthConfig(p *provider, r *role, redirect, secret string) *oauth2.Config {
 	scopes := r.Browser.Scopes
 	if !slices.Contains(scopes, oidc.ScopeOpenID) {
 		scopes = append([]string{oidc.ScopeOpenID}, scopes...)
 	}
-	at := p.Endpoint()
-	if at.AuthStyle = oauth2.AuthStyleInHeader; p.post {
-		at.AuthStyle = oauth2.AuthStyleInParams
+	endpoint := p.Endpoint()
+	if endpoint.AuthStyle = oauth2.AuthStyleInHeader; p.secretInBody {
+		endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
-	return &oauth2.Config{ClientID: c.Client.ID, ClientSecret: secret, RedirectURL: redirect, Endpoint: at, Scopes: scopes}
+	return &oauth2.Config{ClientID: c.Client.ID, ClientSecret: secret, RedirectURL: redirect, Endpoint: endpoint, Scopes: scopes}
 }
 
-// takeNamespace takes the namespace out of a redirect URI.
-func takeNamespace(redirect string) (rest, namespace string) {
+// splitNamespace removes the namespace parameter from a redirect URI and returns both parts.
+func splitNamespace(redirect string) (rest, namespace string) {
 	u, err := url.Parse(redirect)
 	if err != nil {
 		return redirect, ""
@@ -121,14 +121,14 @@ func takeNamespace(redirect string) (rest, namespace string) {
 	return u.String(), namespace
 }
 
-// validRedirect reports whether a redirect URI is one of those allowed. On loopback any port is
-// (RFC 8252, 7.3).
+// validRedirect reports whether a redirect URI is allowed. The port of a loopback address is
+// ignored (RFC 8252, 7.3).
 func validRedirect(redirect string, allowed []string) bool {
 	u, err := url.Parse(redirect)
 	if err != nil {
 		return false
 	}
-	if !loopback(u.Hostname()) {
+	if !isLoopback(u.Hostname()) {
 		return slices.ContainsFunc(allowed, func(a string) bool { return strings.EqualFold(a, redirect) })
 	}
 	u.Host = u.Hostname()
@@ -142,7 +142,7 @@ func validRedirect(redirect string, allowed []string) bool {
 	})
 }
 
-func loopback(host string) bool {
+func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }

@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -10,127 +11,120 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// How long what was fetched is good.
+// Cache timing.
 const (
-	// oldest: what is older counts no more, also if there is nothing newer to be had.
-	oldest = 24 * time.Hour
-	// pause is how long a failure is remembered, so that not every login waits for a host that is
-	// silent.
-	pause = 5 * time.Second
-	// refreshEvery and refreshBurst bound what anybody can cause by bringing tokens of keys that
-	// nobody knows.
+	// maxStaleAge is the age at which a value becomes unusable, even if it cannot be refreshed.
+	maxStaleAge = 24 * time.Hour
+	// failureBackoff is how long a failure is cached, so that not every login waits for an
+	// unresponsive host.
+	failureBackoff = 5 * time.Second
+	// refreshEvery and refreshBurst limit the fetches that clients can trigger with tokens signed
+	// by unknown keys.
 	refreshEvery = 10 * time.Second
 	refreshBurst = 3
 )
 
-// needed is what a server is to those who log in.
-const needed = "a server that this login needs"
+// serverLabel describes the provider or JWKS server in errors.
+const serverLabel = "a server that this login needs"
 
-// cachedFetch is something from outside that is kept, and fetched again when it gets old. One
-// request fetches, and others that need it wait for that one. It is safe for concurrent use.
+// cachedFetch caches a value from an external server and refreshes it on demand. Concurrent
+// requests share one fetch. It is safe for concurrent use.
 type cachedFetch[T any] struct {
-	fetch func(context.Context) (T, error)
-	fresh time.Duration // after that it is fetched again
-	bound time.Duration // of one attempt
-	clock func() time.Time
-	extra *rate.Limiter
+	fetch   func(context.Context) (T, error)
+	ttl     time.Duration // the age at which value is refreshed
+	timeout time.Duration // per fetch
+	clock   func() time.Time
+	limiter *rate.Limiter
 
-	mu      sync.Mutex
-	value   T
-	at      time.Time // when value was fetched; zero: never
-	failure error     // of the last attempt, nil if it has not failed
-	failed  time.Time
-	running chan struct{}    // closed when the attempt that runs has ended; nil: none runs
-	waiting remote.Semaphore // of those who wait for it
+	mu        sync.Mutex
+	value     T
+	fetchedAt time.Time // zero until the first successful fetch
+	lastErr   error     // the error of the last fetch, if any
+	lastTry   time.Time
+	running   chan struct{}    // closed when the current fetch ends; nil if idle
+	waiting   remote.Semaphore // limits the requests that wait for the fetch
 }
 
-func newCachedFetch[T any](fresh, bound time.Duration, clock func() time.Time, fetch func(context.Context) (T, error)) *cachedFetch[T] {
-	return &cachedFetch[T]{fetch: fetch, fresh: fresh, bound: bound, clock: clock, extra: rate.NewLimiter(rate.Every(refreshEvery), refreshBurst), waiting: remote.NewSemaphore()}
+func newCachedFetch[T any](ttl, timeout time.Duration, clock func() time.Time, fetch func(context.Context) (T, error)) *cachedFetch[T] {
+	return &cachedFetch[T]{fetch: fetch, ttl: ttl, timeout: timeout, clock: clock, limiter: rate.NewLimiter(rate.Every(refreshEvery), refreshBurst), waiting: remote.NewSemaphore()}
 }
 
-// get returns the value, and when it was fetched.
+// get returns the value and the time of its fetch. It returns a stale value while another request
+// refreshes it, or if the refresh fails.
 func (f *cachedFetch[T]) get(ctx context.Context) (T, time.Time, error) {
 	f.mu.Lock()
 	now := f.clock()
-	usable := !f.at.IsZero() && now.Sub(f.at) < oldest
-	paused := f.failure != nil && now.Sub(f.failed) < pause
+	usable := !f.fetchedAt.IsZero() && now.Sub(f.fetchedAt) < maxStaleAge
+	backingOff := f.lastErr != nil && now.Sub(f.lastTry) < failureBackoff
 	switch {
-	case usable && (now.Sub(f.at) < f.fresh || paused || f.running != nil):
+	case usable && (now.Sub(f.fetchedAt) < f.ttl || backingOff || f.running != nil):
 		defer f.mu.Unlock()
-		return f.value, f.at, nil
-	case paused:
+		return f.value, f.fetchedAt, nil
+	case backingOff:
 		defer f.mu.Unlock()
-		return f.value, f.at, f.failure
+		return f.value, f.fetchedAt, f.lastErr
 	}
 	f.mu.Unlock()
-	value, at, err := f.attempt(ctx)
+	value, fetchedAt, err := f.refresh(ctx)
 	if err != nil && usable {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		return f.value, f.at, nil
+		return f.value, f.fetchedAt, nil
 	}
-	return value, at, err
+	return value, fetchedAt, err
 }
 
-// newer returns a value that was fetched after some time. ok: there is one; false also when it was
-// fetched too often.
-func (f *cachedFetch[T]) newer(ctx context.Context, than time.Time) (value T, ok bool, err error) {
+// getNewer returns a value fetched after the given time. ok is false if the fetch fails or the rate
+// limit forbids it.
+func (f *cachedFetch[T]) getNewer(ctx context.Context, than time.Time) (value T, ok bool, err error) {
 	f.mu.Lock()
-	if f.at.After(than) {
+	if f.fetchedAt.After(than) {
 		defer f.mu.Unlock()
 		return f.value, true, nil
 	}
-	if f.running == nil && !f.extra.AllowN(f.clock(), 1) {
+	if f.running == nil && !f.limiter.AllowN(f.clock(), 1) {
 		f.mu.Unlock()
 		return value, false, nil
 	}
 	f.mu.Unlock()
-	value, _, err = f.attempt(ctx)
+	value, _, err = f.refresh(ctx)
 	return value, err == nil, err
 }
 
-// attempt fetches, or waits for whoever does. The attempt itself does not end with the request that
-// makes it: others wait for it.
-func (f *cachedFetch[T]) attempt(ctx context.Context) (T, time.Time, error) {
+// refresh fetches the value, or waits for the fetch in progress. Canceling ctx does not cancel the
+// fetch, because other requests may be waiting for it.
+func (f *cachedFetch[T]) refresh(ctx context.Context) (T, time.Time, error) {
 	f.mu.Lock()
 	if running := f.running; running != nil {
-		if err := f.waiting.Acquire(needed); err != nil {
+		if err := f.waiting.Acquire(serverLabel); err != nil {
 			defer f.mu.Unlock()
-			return f.value, f.at, err
+			return f.value, f.fetchedAt, err
 		}
 		f.mu.Unlock()
-		var late error
+		var ctxErr error
 		select {
 		case <-running:
 		case <-ctx.Done():
-			late = ctx.Err()
+			ctxErr = ctx.Err()
 		}
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.waiting.Release()
-		return f.value, f.at, first(late, f.failure)
+		return f.value, f.fetchedAt, cmp.Or(ctxErr, f.lastErr)
 	}
 	f.running = make(chan struct{})
 	f.mu.Unlock()
 
-	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.bound)
-	value, err := f.fetch(bounded)
+	fetchCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.timeout)
+	value, err := f.fetch(fetchCtx)
 	cancel()
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	close(f.running)
 	f.running = nil
-	if f.failure, f.failed = err, f.clock(); err == nil {
-		f.value, f.at = value, f.failed
+	if f.lastErr, f.lastTry = err, f.clock(); err == nil {
+		f.value, f.fetchedAt = value, f.lastTry
 	}
-	return f.value, f.at, err
-}
-
-// first is the first error that is one.
-func first(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
+	return f.value, f.fetchedAt, err
 }

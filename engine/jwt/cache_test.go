@@ -50,7 +50,7 @@ func TestOneFetchForMany(t *testing.T) {
 		t.Errorf("got %v, want %v", err, context.DeadlineExceeded)
 	}
 	crowd := 0
-	for f.waiting.Acquire(needed) == nil {
+	for f.waiting.Acquire(serverLabel) == nil {
 		crowd++
 	}
 	_, _, err := f.get(t.Context())
@@ -76,7 +76,7 @@ func TestClientBounds(t *testing.T) {
 	i.answer = func(w http.ResponseWriter, r *http.Request) bool {
 		switch r.URL.Path {
 		case "/long":
-			io.WriteString(w, strings.Repeat("x", maxAnswer+1))
+			io.WriteString(w, strings.Repeat("x", maxResponseSize+1))
 		case "/3", "/2", "/1":
 			http.Redirect(w, r, string("321"[3-(r.URL.Path[1]-'0')])+"x", http.StatusFound)
 		case "/down":

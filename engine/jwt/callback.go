@@ -8,54 +8,53 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// noCode stands for "what was posted before", in place of a code.
+// noCode is a placeholder code that tells callback to use the ID token posted earlier.
 const noCode = "no_code"
 
-// callback finishes a login by browser: with the code that the provider has given to it, or with an
-// ID token that it has posted.
+// callback completes a browser login with an authorization code or a previously posted ID token.
 func (m *method) callback(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	f, err := m.resume(ctx, rq)
+	f, err := m.resumeFlow(ctx, rq)
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case !f.attempt.fits(rq.Text("client_nonce")):
+	case !f.attempt.matchesClientNonce(rq.Text("client_nonce")):
 		return nil, engine.Invalid("invalid client_nonce")
 	case !engine.AddressAllowed(f.role.BoundCIDRs, rq.Client.Address):
 		return nil, engine.ErrForbidden
 	}
 	c, err := f.claims(ctx, m)
 	if err != nil {
-		return f.refuse(err)
+		return f.reject(err)
 	}
 	if bound := f.role.Bounds.Subject; bound != "" && bound != c.text("sub") {
-		return f.refuse(engine.Invalid("sub claim does not match bound subject"))
+		return f.reject(engine.Invalid("sub claim does not match bound subject"))
 	}
-	rs, err := f.role.admit(f.attempt.Role, c)
+	rs, err := f.role.loginResponse(f.attempt.Role, c)
 	if err != nil {
-		return f.refuse(err)
+		return f.reject(err)
 	}
 	f.attempt.finish(rq.Storage)
 	tidy(rq)
 	return rs, nil
 }
 
-// claims are what the provider says of who comes back.
+// claims returns the user's verified claims, from a code exchange or from the posted ID token.
 func (f *flow) claims(ctx context.Context, m *method) (claims, error) {
 	switch code := f.rq.Text("code"); {
 	case code != "" && code != noCode:
 		return m.exchange(ctx, f, code)
 	case f.rq.Text("error") != "":
-		return nil, engine.Invalid("%s", short(loginFailed+" The provider answers: "+f.rq.Text("error")+" "+f.rq.Text("error_description")))
+		return nil, engine.Invalid("%s", truncate(loginFailed+" The provider answers: "+f.rq.Text("error")+" "+f.rq.Text("error_description")))
 	}
-	return f.posted(ctx)
+	return f.postedClaims(ctx)
 }
 
-// refuse spends the attempt, too, before it is told, unless the provider could not be asked: that
-// can be tried again.
-func (f *flow) refuse(err error) (*engine.Response, error) {
-	var known *fsm.Error
-	if !errors.As(err, &known) || known.Code != fsm.Invalid {
+// reject marks the attempt as finished and returns err after that write has committed. Errors other
+// than fsm.Invalid, such as an unreachable provider, leave the attempt open for a retry.
+func (f *flow) reject(err error) (*engine.Response, error) {
+	var coded *fsm.Error
+	if !errors.As(err, &coded) || coded.Code != fsm.Invalid {
 		return nil, err
 	}
 	f.attempt.finish(f.rq.Storage)
@@ -63,9 +62,9 @@ func (f *flow) refuse(err error) (*engine.Response, error) {
 	return &engine.Response{Then: func(context.Context, *engine.Request) (*engine.Response, error) { return nil, err }}, nil
 }
 
-// callbackPost takes what a provider has a browser post (response_mode=form_post), and answers it
-// with a page that goes on with callback. An ID token is kept until then, if it is a good one; a
-// code goes on with the page.
+// callbackPost handles the form that the browser posts with response_mode=form_post. It responds
+// with a page that continues to callback. A code is embedded in that page. An ID token is verified
+// and stored until the callback.
 func (m *method) callbackPost(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
 	switch {
@@ -76,7 +75,7 @@ func (m *method) callbackPost(ctx context.Context, rq *engine.Request) (*engine.
 	case c.Client.Mode != modeFormPost:
 		return &engine.Response{Status: 405}, nil
 	}
-	f, err := m.resume(ctx, rq)
+	f, err := m.resumeFlow(ctx, rq)
 	if err != nil {
 		return errorPage(err)
 	}
@@ -84,14 +83,14 @@ func (m *method) callbackPost(ctx context.Context, rq *engine.Request) (*engine.
 	switch text := rq.Text("id_token"); {
 	case code != "":
 	case rq.Text("error") != "":
-		return errorPage(engine.Invalid("%s", short(loginFailed+" The provider answers: "+rq.Text("error")+" "+rq.Text("error_description"))))
+		return errorPage(engine.Invalid("%s", truncate(loginFailed+" The provider answers: "+rq.Text("error")+" "+rq.Text("error_description"))))
 	case text == "":
-		return errorPage(errNothing)
+		return errorPage(errNoCodeOrToken)
 	default:
 		if _, err := f.verify(ctx, text); err != nil {
 			return errorPage(err)
 		}
-		sealed, err := rq.Seal(postedPlace, []byte(text))
+		sealed, err := rq.Seal(postedLabel, []byte(text))
 		if err != nil {
 			return nil, err
 		}
@@ -102,27 +101,27 @@ func (m *method) callbackPost(ctx context.Context, rq *engine.Request) (*engine.
 	return continuePage(rq, code)
 }
 
-var errNothing = engine.Invalid(loginFailed + " No code or id_token received.")
+var errNoCodeOrToken = engine.Invalid(loginFailed + " No code or id_token received.")
 
-// flow is a login by browser that comes back.
+// flow holds the context of one callback request.
 type flow struct {
-	rq      *engine.Request
-	config  *config
-	role    *role
-	attempt *attempt
-	source  *source
-	at      *provider
+	rq       *engine.Request
+	config   *config
+	role     *role
+	attempt  *attempt
+	source   *keySource
+	provider *provider
 }
 
-// resume finds out which attempt a request is about.
-func (m *method) resume(ctx context.Context, rq *engine.Request) (*flow, error) {
+// resumeFlow loads the attempt, the role and the provider for the request's state parameter.
+func (m *method) resumeFlow(ctx context.Context, rq *engine.Request) (*flow, error) {
 	c, err := loadConfig(rq)
 	switch {
 	case err != nil:
 		return nil, err
 	case c == nil:
 		return nil, engine.Invalid(loginFailed + " Could not load configuration.")
-	case !c.browser():
+	case !c.oidcEnabled():
 		return nil, engine.Invalid("OIDC login is not configured for this mount")
 	}
 	f := &flow{rq: rq, config: c}
@@ -135,20 +134,20 @@ func (m *method) resume(ctx context.Context, rq *engine.Request) (*flow, error) 
 	if f.role == nil || f.role.Type != typeOIDC {
 		return nil, engine.Invalid(loginFailed + " Role could not be found")
 	}
-	if f.source, err = m.source(c); err != nil {
+	if f.source, err = m.keySource(c); err != nil {
 		return nil, err
 	}
-	f.at, err = f.source.discovered(ctx)
+	f.provider, err = f.source.getProvider(ctx)
 	return f, err
 }
 
-// posted returns the claims of the ID token that was posted before.
-func (f *flow) posted(ctx context.Context) (claims, error) {
+// postedClaims returns the claims of the ID token that callbackPost has stored.
+func (f *flow) postedClaims(ctx context.Context) (claims, error) {
 	sealed, ok := f.rq.Storage.Find(f.attempt.key(postedPrefix))
 	if !ok {
-		return nil, errNothing
+		return nil, errNoCodeOrToken
 	}
-	text, err := f.rq.Open(postedPlace, sealed)
+	text, err := f.rq.Open(postedLabel, sealed)
 	if err != nil {
 		return nil, err
 	}

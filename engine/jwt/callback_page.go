@@ -12,10 +12,10 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// pages are what a browser sees that posts to the callback. The script hands the code to the window
-// that opened this one, as the reference's does, if that is a page of the same server; without one
-// the browser goes on to the callback itself.
-var pages = template.Must(template.New("").Parse(`
+// pageTemplate renders the response to a posted callback. As in Vault, the script passes the code
+// to the window that opened this one, if that window has the same origin. Without an opener, the
+// script navigates to the callback.
+var pageTemplate = template.Must(template.New("").Parse(`
 {{define "page"}}<!DOCTYPE html>
 <html lang="en">
 <head>
@@ -39,7 +39,7 @@ if (window.opener) {
 </html>
 {{end}}`))
 
-// page is the content of one.
+// page holds the data for pageTemplate.
 type page struct {
 	Title, Text, Nonce string
 	Next               map[string]string
@@ -47,8 +47,8 @@ type page struct {
 
 func (p *page) response(status int) (*engine.Response, error) {
 	var b bytes.Buffer
-	if err := pages.ExecuteTemplate(&b, "page", p); err != nil {
-		return nil, fmt.Errorf("a page: %w", err)
+	if err := pageTemplate.ExecuteTemplate(&b, "page", p); err != nil {
+		return nil, fmt.Errorf("rendering the callback page: %w", err)
 	}
 	policy := "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 	if p.Nonce != "" {
@@ -60,28 +60,28 @@ func (p *page) response(status int) (*engine.Response, error) {
 	}}, nil
 }
 
-// continuePage goes on with the callback.
+// continuePage returns the page that passes code on to the callback.
 func continuePage(rq *engine.Request, code string) (*engine.Response, error) {
 	b := make([]byte, 16)
 	if _, err := io.ReadFull(rq.Rand, b); err != nil {
-		return nil, fmt.Errorf("random bytes: %w", err)
+		return nil, fmt.Errorf("reading random bytes: %w", err)
 	}
 	p := page{
-		Title: "Completing the sign-in process…", Text: "This window goes on by itself.", Nonce: base64.RawURLEncoding.EncodeToString(b),
+		Title: "Completing the sign-in process…", Text: "This window continues automatically.", Nonce: base64.RawURLEncoding.EncodeToString(b),
 		Next: map[string]string{"path": mountName(rq), "code": code, "state": rq.Text("state")},
 	}
 	return p.response(200)
 }
 
-// mountName is the mount's path without "auth/" and the slash at its end.
+// mountName returns the mount's path without "auth/" and the trailing slash.
 func mountName(rq *engine.Request) string { return rq.Mount.Path[len("auth/") : len(rq.Mount.Path)-1] }
 
-// errorPage shows a refusal to the user. Other errors stay what they are.
+// errorPage renders an fsm.Invalid error as a page. It returns other errors unchanged.
 func errorPage(err error) (*engine.Response, error) {
-	var known *fsm.Error
-	if !errors.As(err, &known) || known.Code != fsm.Invalid {
+	var coded *fsm.Error
+	if !errors.As(err, &coded) || coded.Code != fsm.Invalid {
 		return nil, err
 	}
-	p := page{Title: "Login failed", Text: known.Message}
+	p := page{Title: "Login failed", Text: coded.Message}
 	return p.response(400)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// claims are what a token says. Numbers are json.Number.
+// claims is the decoded payload of a token. Numbers are json.Number.
 type claims map[string]any
 
 // parseClaims reads the payload of a token.
@@ -21,14 +21,14 @@ func parseClaims(payload []byte) (claims, error) {
 	var c claims
 	switch err := d.Decode(&c); {
 	case err != nil:
-		return nil, fmt.Errorf("the claims are no JSON object: %w", err)
+		return nil, fmt.Errorf("the claims are not a JSON object: %w", err)
 	case c == nil:
-		return nil, errors.New("the claims are no JSON object")
+		return nil, errors.New("the claims are not a JSON object")
 	}
 	return c, nil
 }
 
-// UnmarshalJSON implements json.Unmarshaler: numbers stay as they are written.
+// UnmarshalJSON implements json.Unmarshaler. It keeps the full precision of numbers.
 func (c *claims) UnmarshalJSON(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.UseNumber()
@@ -38,9 +38,9 @@ func (c *claims) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// find returns a claim by its name, or by a JSON pointer (RFC 6901) such as "/groups/0"; nil if
-// there is none.
-func (c claims) find(name string) any {
+// lookup returns a claim by name or by a JSON pointer (RFC 6901) such as "/groups/0". It returns
+// nil if the claim does not exist.
+func (c claims) lookup(name string) any {
 	if !strings.HasPrefix(name, "/") {
 		return c[name]
 	}
@@ -63,8 +63,8 @@ func (c claims) find(name string) any {
 	return at
 }
 
-// listOf makes a list of a value or a list of values. ok: it is one.
-func listOf(v any) (list []any, ok bool) {
+// asList returns a list unchanged and wraps a scalar in a list. ok is false for objects and null.
+func asList(v any) (list []any, ok bool) {
 	switch v := v.(type) {
 	case []any:
 		return v, true
@@ -74,9 +74,9 @@ func listOf(v any) (list []any, ok bool) {
 	return nil, false
 }
 
-// textsOf is listOf for texts alone.
-func textsOf(v any) (texts []string, ok bool) {
-	list, ok := listOf(v)
+// asStrings is like asList, but accepts only strings.
+func asStrings(v any) (texts []string, ok bool) {
+	list, ok := asList(v)
 	for _, e := range list {
 		s, isText := e.(string)
 		if !isText {
@@ -87,18 +87,18 @@ func textsOf(v any) (texts []string, ok bool) {
 	return texts, ok
 }
 
-// bind reports as an error which claim is not one of the values that are bound to it.
-func (c claims) bind(bound claims, globs bool) error {
+// checkBound verifies that each claim named in bound has one of the values listed there.
+func (c claims) checkBound(bound claims, globs bool) error {
 	for _, name := range sortedNames(bound) {
-		value := c.find(name)
+		value := c.lookup(name)
 		if value == nil {
 			return fmt.Errorf("claim %q is missing", name)
 		}
-		got, ok := listOf(value)
+		got, ok := asList(value)
 		if !ok {
 			return fmt.Errorf("received claim is not a string, bool, int or list: %q", name)
 		}
-		want, ok := listOf(bound[name])
+		want, ok := asList(bound[name])
 		if !ok {
 			return fmt.Errorf("bound claim is not a string, bool, int or list: %v", bound[name])
 		}
@@ -120,7 +120,8 @@ func anyEqual(want, got []any, globs bool) bool {
 	return false
 }
 
-// sameValue compares values of one type. Only texts can be globs.
+// sameValue reports whether two values have the same type and match. If globs is set, only strings
+// can match.
 func sameValue(want, got any, globs bool) bool {
 	switch w := want.(type) {
 	case string:
@@ -136,7 +137,7 @@ func sameValue(want, got any, globs bool) bool {
 	return false
 }
 
-// sameNumber compares whole numbers exactly, and others as floating-point numbers.
+// sameNumber compares integers exactly, and other numbers as floats.
 func sameNumber(a, b json.Number) bool {
 	if a == b {
 		return true
@@ -151,11 +152,11 @@ func sameNumber(a, b json.Number) bool {
 	return errA == nil && errB == nil && x == y
 }
 
-// mapped copies claims into the metadata of a token.
-func (c claims) mapped(mappings map[string]string) (map[string]string, error) {
+// toMetadata returns the token metadata that claim_mappings selects.
+func (c claims) toMetadata(mappings map[string]string) (map[string]string, error) {
 	meta := map[string]string{}
-	for source, target := range mappings { // order: targets differ
-		value := c.find(source)
+	for source, target := range mappings {
+		value := c.lookup(source)
 		if value == nil {
 			continue
 		}

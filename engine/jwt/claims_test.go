@@ -23,7 +23,7 @@ func TestFindClaim(t *testing.T) {
 		"/a/b/0": "x", "/a/b/1/c": true, "/a/d~1e": json.Number("1"), "/a/f~0g": json.Number("2"), "/a/": json.Number("3"), "/~1slash": "s",
 		"/a/b/2": nil, "/a/b/-1": nil, "/a/b/x": nil, "/a/b/0/x": nil, "/none": nil, "none": nil, "n": nil, "a/b": nil, "": nil,
 	} {
-		if got := c.find(name); !reflect.DeepEqual(got, want) {
+		if got := c.lookup(name); !reflect.DeepEqual(got, want) {
 			t.Errorf("find(%q): %v, want %v", name, got, want)
 		}
 	}
@@ -66,7 +66,7 @@ func TestBoundClaims(t *testing.T) {
 		{`{"team":{}}`, false, "bound claim is not"},
 		{`{"Team":"ops"}`, false, "is missing"},
 	} {
-		err := parsed(t, token).bind(parsed(t, c.bound), c.globs)
+		err := parsed(t, token).checkBound(parsed(t, c.bound), c.globs)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s, globs %v: %v, want %q", c.bound, c.globs, err, c.want)
 		}
@@ -92,12 +92,12 @@ func TestNumbersSurviveStorage(t *testing.T) {
 func TestMappedClaims(t *testing.T) {
 	t.Parallel()
 	c := parsed(t, `{"email":"b@x","o":{"unit":"u"},"n":1,"l":["x"]}`)
-	got, err := c.mapped(map[string]string{"email": "mail", "/o/unit": "unit", "none": "none"})
+	got, err := c.toMetadata(map[string]string{"email": "mail", "/o/unit": "unit", "none": "none"})
 	if want := (map[string]string{"mail": "b@x", "unit": "u"}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v %v, want %v", got, err, want)
 	}
 	for _, name := range []string{"n", "l", "o"} {
-		if _, err := c.mapped(map[string]string{name: "x"}); err == nil || !strings.Contains(err.Error(), "error converting claim '"+name+"'") {
+		if _, err := c.toMetadata(map[string]string{name: "x"}); err == nil || !strings.Contains(err.Error(), "error converting claim '"+name+"'") {
 			t.Errorf("%s: %v, want an error that names it", name, err)
 		}
 	}
@@ -120,13 +120,13 @@ func FuzzClaims(f *testing.F) {
 		if err != nil {
 			return
 		}
-		v := c.find(name)
-		if list, ok := listOf(v); ok && len(list) == 1 {
-			if err := c.bind(claims{name: list[0]}, false); err != nil {
+		v := c.lookup(name)
+		if list, ok := asList(v); ok && len(list) == 1 {
+			if err := c.checkBound(claims{name: list[0]}, false); err != nil {
 				t.Errorf("claim %q of %s is not bound to its own value: %v", name, payload, err)
 			}
 		}
-		_ = c.bind(claims{name: glob}, true)
-		_ = leeways{}.check(c, parsedTime)
+		_ = c.checkBound(claims{name: glob}, true)
+		_ = leeways{}.validate(c, parsedTime)
 	})
 }

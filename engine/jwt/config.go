@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// config is what is stored of a mount's configuration.
+// config is the stored configuration of a mount.
 type config struct {
 	Keys        keyConfig    `json:"keys"`
 	Client      clientConfig `json:"client"`
@@ -19,7 +19,8 @@ type config struct {
 	DefaultRole string       `json:"default_role,omitempty"`
 }
 
-// keyConfig says where keys come from: exactly one of its three ways.
+// keyConfig selects the source of verification keys. Exactly one of DiscoveryURL, JWKSURL and
+// PublicKeys is set.
 type keyConfig struct {
 	DiscoveryURL string   `json:"oidc_discovery_url,omitempty"`
 	DiscoveryCA  string   `json:"oidc_discovery_ca_pem,omitempty"`
@@ -28,22 +29,22 @@ type keyConfig struct {
 	PublicKeys   []string `json:"jwt_validation_pubkeys"`
 }
 
-// clientConfig is what Grove is to an OpenID provider.
+// clientConfig holds Grove's settings as a client of an OpenID provider.
 type clientConfig struct {
 	ID string `json:"oidc_client_id,omitempty"`
 	// Secret is sealed.
 	Secret []byte   `json:"oidc_client_secret,omitempty"`
 	Mode   string   `json:"oidc_response_mode,omitempty"`
 	Types  []string `json:"oidc_response_types"`
-	// NamespaceInState carries a namespace of the redirect URI in the state instead.
+	// NamespaceInState moves the namespace parameter from the redirect URI into the state.
 	NamespaceInState bool `json:"namespace_in_state"`
 }
 
-// Places that sealed texts are bound to.
+// Labels that bind each sealed value to its purpose.
 const (
-	secretPlace = "config/oidc_client_secret"
-	statePlace  = "state"
-	postedPlace = "posted"
+	secretLabel = "config/oidc_client_secret"
+	stateLabel  = "state"
+	postedLabel = "posted"
 )
 
 // Response types and modes.
@@ -59,7 +60,7 @@ var configFields = engine.Fields{
 	"provider_config": engine.Object, "namespace_in_state": engine.Boolean, "jwks_pairs": engine.Array, "unsupported_critical_cert_extensions": engine.Strings,
 }
 
-// loadConfig returns the configuration of a mount, nil if there is none.
+// loadConfig returns the configuration, or nil if it has not been written.
 func loadConfig(rq *engine.Request) (*config, error) {
 	c := new(config)
 	ok, err := rq.Storage.Load("config", c)
@@ -79,40 +80,40 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	}
 	return &engine.Response{Data: map[string]any{
 		"oidc_discovery_url": c.Keys.DiscoveryURL, "oidc_discovery_ca_pem": c.Keys.DiscoveryCA, "oidc_client_id": c.Client.ID,
-		"oidc_response_mode": c.Client.Mode, "oidc_response_types": list(c.Client.Types), "default_role": c.DefaultRole,
-		"jwt_validation_pubkeys": list(c.Keys.PublicKeys), "jwt_supported_algs": list(c.Algorithms), "jwks_url": c.Keys.JWKSURL,
+		"oidc_response_mode": c.Client.Mode, "oidc_response_types": nonNil(c.Client.Types), "default_role": c.DefaultRole,
+		"jwt_validation_pubkeys": nonNil(c.Keys.PublicKeys), "jwt_supported_algs": nonNil(c.Algorithms), "jwks_url": c.Keys.JWKSURL,
 		"jwks_pairs": []string{}, "jwks_ca_pem": c.Keys.JWKSCA, "bound_issuer": c.BoundIssuer, "provider_config": map[string]any{},
 		"namespace_in_state": c.Client.NamespaceInState, "unsupported_critical_cert_extensions": []string{},
 	}}, nil
 }
 
-func list(s []string) []string {
+func nonNil(s []string) []string {
 	if s == nil {
 		return []string{}
 	}
 	return s
 }
 
-// writeConfig replaces the configuration; what is not sent is empty afterwards. A place outside is
-// asked before it is believed.
+// writeConfig replaces the configuration, so omitted fields are cleared. A JWKS or discovery URL is
+// accepted only if keys can be fetched from it.
 func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	old, err := loadConfig(rq)
 	if err != nil {
 		return nil, err
 	}
 	c := newConfig(rq.Values, old)
-	if err := c.check(rq.Text("oidc_client_secret") != ""); err != nil {
+	if err := c.validate(rq.Text("oidc_client_secret") != ""); err != nil {
 		return nil, err
 	}
-	if err := refuseUnsupported(rq.Values); err != nil {
+	if err := rejectUnsupported(rq.Values); err != nil {
 		return nil, err
 	}
 	rs := &engine.Response{}
-	if rs.Warnings, err = m.probe(ctx, c); err != nil {
+	if rs.Warnings, err = m.probeKeys(ctx, c); err != nil {
 		return nil, err
 	}
 	if secret := rq.Text("oidc_client_secret"); secret != "" {
-		if c.Client.Secret, err = rq.Seal(secretPlace, []byte(secret)); err != nil {
+		if c.Client.Secret, err = rq.Seal(secretLabel, []byte(secret)); err != nil {
 			return nil, err
 		}
 	}
@@ -137,16 +138,16 @@ func newConfig(v engine.Values, old *config) *config {
 	return c
 }
 
-// check judges a configuration by itself, in the reference's order.
-func (c *config) check(hasSecret bool) error {
-	ways := 0
+// validate runs the checks that need no network, in the same order as Vault.
+func (c *config) validate(hasSecret bool) error {
+	sources := 0
 	for _, given := range []bool{c.Keys.DiscoveryURL != "", len(c.Keys.PublicKeys) > 0, c.Keys.JWKSURL != ""} {
 		if given {
-			ways++
+			sources++
 		}
 	}
 	switch {
-	case ways != 1:
+	case sources != 1:
 		return engine.Invalid("exactly one of 'jwt_validation_pubkeys', 'jwks_url' or 'oidc_discovery_url' must be set")
 	case (c.Client.ID != "") != hasSecret:
 		return engine.Invalid("both 'oidc_client_id' and 'oidc_client_secret' must be set for OIDC")
@@ -174,8 +175,8 @@ func (c *config) check(hasSecret bool) error {
 	return nil
 }
 
-// refuseUnsupported names what the reference has and Grove has not.
-func refuseUnsupported(v engine.Values) error {
+// rejectUnsupported rejects the Vault parameters that Grove does not implement.
+func rejectUnsupported(v engine.Values) error {
 	switch {
 	case len(v.Object("provider_config")) > 0:
 		return engine.Invalid("invalid provider_config: no provider-specific handling is supported: claims and groups come from the token, and from the provider's userinfo endpoint")
@@ -187,23 +188,23 @@ func refuseUnsupported(v engine.Values) error {
 	return nil
 }
 
-// probe asks outside, once, whether keys can be had.
-func (m *method) probe(ctx context.Context, c *config) (warnings []string, err error) {
-	name, at := "jwks_url", c.Keys.JWKSURL
+// probeKeys verifies that keys can be fetched from the configured URL, if there is one.
+func (m *method) probeKeys(ctx context.Context, c *config) (warnings []string, err error) {
+	name, endpoint := "jwks_url", c.Keys.JWKSURL
 	if c.Keys.DiscoveryURL != "" {
-		name, at = "oidc_discovery_url", c.Keys.DiscoveryURL
+		name, endpoint = "oidc_discovery_url", c.Keys.DiscoveryURL
 	}
-	if at == "" {
+	if endpoint == "" {
 		return nil, nil
 	}
-	plain, err := checkURL(name, at)
+	plain, err := checkURL(name, endpoint)
 	if err != nil {
 		return nil, err
 	}
 	if plain {
-		warnings = []string{name + " is plain HTTP: whoever is on the way can forge logins"}
+		warnings = []string{name + " is plain HTTP: an attacker on the network can forge logins"}
 	}
-	s, err := m.source(c)
+	s, err := m.keySource(c)
 	switch {
 	case err != nil && c.Keys.DiscoveryURL == "":
 		return nil, engine.Invalid("error checking jwks_ca_pem: %v", err)
@@ -212,14 +213,14 @@ func (m *method) probe(ctx context.Context, c *config) (warnings []string, err e
 	}
 	if _, _, err := s.keys.get(ctx); err != nil {
 		if c.Keys.DiscoveryURL == "" {
-			return nil, engine.Invalid("error checking jwks URL %s: %s", at, plainly(err))
+			return nil, engine.Invalid("error checking jwks URL %s: %s", endpoint, operatorMessage(err))
 		}
-		return nil, engine.Invalid("error checking oidc discovery URL: %s", plainly(err))
+		return nil, engine.Invalid("error checking oidc discovery URL: %s", operatorMessage(err))
 	}
 	return warnings, nil
 }
 
-// staticKeys are the public keys of the configuration.
+// staticKeys parses jwt_validation_pubkeys.
 func (c *config) staticKeys() (staticKeys, error) {
 	keys := make(staticKeys, len(c.Keys.PublicKeys))
 	for i, text := range c.Keys.PublicKeys {
@@ -231,24 +232,24 @@ func (c *config) staticKeys() (staticKeys, error) {
 	return keys, nil
 }
 
-// keySet is what signatures are verified with.
+// keySet returns the configured keys for signature verification.
 func (m *method) keySet(c *config) (keySet, error) {
 	if len(c.Keys.PublicKeys) > 0 {
 		return c.staticKeys()
 	}
-	return m.source(c)
+	return m.keySource(c)
 }
 
-// browser reports whether users can log in with a browser.
-func (c *config) browser() bool { return c.Keys.DiscoveryURL != "" && c.Client.ID != "" }
+// oidcEnabled reports whether users can log in with a browser.
+func (c *config) oidcEnabled() bool { return c.Keys.DiscoveryURL != "" && c.Client.ID != "" }
 
-// implicit reports whether the provider gives out an ID token at once, instead of a code for one.
-func (c *config) implicit() bool { return slices.Contains(c.Client.Types, typeIDToken) }
+// implicitFlow reports whether the provider returns an ID token directly instead of a code.
+func (c *config) implicitFlow() bool { return slices.Contains(c.Client.Types, typeIDToken) }
 
-// algorithms are what a token may be signed with; usual: where nothing is configured.
-func (c *config) algorithms(usual []jose.SignatureAlgorithm) []jose.SignatureAlgorithm {
+// algorithms returns the configured signature algorithms, or fallback if there are none.
+func (c *config) algorithms(fallback []jose.SignatureAlgorithm) []jose.SignatureAlgorithm {
 	if len(c.Algorithms) == 0 {
-		return usual
+		return fallback
 	}
 	out := make([]jose.SignatureAlgorithm, len(c.Algorithms))
 	for i, a := range c.Algorithms {

@@ -74,9 +74,9 @@ func TestRefusedConfigs(t *testing.T) {
 		{[]values{found, client, {"provider_config": map[string]any{"provider": "azure"}}}, "invalid provider_config: no provider-specific handling"},
 		{[]values{{"jwks_url": "https://x"}, {"jwks_pairs": []string{"x"}}}, "jwks_pairs is not supported"},
 		{[]values{keys, {"unsupported_critical_cert_extensions": []string{"1.2"}}}, "is not supported"},
-		{[]values{{"jwks_url": "x"}}, "jwks_url is no URL of the form https://host/path"},
-		{[]values{{"jwks_url": "file:///etc/passwd"}}, "jwks_url is no URL"},
-		{[]values{{"jwks_url": "https://u:p@host/"}}, "jwks_url is no URL"},
+		{[]values{{"jwks_url": "x"}}, "jwks_url is not a URL of the form https://host/path"},
+		{[]values{{"jwks_url": "file:///etc/passwd"}}, "jwks_url is not a URL"},
+		{[]values{{"jwks_url": "https://u:p@host/"}}, "jwks_url is not a URL"},
 		{[]values{{"jwks_url": w.i.url + "/keys", "jwks_ca_pem": "x"}}, "error checking jwks_ca_pem"},
 		{[]values{{"jwks_url": w.i.url + "/keys"}}, "error checking jwks URL " + w.i.url + "/keys"},
 		{[]values{{"jwks_url": w.i.url + "/none", "jwks_ca_pem": w.i.ca}}, "404"},
@@ -109,8 +109,8 @@ func TestDiscoveryNoWeaker(t *testing.T) {
 			return true
 		}
 		w.i.mu.Unlock()
-		w.i.advance(pause)
-		w.Refused(fsm.Invalid, "sends to "+bad+", which is not https://", engine.Write, "config", values{"oidc_discovery_url": w.i.url, "oidc_discovery_ca_pem": w.i.ca})
+		w.i.advance(failureBackoff)
+		w.Refused(fsm.Invalid, "refers to "+bad+", which is not https://", engine.Write, "config", values{"oidc_discovery_url": w.i.url, "oidc_discovery_ca_pem": w.i.ca})
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 func (w *testMount) begin(more values) string {
 	w.Helper()
 	v := values{"redirect_uri": redirect}
-	for k, x := range more { // order: a map of them
+	for k, x := range more {
 		v[k] = x
 	}
 	u, _ := w.Write("oidc/auth_url", v)["auth_url"].(string)
@@ -76,7 +76,7 @@ func TestBrowserLogin(t *testing.T) {
 }
 
 // half is what an at_hash says of an access token.
-func half(s string) string { return hashOf(jose.RS256, s) }
+func half(s string) string { return leftHalfHash(jose.RS256, s) }
 
 // TestAnyNodeFinishes: another node, which has never heard of the login, finishes it, once.
 func TestAnyNodeFinishes(t *testing.T) {
@@ -144,7 +144,7 @@ func TestRefusedCallbacks(t *testing.T) {
 		w.Fails(fsm.Invalid, c.want, err)
 	}
 	code, state := w.i.login(w.begin(nil))
-	w.Now = w.Now.Add(attemptLife)
+	w.Now = w.Now.Add(attemptTTL)
 	_, err := w.back(values{"code": code, "state": state})
 	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
 	code, state = w.i.login(w.begin(nil))
@@ -206,7 +206,7 @@ func TestBadIDTokens(t *testing.T) {
 		"another audience":                     {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"aud": "x"})) }, "not for the client"},
 		"another issuer":                       {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"iss": "https://x"})) }, "issued by"},
 		"expired":                              {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"exp": 1_700_000_000})) }, "expired"},
-		"another access token":                 {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"at_hash": half("x")})) }, "at_hash claim of the ID token does not fit"},
+		"another access token":                 {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"at_hash": half("x")})) }, "at_hash claim of the ID token does not match"},
 		"unbound subject":                      {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"sub": "u2"})) }, "sub claim does not match bound subject"},
 		"no user":                              {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"email": nil})) }, `claim "email" not found`},
 		"unbound claim":                        {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"groups": "x"})) }, "error validating claims"},
@@ -361,14 +361,14 @@ func TestMarksAreTidied(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 3 * tidied {
+	for range 3 * tidyBatch {
 		in()
 	}
-	if n := w.Keys("done/"); n != 3*tidied {
-		t.Fatalf("%d marks, want %d", n, 3*tidied)
+	if n := w.Keys("done/"); n != 3*tidyBatch {
+		t.Fatalf("%d marks, want %d", n, 3*tidyBatch)
 	}
-	w.Now = w.Now.Add(attemptLife + time.Second)
-	w.i.advance(attemptLife + time.Second)
+	w.Now = w.Now.Add(attemptTTL + time.Second)
+	w.i.advance(attemptTTL + time.Second)
 	for range 4 {
 		in()
 	}
@@ -381,15 +381,15 @@ func TestMarksAreTidied(t *testing.T) {
 func TestCrowdedProvider(t *testing.T) {
 	w := newTestMount(t).oidc(nil, nil)
 	code, state := w.i.login(w.begin(nil))
-	s := must(w.m.source(must(loadConfig(w.Request(engine.Read, "config", values{})))))
+	s := must(w.m.keySource(must(loadConfig(w.Request(engine.Read, "config", values{})))))
 	for range remote.MaxConcurrent {
-		if err := s.turns.Acquire(needed); err != nil {
+		if err := s.inFlight.Acquire(serverLabel); err != nil {
 			t.Fatal(err)
 		}
 	}
 	_, err := w.back(values{"code": code, "state": state})
 	w.Fails(fsm.Unavailable, "32 requests wait for it already", err)
-	s.turns.Release()
+	s.inFlight.Release()
 	if _, err := w.back(values{"code": code, "state": state}); err != nil {
 		t.Errorf("with room again: %v", err)
 	}
@@ -399,7 +399,7 @@ func TestCrowdedProvider(t *testing.T) {
 // all others are told at once.
 func TestSilentProvider(t *testing.T) {
 	w := newTestMount(t)
-	w.m.wait = askWait
+	w.m.timeout = requestTimeout
 	w.oidc(nil, nil)
 	_, state := w.i.login(w.begin(nil))
 	closed := make(chan struct{})
@@ -407,7 +407,7 @@ func TestSilentProvider(t *testing.T) {
 	w.i.mu.Lock()
 	w.i.silent = closed
 	w.i.mu.Unlock()
-	w.i.advance(oldest)
+	w.i.advance(maxStaleAge)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	done := make(chan error, 1)
@@ -420,13 +420,13 @@ func TestSilentProvider(t *testing.T) {
 		time.Sleep(time.Millisecond) // until it has asked
 	}
 	_, err := w.m.callback(ctx, waiting)
-	w.Fails(fsm.Unavailable, "the OpenID provider cannot be asked: the server did not answer in time", err)
+	w.Fails(fsm.Unavailable, "the OpenID provider is unavailable: the server did not answer in time", err)
 	select {
 	case err := <-done:
-		w.Fails(fsm.Unavailable, "the OpenID provider cannot be asked", err)
-	case <-time.After(4 * askWait):
+		w.Fails(fsm.Unavailable, "the OpenID provider is unavailable", err)
+	case <-time.After(4 * requestTimeout):
 		t.Fatal("a login hangs at a provider that is silent")
 	}
 	_, err = w.m.callback(t.Context(), w.Request(engine.Read, "oidc/callback", values{"state": state, "code": "x"}))
-	w.Fails(fsm.Unavailable, "the OpenID provider cannot be asked", err)
+	w.Fails(fsm.Unavailable, "the OpenID provider is unavailable", err)
 }

@@ -14,21 +14,21 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// Bounds of what is asked outside.
+// Limits for requests to providers and JWKS servers.
 const (
-	askWait      = 5 * time.Second // one question, with its redirects
-	maxAnswer    = 1 << 20         // bytes
-	maxRedirects = 3
+	requestTimeout  = 5 * time.Second // per request, including redirects
+	maxResponseSize = 1 << 20         // bytes
+	maxRedirects    = 3
 )
 
-// newClient makes a client that trusts the authorities in caPEM; "": those of the system.
-func newClient(caPEM string, wait time.Duration) (*http.Client, error) {
-	return remote.NewClient(caPEM, remote.Bounds{Wait: wait, Answer: maxAnswer, Redirect: follow})
+// newClient returns a client that trusts the CAs in caPEM, or the system roots if caPEM is empty.
+func newClient(caPEM string, timeout time.Duration) (*http.Client, error) {
+	return remote.NewClient(caPEM, remote.Bounds{Timeout: timeout, MaxBody: maxResponseSize, Redirect: checkRedirect})
 }
 
-// follow allows some redirects of a GET, none of them from HTTPS to plain HTTP. What was posted, a
-// client secret among it, goes nowhere else.
-func follow(r *http.Request, via []*http.Request) error {
+// checkRedirect allows a few redirects of a GET, but none from HTTPS to plain HTTP. A POST is never
+// redirected, because it may carry the client secret.
+func checkRedirect(r *http.Request, via []*http.Request) error {
 	last := via[len(via)-1]
 	switch {
 	case last.Method != http.MethodGet:
@@ -41,7 +41,7 @@ func follow(r *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// fetch gets a document.
+// fetch returns the body of the document at a URL.
 func fetch(ctx context.Context, c *http.Client, from string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, from, nil)
 	if err != nil {
@@ -58,48 +58,49 @@ func fetch(ctx context.Context, c *http.Client, from string) ([]byte, error) {
 	return io.ReadAll(rs.Body)
 }
 
-// statusError is an answer that is none.
+// statusError is an HTTP status other than 200.
 type statusError int
 
 // Error implements error.
 func (e statusError) Error() string { return fmt.Sprintf("answers with status %d", int(e)) }
 
-// unreachable is the answer when something outside cannot be asked: 503, and the client may try
-// again. Whoever tries to log in reads it, so it tells the kind of the failure, and no addresses.
-func unreachable(what string, err error) error {
+// unreachable converts the failure of an external server to a retryable 503. Unauthenticated
+// clients see the message, so it names the kind of failure but no address.
+func unreachable(message string, err error) error {
 	var transport *url.Error
 	var status statusError
-	var known *fsm.Error
+	var coded *fsm.Error
 	switch {
-	case errors.As(err, &known):
+	case errors.As(err, &coded):
 		return err
 	case errors.As(err, &status):
-		return engine.Unreachable("%s: the server %v", what, status)
+		return engine.Unreachable("%s: the server %v", message, status)
 	case errors.As(err, &transport), errors.Is(err, context.DeadlineExceeded):
-		return engine.Unreachable("%s: the server %s", what, remote.Reason(err))
+		return engine.Unreachable("%s: the server %s", message, remote.Reason(err))
 	}
-	return engine.Unreachable("%s: the server does not answer as it should", what)
+	return engine.Unreachable("%s: the server sent an invalid response", message)
 }
 
-// plainly is for who may configure: what an error says, without the URL in front of it, but with
-// its host, and not at any length.
-func plainly(err error) string {
+// operatorMessage describes err for an operator. It reduces the URL to its host and limits the
+// length.
+func operatorMessage(err error) string {
 	var u *url.Error
 	if !errors.As(err, &u) {
-		return short(err.Error())
+		return truncate(err.Error())
 	}
 	text := u.Err.Error()
 	if at, e := url.Parse(u.URL); e == nil {
 		text = at.Host + " does not answer: " + text
 	}
-	return short(text)
+	return truncate(text)
 }
 
-// checkURL refuses what no client can ask. plain: it is asked in clear.
+// checkURL rejects URLs that cannot be fetched. plain reports whether the URL uses HTTP without
+// TLS.
 func checkURL(name, text string) (plain bool, err error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
-		return false, engine.Invalid("%s is no URL of the form https://host/path", name)
+		return false, engine.Invalid("%s is not a URL of the form https://host/path", name)
 	}
 	return u.Scheme == "http", nil
 }

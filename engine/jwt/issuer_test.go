@@ -114,7 +114,7 @@ func (i *issuer) advance(d time.Duration) {
 // busy machine may need.
 func (i *issuer) node() *method {
 	m := newMethod(func() time.Time { return *i.clock.Load() })
-	m.wait = time.Minute
+	m.timeout = time.Minute
 	return m
 }
 
@@ -184,10 +184,10 @@ func (i *issuer) login(authURL string) (code, state string) {
 func (i *issuer) token(w http.ResponseWriter, r *http.Request) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	refuse := func(what string) {
+	refuse := func(message string) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusBadRequest)
-		json.NewEncoder(w).Encode(map[string]string{"error": "invalid_grant", "error_description": what})
+		json.NewEncoder(w).Encode(map[string]string{"error": "invalid_grant", "error_description": message})
 	}
 	code := r.FormValue("code")
 	q, ok := i.codes[code]
@@ -220,7 +220,7 @@ func (i *issuer) claims(nonce string) claims {
 // with returns claims with some changed; nil takes one away.
 func (c claims) with(changes claims) claims {
 	out := maps.Clone(c)
-	for k, v := range changes { // order: a map of them
+	for k, v := range changes {
 		if v == nil {
 			delete(out, k)
 		} else {

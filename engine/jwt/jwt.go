@@ -1,29 +1,37 @@
-// Package jwt is the login method of signed tokens: JWTs that the client brings (type "jwt"), and
-// those that an OpenID provider gives to a user's browser (type "oidc"). Both types are this
-// method; a role is of either kind.
+// Package jwt implements Vault's JWT/OIDC login method. A role of type "jwt" accepts a JWT from the
+// client. A role of type "oidc" sends the user's browser to an OpenID provider.
 //
-// Contract: signatures are verified by go-jose, with public keys only; what the claims must say is
-// checked here, against the claims as a map, so that no second spelling of a name can count. Keys
-// come from the configuration, from a JWKS URL or from a provider's discovery document; what was
-// fetched is kept by the node, under a digest of where it came from, so that a change of the
-// configuration never meets old keys.
+// go-jose verifies signatures, with public keys only. This package validates the claims. It decodes
+// them into a map, because decoding into a struct would also match other spellings of a claim name.
 //
-// Storage: "config" is the configuration, with the client secret sealed; "role/NAME" a role, in
-// lower case; "done/DEADLINE-ID" says that a browser's login has got its token, and
-// "posted/DEADLINE-ID" holds, sealed, an ID token that a browser has posted. Nothing is stored of a
-// login that has only begun: it travels in the state parameter, sealed.
+// Storage:
 //
-// Keys are refreshed after 10 minutes and discovery documents after an hour, by one request while
-// others wait or use the old ones. An unknown key causes a refresh, at a limited rate. What was
-// fetched serves for a day if the host does not answer; a withdrawn key works for 10 minutes at
-// most while it does.
+//	config              the configuration, with the client secret sealed
+//	role/NAME           a role; names are lower case
+//	done/DEADLINE-ID    marks a finished browser login
+//	posted/DEADLINE-ID  a sealed ID token that a browser has posted
 //
-// Because auth_url needs no token, it must not write: entries for attempts would be a way to fill
-// the log. Only a finished attempt is marked, in the transaction of its token or before a refusal
-// is answered. A provider accepts a code once, but a handler may run twice, so each node remembers
-// the last exchanges for a minute. A posted ID token is verified before it is stored; a posted code
-// is not stored, because PKCE binds it to the attempt. The userinfo endpoint adds claims and never
-// replaces those of the ID token.
+// # Keys
+//
+// Keys come from the configuration, a JWKS URL or a provider's discovery document. Each node caches
+// fetched keys under a digest of their source, so a new configuration never uses the keys of
+// another source.
+//
+// Keys are refreshed after 10 minutes and discovery documents after an hour. One request fetches
+// while others wait or use the old value. An unknown key also triggers a refresh, at a limited
+// rate. A withdrawn key therefore works for at most 10 minutes. While the host is down, cached
+// values stay in use for up to a day.
+//
+// # Browser logins
+//
+// auth_url is unauthenticated, so it must not write: any client could fill the Raft log. A pending
+// login exists only in the sealed state parameter. A finished login is marked in storage, in the
+// transaction that creates its token or before its rejection is sent.
+//
+// A provider accepts a code only once, but a handler may run twice, so each node caches recent
+// exchanges for a minute. A posted ID token is verified before it is stored. A posted code is not
+// stored, because PKCE binds it to the attempt. The userinfo endpoint adds claims, but never
+// replaces those that describe the ID token itself.
 package jwt
 
 import (
@@ -34,31 +42,31 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// Bounds of what a node keeps.
+// Cache sizes per node.
 const (
-	maxSources   = 256 // providers and JWKS URLs, of all mounts
-	maxExchanges = 128 // codes that were exchanged last
+	maxSources   = 256 // providers and JWKS URLs, across all mounts
+	maxExchanges = 128 // recent code exchanges
 )
 
 // method implements engine.Method.
 type method struct {
-	sources   *lru.Cache[digest, *source]
+	sources   *lru.Cache[digest, *keySource]
 	exchanges *lru.Cache[digest, *exchange]
-	clock     func() time.Time // of what is kept
-	wait      time.Duration    // for one question, with its redirects
+	clock     func() time.Time // for cache expiry
+	timeout   time.Duration    // per request, including redirects
 }
 
-// New returns the method.
+// New returns the JWT/OIDC login method.
 func New() engine.Method { return newMethod(time.Now) }
 
 func newMethod(clock func() time.Time) *method {
-	m := &method{clock: clock, wait: askWait}
+	m := &method{clock: clock, timeout: requestTimeout}
 	var err error
-	if m.sources, err = lru.NewWithEvict(maxSources, func(_ digest, s *source) { s.client.CloseIdleConnections() }); err != nil {
+	if m.sources, err = lru.NewWithEvict(maxSources, func(_ digest, s *keySource) { s.client.CloseIdleConnections() }); err != nil {
 		panic(err) // the size is positive
 	}
 	if m.exchanges, err = lru.New[digest, *exchange](maxExchanges); err != nil {
-		panic(err) // likewise
+		panic(err) // the size is positive
 	}
 	return m
 }

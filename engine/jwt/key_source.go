@@ -16,17 +16,16 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// How old keys and discovery documents become before they are fetched again. A key that its owner
-// has withdrawn works no longer than that.
+// Refresh intervals of keys and discovery documents. A withdrawn key works until the next refresh.
 const (
-	keysFresh     = 10 * time.Minute
-	providerFresh = time.Hour
+	keysTTL     = 10 * time.Minute
+	providerTTL = time.Hour
 )
 
-// digest names what a node keeps.
+// digest is a cache key.
 type digest [sha256.Size]byte
 
-// digestOf is of parts, no two lists of which run together.
+// digestOf hashes parts. Length prefixes keep different lists from producing the same input.
 func digestOf(parts ...string) (d digest) {
 	h := sha256.New()
 	for _, p := range parts {
@@ -36,43 +35,43 @@ func digestOf(parts ...string) (d digest) {
 	return d
 }
 
-// source is where keys come from: a JWKS URL, or an OpenID provider.
-type source struct {
+// keySource fetches and caches the keys of a JWKS URL or an OpenID provider.
+type keySource struct {
 	client   *http.Client
 	keys     *cachedFetch[[]jose.JSONWebKey]
-	provider *cachedFetch[*provider] // nil: of a JWKS URL
-	turns    remote.Semaphore        // of those who exchange codes
+	provider *cachedFetch[*provider] // nil for a JWKS URL
+	inFlight remote.Semaphore        // limits concurrent code exchanges
 }
 
-// provider is what the discovery document of an OpenID provider says.
+// provider holds the discovery document of an OpenID provider.
 type provider struct {
 	*oidc.Provider
 	keysURL string
 	issuer  string
-	// post: the client's secret goes into the body instead of a header.
-	post bool
+	// secretInBody sends the client secret in the request body instead of a header.
+	secretInBody bool
 }
 
-// source returns where the keys of c come from, as this node knows it: by URL and authorities.
-func (m *method) source(c *config) (*source, error) {
-	at, ca := c.Keys.JWKSURL, c.Keys.JWKSCA
+// keySource returns the cached source for the URL and CAs of c, and creates it on first use.
+func (m *method) keySource(c *config) (*keySource, error) {
+	endpoint, ca := c.Keys.JWKSURL, c.Keys.JWKSCA
 	if c.Keys.DiscoveryURL != "" {
-		at, ca = c.Keys.DiscoveryURL, c.Keys.DiscoveryCA
+		endpoint, ca = c.Keys.DiscoveryURL, c.Keys.DiscoveryCA
 	}
-	key := digestOf(at, ca, c.Keys.DiscoveryURL)
+	key := digestOf(endpoint, ca, c.Keys.DiscoveryURL)
 	if s, ok := m.sources.Get(key); ok {
 		return s, nil
 	}
-	client, err := newClient(ca, m.wait)
+	client, err := newClient(ca, m.timeout)
 	if err != nil {
 		return nil, err
 	}
-	s := &source{client: client, turns: remote.NewSemaphore()}
+	s := &keySource{client: client, inFlight: remote.NewSemaphore()}
 	if c.Keys.DiscoveryURL == "" {
-		s.keys = newCachedFetch(keysFresh, 2*m.wait, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) { return s.fetchKeys(ctx, at) })
+		s.keys = newCachedFetch(keysTTL, 2*m.timeout, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) { return s.fetchKeys(ctx, endpoint) })
 	} else {
-		s.provider = newCachedFetch(providerFresh, 2*m.wait, m.clock, func(ctx context.Context) (*provider, error) { return s.discover(ctx, at) })
-		s.keys = newCachedFetch(keysFresh, 2*m.wait, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
+		s.provider = newCachedFetch(providerTTL, 2*m.timeout, m.clock, func(ctx context.Context) (*provider, error) { return s.discover(ctx, endpoint) })
+		s.keys = newCachedFetch(keysTTL, 2*m.timeout, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
 			p, _, err := s.provider.get(ctx)
 			if err != nil {
 				return nil, err
@@ -86,7 +85,7 @@ func (m *method) source(c *config) (*source, error) {
 	return s, nil
 }
 
-func (s *source) fetchKeys(ctx context.Context, from string) ([]jose.JSONWebKey, error) {
+func (s *keySource) fetchKeys(ctx context.Context, from string) ([]jose.JSONWebKey, error) {
 	body, err := fetch(ctx, s.client, from)
 	if err != nil {
 		return nil, err
@@ -94,65 +93,65 @@ func (s *source) fetchKeys(ctx context.Context, from string) ([]jose.JSONWebKey,
 	return parseKeySet(body)
 }
 
-func (s *source) discover(ctx context.Context, issuer string) (*provider, error) {
+func (s *keySource) discover(ctx context.Context, issuer string) (*provider, error) {
 	p, err := oidc.NewProvider(oidc.ClientContext(ctx, s.client), issuer)
 	if err != nil {
 		return nil, err
 	}
-	var more struct {
+	var doc struct {
 		Keys    string   `json:"jwks_uri"`
 		Methods []string `json:"token_endpoint_auth_methods_supported"`
 	}
-	if err := p.Claims(&more); err != nil {
+	if err := p.Claims(&doc); err != nil {
 		return nil, err
 	}
-	if more.Keys == "" {
+	if doc.Keys == "" {
 		return nil, errors.New("the discovery document has no jwks_uri")
 	}
-	for _, at := range []string{more.Keys, p.Endpoint().AuthURL, p.Endpoint().TokenURL, p.UserInfoEndpoint()} {
-		if err := noWeaker(issuer, at); err != nil {
+	for _, endpoint := range []string{doc.Keys, p.Endpoint().AuthURL, p.Endpoint().TokenURL, p.UserInfoEndpoint()} {
+		if err := checkEndpointScheme(issuer, endpoint); err != nil {
 			return nil, err
 		}
 	}
 	return &provider{
-		Provider: p, keysURL: more.Keys, issuer: issuer,
-		post: len(more.Methods) > 0 && !slices.Contains(more.Methods, "client_secret_basic") && slices.Contains(more.Methods, "client_secret_post"),
+		Provider: p, keysURL: doc.Keys, issuer: issuer,
+		secretInBody: len(doc.Methods) > 0 && !slices.Contains(doc.Methods, "client_secret_basic") && slices.Contains(doc.Methods, "client_secret_post"),
 	}, nil
 }
 
-// noWeaker refuses what a discovery document sends to, if that is in clear and the document was
-// not, or no URL of HTTP at all.
-func noWeaker(issuer, at string) error {
-	if at == "" || strings.HasPrefix(at, "https://") || strings.HasPrefix(at, "http://") && strings.HasPrefix(issuer, "http://") {
+// checkEndpointScheme requires HTTPS for an endpoint of a discovery document. Plain HTTP is allowed
+// only if the issuer uses it too.
+func checkEndpointScheme(issuer, endpoint string) error {
+	if endpoint == "" || strings.HasPrefix(endpoint, "https://") || strings.HasPrefix(endpoint, "http://") && strings.HasPrefix(issuer, "http://") {
 		return nil
 	}
-	return fmt.Errorf("the discovery document sends to %s, which is not https://", short(at))
+	return fmt.Errorf("the discovery document refers to %s, which is not https://", truncate(endpoint))
 }
 
-// discovered returns the provider of a source that has one.
-func (s *source) discovered(ctx context.Context) (*provider, error) {
+// getProvider returns the cached discovery document. The source must be an OpenID provider.
+func (s *keySource) getProvider(ctx context.Context) (*provider, error) {
 	p, _, err := s.provider.get(ctx)
 	if err != nil {
-		return nil, unreachable("the OpenID provider cannot be asked", err)
+		return nil, unreachable("the OpenID provider is unavailable", err)
 	}
 	return p, nil
 }
 
-// verify implements keySet. A signature that no known key has made is a reason to ask for new ones,
-// but not too often.
-func (s *source) verify(ctx context.Context, jws *jose.JSONWebSignature) ([]byte, error) {
-	keys, at, err := s.keys.get(ctx)
+// verify implements keySet. If no cached key matches, it refreshes the keys, at a limited rate, and
+// tries again.
+func (s *keySource) verify(ctx context.Context, jws *jose.JSONWebSignature) ([]byte, error) {
+	keys, fetchedAt, err := s.keys.get(ctx)
 	if err != nil {
-		return nil, unreachable("the keys that tokens are signed with cannot be fetched", err)
+		return nil, unreachable("the token signing keys cannot be fetched", err)
 	}
-	if payload, ok := try(keys, jws); ok {
+	if payload, ok := verifyWithKeys(keys, jws); ok {
 		return payload, nil
 	}
-	keys, ok, err := s.keys.newer(ctx, at)
+	keys, ok, err := s.keys.getNewer(ctx, fetchedAt)
 	if err != nil {
-		return nil, unreachable("the token is signed with a key that is not known yet, and new ones cannot be fetched", err)
+		return nil, unreachable("the token is signed with an unknown key, and new keys cannot be fetched", err)
 	}
-	if payload, verified := try(keys, jws); ok && verified {
+	if payload, verified := verifyWithKeys(keys, jws); ok && verified {
 		return payload, nil
 	}
 	return nil, errSignature

@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// login checks a token that the client has brought. Its signature comes first: who has no token of
-// a trusted issuer learns nothing about roles.
+// login authenticates a JWT. It verifies the signature before it loads the role, so that a client
+// without a token from a trusted issuer learns nothing about roles.
 func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
 	switch {
@@ -22,7 +22,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	case c == nil:
 		return nil, engine.Invalid("could not load configuration")
 	}
-	name, text := roleOf(rq, c), strings.TrimSpace(rq.Text("jwt"))
+	name, text := requestedRole(rq, c), strings.TrimSpace(rq.Text("jwt"))
 	switch {
 	case name == "":
 		return nil, errNoRole
@@ -35,9 +35,9 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	}
 	t, err := verify(ctx, keys, text, c.algorithms(allAlgorithms))
 	if err != nil {
-		return nil, refusal("error validating token: ", err)
+		return nil, badRequest("error validating token: ", err)
 	}
-	r, err := namedRole(rq, name)
+	r, err := requireRole(rq, name)
 	switch {
 	case err != nil:
 		return nil, err
@@ -46,27 +46,27 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	case !engine.AddressAllowed(r.BoundCIDRs, rq.Client.Address):
 		return nil, engine.ErrForbidden
 	}
-	if err := r.expectJWT(t.claims, c.BoundIssuer, rq.Now.Time()); err != nil {
+	if err := r.validateJWT(t.claims, c.BoundIssuer, rq.Now.Time()); err != nil {
 		return nil, engine.Invalid("error validating token: %v", err)
 	}
 	if aud, _ := t.audience(); len(r.Bounds.Audiences) == 0 && len(aud) > 0 {
 		return nil, engine.Invalid("audience claim found in JWT but no audiences bound to the role")
 	}
-	return r.admit(name, t.claims)
+	return r.loginResponse(name, t.claims)
 }
 
 var errNoRole = engine.Invalid("missing role")
 
-// roleOf is the name of the role that a login is for, "" if it names none and there is no default.
-func roleOf(rq *engine.Request, c *config) string {
+// requestedRole returns the role name of the request, or else the default role, which may be empty.
+func requestedRole(rq *engine.Request, c *config) string {
 	if name := rq.Text("role"); name != "" {
 		return strings.ToLower(name)
 	}
 	return c.DefaultRole
 }
 
-// namedRole loads the role that a login is for.
-func namedRole(rq *engine.Request, name string) (*role, error) {
+// requireRole loads a role and fails if it does not exist.
+func requireRole(rq *engine.Request, name string) (*role, error) {
 	r, err := loadRole(rq, name)
 	if err == nil && r == nil {
 		err = engine.Invalid("role %q could not be found", name)
@@ -74,33 +74,33 @@ func namedRole(rq *engine.Request, name string) (*role, error) {
 	return r, err
 }
 
-// refusal is a 400, unless err already says what it is: that something is not there, or that time
-// is up.
-func refusal(prefix string, err error) error {
-	var known *fsm.Error
-	if errors.As(err, &known) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+// badRequest converts err to a 400. It returns context errors and errors that already have a code
+// unchanged.
+func badRequest(prefix string, err error) error {
+	var coded *fsm.Error
+	if errors.As(err, &coded) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return err
 	}
-	return engine.Invalid("%s%s", prefix, short(err.Error()))
+	return engine.Invalid("%s%s", prefix, truncate(err.Error()))
 }
 
-// maxText bounds texts of others in an answer.
-const maxText = 400
+// maxQuotedText is the maximum number of bytes of external text in an error message.
+const maxQuotedText = 400
 
-func short(s string) string {
-	if len(s) > maxText {
-		return strings.ToValidUTF8(s[:maxText], "") + "…"
+func truncate(s string) string {
+	if len(s) > maxQuotedText {
+		return strings.ToValidUTF8(s[:maxQuotedText], "") + "…"
 	}
 	return s
 }
 
-// admit makes the login of whom the claims, whose origin was checked, are about.
-func (r *role) admit(name string, c claims) (*engine.Response, error) {
+// loginResponse checks verified claims against the role and builds the login.
+func (r *role) loginResponse(name string, c claims) (*engine.Response, error) {
 	user, err := r.Identity.user(c)
 	if err != nil {
 		return nil, engine.Invalid("%v", err)
 	}
-	meta, err := c.mapped(r.Identity.Mappings)
+	meta, err := c.toMetadata(r.Identity.Mappings)
 	if err != nil {
 		return nil, engine.Invalid("%v", err)
 	}
@@ -108,17 +108,17 @@ func (r *role) admit(name string, c claims) (*engine.Response, error) {
 	if err := r.Identity.checkGroups(c); err != nil {
 		return nil, engine.Invalid("%v", err)
 	}
-	if err := c.bind(r.Bounds.Claims, r.Bounds.Type == boundGlob); err != nil {
+	if err := c.checkBound(r.Bounds.Claims, r.Bounds.Type == boundGlob); err != nil {
 		return nil, engine.Invalid("error validating claims: %v", err)
 	}
 	return &engine.Response{Login: &engine.Login{TokenParams: r.TokenParams, Alias: user, DisplayName: user, Metadata: meta, Data: name}}, nil
 }
 
-// user is the name of who logs in.
+// user returns the user name from the claim that user_claim selects.
 func (i *identity) user(c claims) (string, error) {
 	v := c[i.User]
 	if i.Pointer {
-		v = c.find(i.User)
+		v = c.lookup(i.User)
 	}
 	if v == nil {
 		return "", fmt.Errorf("claim %q not found in token", i.User)
@@ -128,27 +128,27 @@ func (i *identity) user(c claims) (string, error) {
 	case !ok:
 		return "", fmt.Errorf("claim %q could not be converted to string", i.User)
 	case name == "" || len(name) > lockout.MaxAlias:
-		return "", fmt.Errorf("claim %q has %d bytes: the name of a user has 1 to %d", i.User, len(name), lockout.MaxAlias)
+		return "", fmt.Errorf("claim %q has %d bytes: a user name must have 1 to %d", i.User, len(name), lockout.MaxAlias)
 	}
 	return name, nil
 }
 
-// checkGroups refuses a token without the groups that the role wants from it.
+// checkGroups verifies that the role's groups_claim, if set, is present and holds only strings.
 func (i *identity) checkGroups(c claims) error {
 	if i.Groups == "" {
 		return nil
 	}
-	v := c.find(i.Groups)
+	v := c.lookup(i.Groups)
 	if v == nil {
 		return fmt.Errorf("failed to fetch groups: %q claim not found in token", i.Groups)
 	}
-	if _, ok := textsOf(v); !ok {
+	if _, ok := asStrings(v); !ok {
 		return fmt.Errorf("%q claim could not be converted to string list", i.Groups)
 	}
 	return nil
 }
 
-// Renew implements engine.Method: the role must be there, and its TTLs hold.
+// Renew implements engine.Method. The role must still exist, and its current TTLs apply.
 func (m *method) Renew(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	r, err := loadRole(rq, rec.Login.Data)
 	if err == nil && r == nil {

@@ -72,8 +72,8 @@ func TestRefusedLogins(t *testing.T) {
 		"missing claim":    {claims{"team": nil}, `claim "team" is missing`},
 		"no user":          {claims{"sub": nil}, `claim "sub" not found in token`},
 		"a number as user": {claims{"sub": 7}, `claim "sub" could not be converted to string`},
-		"an empty user":    {claims{"sub": ""}, "the name of a user has 1 to 512"},
-		"a long user":      {claims{"sub": strings.Repeat("x", 513)}, "the name of a user has 1 to 512"},
+		"an empty user":    {claims{"sub": ""}, "a user name must have 1 to 512"},
+		"a long user":      {claims{"sub": strings.Repeat("x", 513)}, "a user name must have 1 to 512"},
 		"no groups":        {claims{"groups": nil}, `"groups" claim not found in token`},
 		"odd groups":       {claims{"groups": []any{"g", 1}}, "could not be converted to string list"},
 		"a mapped number":  {claims{"level": 3}, "error converting claim 'level' to string"},
@@ -119,7 +119,7 @@ func TestLoginWithStaticKeys(t *testing.T) {
 		t.Errorf("%v %v", l, err)
 	}
 	_, err := w.come(sign(jose.RS256, rsaKey(), "", c))
-	w.Fails(fsm.Invalid, "no JWT that is signed with one of ES256", err)
+	w.Fails(fsm.Invalid, "not a JWT signed with one of ES256", err)
 	w.Write("config", values{"jwt_validation_pubkeys": []string{publicPEM(rsaKey())}})
 	_, err = w.come(sign(jose.ES256, ecKey(), "", c))
 	w.Fails(fsm.Invalid, "failed to verify id token signature", err)
@@ -160,7 +160,7 @@ func TestRotation(t *testing.T) {
 		t.Errorf("after a pause: %v", err)
 	}
 	w.i.publish("k2", otherRSA().Public()) // the first is withdrawn
-	w.i.advance(keysFresh)
+	w.i.advance(keysTTL)
 	_, err = w.come(old)
 	w.Fails(fsm.Invalid, "failed to verify id token signature", err)
 }
@@ -188,15 +188,15 @@ func TestUnreachable(t *testing.T) {
 	w.i.mu.Lock()
 	w.i.answer = func(rw http.ResponseWriter, r *http.Request) bool { http.Error(rw, "down", 500); return true }
 	w.i.mu.Unlock()
-	w.i.advance(keysFresh)
+	w.i.advance(keysTTL)
 	if _, err := w.come(w.jwt(nil)); err != nil {
 		t.Errorf("keys that are not fresh are better than none: %v", err)
 	}
-	w.i.advance(oldest)
+	w.i.advance(maxStaleAge)
 	before := w.i.count("/keys")
 	for range 5 {
 		_, err := w.come(w.jwt(nil))
-		w.Fails(fsm.Unavailable, "the keys that tokens are signed with cannot be fetched: the server answers with status 500", err)
+		w.Fails(fsm.Unavailable, "the token signing keys cannot be fetched: the server answers with status 500", err)
 	}
 	if n := w.i.count("/keys") - before; n != 1 {
 		t.Errorf("a host that fails was asked %d times in a moment, want once", n)
@@ -204,7 +204,7 @@ func TestUnreachable(t *testing.T) {
 	w.i.mu.Lock()
 	w.i.answer = nil
 	w.i.mu.Unlock()
-	w.i.advance(pause)
+	w.i.advance(failureBackoff)
 	if _, err := w.come(w.jwt(nil)); err != nil {
 		t.Errorf("once it is back: %v", err)
 	}

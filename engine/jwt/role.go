@@ -10,24 +10,24 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// role is what is stored of one.
+// role is the stored form of a role.
 type role struct {
 	engine.TokenParams
-	Old      engine.DeprecatedParams `json:"old,omitzero"`
-	Type     string                  `json:"role_type"`
-	Bounds   bounds                  `json:"bounds"`
-	Leeways  leeways                 `json:"leeways,omitzero"`
-	Identity identity                `json:"identity"`
-	Browser  browser                 `json:"browser"`
+	Deprecated engine.DeprecatedParams `json:"old,omitzero"`
+	Type       string                  `json:"role_type"`
+	Bounds     bounds                  `json:"bounds"`
+	Leeways    leeways                 `json:"leeways,omitzero"`
+	Identity   identity                `json:"identity"`
+	Browser    browserConfig           `json:"browser"`
 }
 
-// The types of a role.
+// Values of role_type.
 const (
 	typeJWT  = "jwt"
 	typeOIDC = "oidc"
 )
 
-// bounds are what a token must say.
+// bounds holds the claim values that a role requires.
 type bounds struct {
 	Audiences []string `json:"bound_audiences"`
 	Subject   string   `json:"bound_subject,omitempty"`
@@ -35,13 +35,13 @@ type bounds struct {
 	Claims    claims   `json:"bound_claims"`
 }
 
-// How bound claims are compared.
+// Values of bound_claims_type.
 const (
 	boundString = "string"
 	boundGlob   = "glob"
 )
 
-// identity is what is taken from a token about who it is.
+// identity selects the claims that provide the user name, the groups and the metadata.
 type identity struct {
 	User     string            `json:"user_claim"`
 	Pointer  bool              `json:"user_claim_json_pointer,omitempty"`
@@ -49,8 +49,8 @@ type identity struct {
 	Mappings map[string]string `json:"claim_mappings"`
 }
 
-// browser is what concerns logins with one.
-type browser struct {
+// browserConfig holds a role's settings for OIDC browser logins.
+type browserConfig struct {
 	Scopes    []string      `json:"oidc_scopes"`
 	Redirects []string      `json:"allowed_redirect_uris"`
 	Verbose   bool          `json:"verbose_oidc_logging,omitempty"`
@@ -58,18 +58,18 @@ type browser struct {
 }
 
 var (
-	oldFields  = engine.DeprecatedFields.Only("policies", "num_uses", "ttl", "max_ttl", "period", "bound_cidrs")
-	roleFields = engine.Fields{
+	deprecatedFields = engine.DeprecatedFields.Only("policies", "num_uses", "ttl", "max_ttl", "period", "bound_cidrs")
+	roleFields       = engine.Fields{
 		"role_type": engine.Text, "expiration_leeway": engine.SignedSeconds, "not_before_leeway": engine.SignedSeconds, "clock_skew_leeway": engine.SignedSeconds,
 		"bound_subject": engine.Text, "bound_audiences": engine.Strings, "bound_claims_type": engine.Text, "bound_claims": engine.Object,
 		"claim_mappings": engine.Pairs, "user_claim": engine.Text, "user_claim_json_pointer": engine.Boolean, "groups_claim": engine.Text,
 		"oidc_scopes": engine.Strings, "allowed_redirect_uris": engine.Strings, "verbose_oidc_logging": engine.Boolean, "max_age": engine.Seconds,
-	}.With(engine.TokenParamFields, oldFields)
+	}.With(engine.TokenParamFields, deprecatedFields)
 )
 
 func roleName(rq *engine.Request) string { return strings.ToLower(rq.Text("name")) }
 
-// loadRole returns a role, nil if there is none.
+// loadRole returns the named role, or nil if it does not exist.
 func loadRole(rq *engine.Request, name string) (*role, error) {
 	r := new(role)
 	ok, err := rq.Storage.Load("role/"+name, r)
@@ -109,12 +109,12 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		"oidc_scopes": r.Browser.Scopes, "verbose_oidc_logging": r.Browser.Verbose, "max_age": engine.Whole(r.Browser.MaxAge),
 	}
 	r.Show(data)
-	r.Old.Show(data)
+	r.Deprecated.Show(data)
 	return &engine.Response{Data: data}, nil
 }
 
-// writeRole makes or changes a role. Its type, and how bound claims are compared, are what this
-// write says, or the default.
+// writeRole creates or updates a role. Unlike other fields, role_type and bound_claims_type revert
+// to their defaults if they are omitted.
 func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq, roleName(rq))
 	if err != nil {
@@ -123,30 +123,30 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	if r == nil {
 		r = new(role)
 	}
-	for _, take := range []func(engine.Values) error{
-		r.takeType, r.Update, func(v engine.Values) error { return r.Old.Update(v, &r.TokenParams) }, r.takeLeeways, r.Bounds.take, r.Identity.take, r.Browser.take, r.check,
+	for _, applyFields := range []func(engine.Values) error{
+		r.applyType, r.Update, func(v engine.Values) error { return r.Deprecated.Update(v, &r.TokenParams) }, r.applyLeeways, r.Bounds.applyFields, r.Identity.applyFields, r.Browser.applyFields, r.validate,
 	} {
-		if err := take(rq.Values); err != nil {
+		if err := applyFields(rq.Values); err != nil {
 			return nil, err
 		}
 	}
 	if err := r.CheckTTLs("ttl should not be greater than max ttl"); err != nil {
 		return nil, err
 	}
-	if most := rq.Mount.MaxTTL; r.Period > most {
-		return nil, engine.Invalid("'period' of %q is greater than the backend's maximum lease TTL of %q", r.Period, most)
+	if limit := rq.Mount.MaxTTL; r.Period > limit {
+		return nil, engine.Invalid("'period' of %q is greater than the backend's maximum lease TTL of %q", r.Period, limit)
 	}
 	rs := &engine.Response{}
 	if r.MaxTTL > rq.Mount.MaxTTL {
 		rs.Warnings = append(rs.Warnings, "token max ttl is greater than the system or backend mount's maximum TTL value; issued tokens' max TTL value will be truncated")
 	}
 	if r.Browser.Verbose {
-		rs.Warnings = append(rs.Warnings, "verbose_oidc_logging is kept, and has no effect: this server never logs tokens or their claims")
+		rs.Warnings = append(rs.Warnings, "verbose_oidc_logging is stored but has no effect: this server never logs tokens or their claims")
 	}
 	return rs, rq.Storage.Save("role/"+roleName(rq), r)
 }
 
-func (r *role) takeType(v engine.Values) error {
+func (r *role) applyType(v engine.Values) error {
 	switch r.Type = v.Text("role_type"); r.Type {
 	case "":
 		r.Type = typeOIDC
@@ -157,14 +157,14 @@ func (r *role) takeType(v engine.Values) error {
 	return nil
 }
 
-func (r *role) takeLeeways(v engine.Values) error {
+func (r *role) applyLeeways(v engine.Values) error {
 	engine.Set(v, "expiration_leeway", &r.Leeways.Expiration)
 	engine.Set(v, "not_before_leeway", &r.Leeways.NotBefore)
 	engine.Set(v, "clock_skew_leeway", &r.Leeways.Skew)
 	return nil
 }
 
-func (b *bounds) take(v engine.Values) error {
+func (b *bounds) applyFields(v engine.Values) error {
 	engine.Set(v, "bound_audiences", &b.Audiences)
 	engine.Set(v, "bound_subject", &b.Subject)
 	switch b.Type = v.Text("bound_claims_type"); b.Type {
@@ -177,13 +177,13 @@ func (b *bounds) take(v engine.Values) error {
 	if v.Has("bound_claims") {
 		b.Claims = v.Object("bound_claims")
 	}
-	return b.check()
+	return b.validate()
 }
 
-// check refuses values that no claim can be compared with.
-func (b *bounds) check() error {
+// validate rejects bound values that can never match a claim.
+func (b *bounds) validate() error {
 	for _, name := range sortedNames(b.Claims) {
-		values, ok := listOf(b.Claims[name])
+		values, ok := asList(b.Claims[name])
 		if !ok {
 			return engine.Invalid("claim is not a string or list: %v", b.Claims[name])
 		}
@@ -196,7 +196,7 @@ func (b *bounds) check() error {
 	return nil
 }
 
-func (i *identity) take(v engine.Values) error {
+func (i *identity) applyFields(v engine.Values) error {
 	if v.Has("claim_mappings") {
 		i.Mappings = v.Pairs("claim_mappings")
 		if err := checkMappings(i.Mappings); err != nil {
@@ -228,7 +228,7 @@ func checkMappings(mappings map[string]string) error {
 	return nil
 }
 
-func (b *browser) take(v engine.Values) error {
+func (b *browserConfig) applyFields(v engine.Values) error {
 	engine.Set(v, "oidc_scopes", &b.Scopes)
 	engine.Set(v, "allowed_redirect_uris", &b.Redirects)
 	engine.Set(v, "verbose_oidc_logging", &b.Verbose)
@@ -236,9 +236,9 @@ func (b *browser) take(v engine.Values) error {
 	return nil
 }
 
-// check refuses a role that would let everybody in: the client is bound in OIDC, in JWTs it is the
-// role that binds.
-func (r *role) check(engine.Values) error {
+// validate rejects a role without restrictions. A JWT role needs a bound constraint. An OIDC role
+// needs only redirect URIs, because ID tokens are already bound to the client ID.
+func (r *role) validate(engine.Values) error {
 	switch {
 	case r.Type == typeOIDC && len(r.Browser.Redirects) == 0:
 		return engine.Invalid("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified.")

@@ -8,29 +8,30 @@ import (
 	"time"
 )
 
-// Leeways where a role names none. Those of expiration and not-before count for tokens that do not
-// say when they end or start; that of the clock counts always.
+// Default leeways. The expiration and not-before leeways apply only to tokens without the
+// corresponding claim. The clock skew always applies.
 const (
 	defaultLeeway = 150 * time.Second
 	defaultSkew   = time.Minute
 )
 
-// leeways are those of a role: 0 is the default, a negative one is none.
+// leeways holds the time tolerances of a role. Zero selects the default, and a negative value means
+// no leeway.
 type leeways struct {
 	Expiration time.Duration `json:"expiration_leeway,omitempty"`
 	NotBefore  time.Duration `json:"not_before_leeway,omitempty"`
 	Skew       time.Duration `json:"clock_skew_leeway,omitempty"`
 }
 
-func leeway(d, usual time.Duration) time.Duration {
+func leeway(d, fallback time.Duration) time.Duration {
 	if d == 0 {
-		return usual
+		return fallback
 	}
 	return max(d, 0)
 }
 
-// check judges the times of a token: "exp", "nbf" and "iat", one of which it must have.
-func (l leeways) check(c claims, now time.Time) error {
+// validate checks the "exp", "nbf" and "iat" claims. At least one of them must be present.
+func (l leeways) validate(c claims, now time.Time) error {
 	issued, hasIssued, err := c.time("iat")
 	if err != nil {
 		return err
@@ -75,10 +76,10 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// maxTime bounds the seconds of a claim: the year 9999.
+// maxTime is the largest accepted time claim: the end of the year 9999 in Unix seconds.
 const maxTime = 253402300799
 
-// time reads a NumericDate. ok: it is there.
+// time parses a NumericDate claim. ok reports whether the claim is present.
 func (c claims) time(name string) (t time.Time, ok bool, err error) {
 	v, ok := c[name]
 	if !ok {
@@ -86,36 +87,36 @@ func (c claims) time(name string) (t time.Time, ok bool, err error) {
 	}
 	n, isNumber := v.(json.Number)
 	if !isNumber {
-		return t, false, fmt.Errorf("the %s claim is no number", name)
+		return t, false, fmt.Errorf("the %s claim is not a number", name)
 	}
 	f, err := n.Float64()
 	if err != nil || f < 0 || f > maxTime {
-		return t, false, fmt.Errorf("the %s claim %s is no time: seconds since 1970, up to the year 9999, are", name, n)
+		return t, false, fmt.Errorf("the %s claim %s is not a valid time: want seconds since 1970, up to the year 9999", name, n)
 	}
 	return time.Unix(int64(f), 0), true, nil
 }
 
-// audience are the texts of the "aud" claim.
+// audience returns the values of the "aud" claim.
 func (c claims) audience() ([]string, error) {
 	v, ok := c["aud"]
 	if !ok {
 		return nil, nil
 	}
-	list, ok := textsOf(v)
+	list, ok := asStrings(v)
 	if !ok {
-		return nil, errors.New("the aud claim is no text or list of texts")
+		return nil, errors.New("the aud claim is not a string or list of strings")
 	}
 	return list, nil
 }
 
-// text is a claim that is a text, "" if there is none.
+// text returns a string claim, or "" if the claim is missing or has another type.
 func (c claims) text(name string) string {
 	s, _ := c[name].(string)
 	return s
 }
 
-// expectJWT judges the registered claims of a token that a client has brought.
-func (r *role) expectJWT(c claims, issuer string, now time.Time) error {
+// validateJWT checks the registered claims of a token sent to the login path.
+func (r *role) validateJWT(c claims, issuer string, now time.Time) error {
 	if issuer != "" && c.text("iss") != issuer {
 		return errors.New("invalid issuer (iss) claim")
 	}
@@ -129,26 +130,26 @@ func (r *role) expectJWT(c claims, issuer string, now time.Time) error {
 	if len(r.Bounds.Audiences) > 0 && !intersect(r.Bounds.Audiences, aud) {
 		return errors.New("invalid audience (aud) claim: aud claim does not match any bound audience")
 	}
-	return r.Leeways.check(c, now)
+	return r.Leeways.validate(c, now)
 }
 
 func intersect(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
-// idToken is what an ID token must be for.
-type idToken struct {
+// idTokenValidator holds the values expected in an ID token.
+type idTokenValidator struct {
 	issuer, client, nonce string
 	audiences             []string
-	maxAge                time.Duration // 0: no matter when the user was asked last
+	maxAge                time.Duration // the maximum age of auth_time; 0 means no limit
 }
 
-// expect judges the registered claims of an ID token (OpenID Connect Core 1.0, 3.1.3.7).
-func (t *idToken) expect(c claims, now time.Time) error {
+// validate checks the registered claims of an ID token (OpenID Connect Core 1.0, 3.1.3.7).
+func (t *idTokenValidator) validate(c claims, now time.Time) error {
 	const skew = defaultSkew
 	switch issuer := c.text("iss"); {
 	case issuer == t.issuer:
-	case t.issuer == "https://accounts.google.com" && "https://"+issuer == t.issuer: // which Google allows itself
+	case t.issuer == "https://accounts.google.com" && "https://"+issuer == t.issuer: // Google omits the scheme
 	default:
 		return fmt.Errorf("the ID token was issued by %q, not by %q", issuer, t.issuer)
 	}
@@ -158,13 +159,13 @@ func (t *idToken) expect(c claims, now time.Time) error {
 	if c.text("nonce") != t.nonce {
 		return errors.New("the ID token has another nonce: it is not for this login")
 	}
-	if err := t.expectAudience(c); err != nil {
+	if err := t.validateAudience(c); err != nil {
 		return err
 	}
 	if _, ok := c["exp"]; !ok {
 		return errors.New("the ID token has no exp claim")
 	}
-	if err := (leeways{}).check(c, now); err != nil {
+	if err := (leeways{}).validate(c, now); err != nil {
 		return err
 	}
 	if t.maxAge == 0 {
@@ -176,13 +177,14 @@ func (t *idToken) expect(c claims, now time.Time) error {
 	case !ok:
 		return errors.New("the ID token has no auth_time claim, which max_age of the role needs")
 	case at.Add(t.maxAge + skew).Before(now):
-		return fmt.Errorf("the user has logged in at the provider more than %s ago, which is max_age of the role", t.maxAge)
+		return fmt.Errorf("the user logged in at the provider more than %s ago, which exceeds the role's max_age", t.maxAge)
 	}
 	return nil
 }
 
-// expectAudience: the client is the audience, or the party that another one's token was issued to.
-func (t *idToken) expectAudience(c claims) error {
+// validateAudience checks the bound audiences, and that the client is the only audience or the
+// authorized party (azp).
+func (t *idTokenValidator) validateAudience(c claims) error {
 	aud, err := c.audience()
 	if err != nil {
 		return err
@@ -194,9 +196,9 @@ func (t *idToken) expectAudience(c claims) error {
 	case len(t.audiences) > 0 && !intersect(t.audiences, aud):
 		return errors.New("aud claim does not match any bound audience")
 	case len(aud) > 1 && !slices.Contains(aud, t.client):
-		return errors.New("the client is none of the several audiences (aud) of the ID token")
+		return errors.New("the client is not among the audiences (aud) of the ID token")
 	case hasParty && party != any(t.client):
-		return errors.New("the ID token was issued to another party (azp) than the client")
+		return errors.New("the ID token was issued to another party (azp), not to the client")
 	case !hasParty && (len(aud) > 1 || aud[0] != t.client):
 		return errors.New("the ID token is not for the client: its aud claim needs an azp claim that names it")
 	}

@@ -54,14 +54,14 @@ func TestTimes(t *testing.T) {
 		{"no nbf, no iat: no leeway", `{"exp":1000061}`, leeways{NotBefore: -1}, early},
 		{"a fraction", `{"iat":999990.7,"exp":1000100.5}`, leeways{}, ""},
 		{"exp of zero is a time", `{"iat":999990,"exp":0}`, leeways{}, expired},
-		{"no number", `{"exp":"1000100"}`, leeways{}, "the exp claim is no number"},
-		{"null", `{"exp":null}`, leeways{}, "the exp claim is no number"},
-		{"negative", `{"exp":-1}`, leeways{}, "is no time"},
-		{"beyond all times", `{"exp":1e300,"iat":999990}`, leeways{}, "is no time"},
-		{"beyond all numbers", `{"nbf":1e999}`, leeways{}, "is no time"},
+		{"no number", `{"exp":"1000100"}`, leeways{}, "the exp claim is not a number"},
+		{"null", `{"exp":null}`, leeways{}, "the exp claim is not a number"},
+		{"negative", `{"exp":-1}`, leeways{}, "is not a valid time"},
+		{"beyond all times", `{"exp":1e300,"iat":999990}`, leeways{}, "is not a valid time"},
+		{"beyond all numbers", `{"nbf":1e999}`, leeways{}, "is not a valid time"},
 		{"another spelling is none", `{"EXP":1000100,"Iat":1000000}`, leeways{}, "no issued at"},
 	} {
-		t.Run(c.name, func(t *testing.T) { wantError(t, c.l.check(parsed(t, c.claims), parsedTime), c.want) })
+		t.Run(c.name, func(t *testing.T) { wantError(t, c.l.validate(parsed(t, c.claims), parsedTime), c.want) })
 	}
 }
 
@@ -84,11 +84,11 @@ func TestExpectJWT(t *testing.T) {
 		{`{"aud":["x","a"],` + times + `}`, "", bounds{Audiences: []string{"a"}}, ""},
 		{`{"aud":["x"],` + times + `}`, "", bounds{Audiences: []string{"a"}}, "does not match any bound audience"},
 		{`{` + times + `}`, "", bounds{Audiences: []string{"a"}}, "does not match any bound audience"},
-		{`{"aud":7,` + times + `}`, "", bounds{Audiences: []string{"a"}}, "no text or list of texts"},
-		{`{"aud":["a",7],` + times + `}`, "", bounds{Audiences: []string{"a"}}, "no text or list of texts"},
+		{`{"aud":7,` + times + `}`, "", bounds{Audiences: []string{"a"}}, "not a string or list of strings"},
+		{`{"aud":["a",7],` + times + `}`, "", bounds{Audiences: []string{"a"}}, "not a string or list of strings"},
 	} {
 		r := role{Bounds: c.bounds}
-		wantError(t, r.expectJWT(parsed(t, c.claims), c.issuer, parsedTime), c.want)
+		wantError(t, r.validateJWT(parsed(t, c.claims), c.issuer, parsedTime), c.want)
 	}
 }
 
@@ -98,33 +98,33 @@ func TestExpectIDToken(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		changes claims
-		want    idToken
+		want    idTokenValidator
 		err     string
 	}{
-		{"good", nil, idToken{}, ""},
-		{"other issuer", claims{"iss": "https://j"}, idToken{}, "issued by"},
-		{"no issuer", claims{"iss": nil}, idToken{}, "issued by"},
-		{"Google", claims{"iss": "accounts.google.com"}, idToken{issuer: "https://accounts.google.com"}, ""},
-		{"without scheme, not Google", claims{"iss": "i"}, idToken{}, "issued by"},
-		{"no subject", claims{"sub": nil}, idToken{}, "no sub claim"},
-		{"other nonce", claims{"nonce": "m"}, idToken{}, "another nonce"},
-		{"no nonce", claims{"nonce": nil}, idToken{}, "another nonce"},
-		{"no audience", claims{"aud": nil}, idToken{}, "no aud claim"},
-		{"no audience in the list", claims{"aud": []any{}}, idToken{}, "no aud claim"},
-		{"other audience", claims{"aud": "d"}, idToken{}, "is not for the client"},
-		{"other audience, for the client", claims{"aud": "d", "azp": "c"}, idToken{}, ""},
-		{"other party", claims{"azp": "d"}, idToken{}, "another party"},
-		{"a party that is no text", claims{"azp": 7}, idToken{}, "another party"},
-		{"several audiences", claims{"aud": []any{"c", "d"}, "azp": "c"}, idToken{}, ""},
-		{"several audiences, no party", claims{"aud": []any{"c", "d"}}, idToken{}, "needs an azp"},
-		{"several others", claims{"aud": []any{"d", "e"}, "azp": "c"}, idToken{}, "none of the several"},
-		{"bound audience", nil, idToken{audiences: []string{"x", "c"}}, ""},
-		{"unbound audience", nil, idToken{audiences: []string{"x"}}, "does not match any bound audience"},
-		{"expired", claims{"exp": 999900}, idToken{}, "expired"},
-		{"never expires", claims{"exp": nil}, idToken{}, "no exp claim"},
-		{"recent", claims{"auth_time": 999900}, idToken{maxAge: 100 * time.Second}, ""},
-		{"long ago", claims{"auth_time": 999800}, idToken{maxAge: 100 * time.Second}, "more than 1m40s ago"},
-		{"nobody knows when", nil, idToken{maxAge: 100 * time.Second}, "no auth_time"},
+		{"good", nil, idTokenValidator{}, ""},
+		{"other issuer", claims{"iss": "https://j"}, idTokenValidator{}, "issued by"},
+		{"no issuer", claims{"iss": nil}, idTokenValidator{}, "issued by"},
+		{"Google", claims{"iss": "accounts.google.com"}, idTokenValidator{issuer: "https://accounts.google.com"}, ""},
+		{"without scheme, not Google", claims{"iss": "i"}, idTokenValidator{}, "issued by"},
+		{"no subject", claims{"sub": nil}, idTokenValidator{}, "no sub claim"},
+		{"other nonce", claims{"nonce": "m"}, idTokenValidator{}, "another nonce"},
+		{"no nonce", claims{"nonce": nil}, idTokenValidator{}, "another nonce"},
+		{"no audience", claims{"aud": nil}, idTokenValidator{}, "no aud claim"},
+		{"no audience in the list", claims{"aud": []any{}}, idTokenValidator{}, "no aud claim"},
+		{"other audience", claims{"aud": "d"}, idTokenValidator{}, "is not for the client"},
+		{"other audience, for the client", claims{"aud": "d", "azp": "c"}, idTokenValidator{}, ""},
+		{"other party", claims{"azp": "d"}, idTokenValidator{}, "another party"},
+		{"a party that is no text", claims{"azp": 7}, idTokenValidator{}, "another party"},
+		{"several audiences", claims{"aud": []any{"c", "d"}, "azp": "c"}, idTokenValidator{}, ""},
+		{"several audiences, no party", claims{"aud": []any{"c", "d"}}, idTokenValidator{}, "needs an azp"},
+		{"several others", claims{"aud": []any{"d", "e"}, "azp": "c"}, idTokenValidator{}, "not among the"},
+		{"bound audience", nil, idTokenValidator{audiences: []string{"x", "c"}}, ""},
+		{"unbound audience", nil, idTokenValidator{audiences: []string{"x"}}, "does not match any bound audience"},
+		{"expired", claims{"exp": 999900}, idTokenValidator{}, "expired"},
+		{"never expires", claims{"exp": nil}, idTokenValidator{}, "no exp claim"},
+		{"recent", claims{"auth_time": 999900}, idTokenValidator{maxAge: 100 * time.Second}, ""},
+		{"long ago", claims{"auth_time": 999800}, idTokenValidator{maxAge: 100 * time.Second}, "more than 1m40s ago"},
+		{"nobody knows when", nil, idTokenValidator{maxAge: 100 * time.Second}, "no auth_time"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			all := good.with(claims{"iat": 1000000, "exp": 1000100}).with(c.changes)
@@ -133,7 +133,7 @@ func TestExpectIDToken(t *testing.T) {
 			if want.issuer == "" {
 				want.issuer = "https://i"
 			}
-			wantError(t, want.expect(parsed(t, string(must(jsonOf(all)))), parsedTime), c.err)
+			wantError(t, want.validate(parsed(t, string(must(jsonOf(all)))), parsedTime), c.err)
 		})
 	}
 }

@@ -18,26 +18,26 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// config is what is stored of a cluster.
+// config is the stored configuration of a mount.
 type config struct {
-	Host        string   `json:"kubernetes_host"` // as it was written
-	CA          string   `json:"kubernetes_ca_cert,omitempty"`
-	Reviewer    []byte   `json:"token_reviewer_jwt,omitempty"` // sealed
-	Keys        []string `json:"pem_keys,omitempty"`
-	Issuer      string   `json:"issuer,omitempty"`
-	CheckIssuer bool     `json:"check_issuer,omitempty"`
-	NotLocal    bool     `json:"disable_local_ca_jwt,omitempty"`
+	Host         string   `json:"kubernetes_host"` // as it was written
+	CA           string   `json:"kubernetes_ca_cert,omitempty"`
+	Reviewer     []byte   `json:"token_reviewer_jwt,omitempty"` // sealed
+	Keys         []string `json:"pem_keys,omitempty"`
+	Issuer       string   `json:"issuer,omitempty"`
+	CheckIssuer  bool     `json:"check_issuer,omitempty"`
+	DisableLocal bool     `json:"disable_local_ca_jwt,omitempty"`
 }
 
 const (
 	configKey     = "config"
-	reviewerPlace = "config/token_reviewer_jwt"
-	usualIssuer   = "kubernetes/serviceaccount"
+	reviewerLabel = "config/token_reviewer_jwt"
+	defaultIssuer = "kubernetes/serviceaccount"
 	maxToken      = 16 << 10 // bytes of a service account's token
 	maxKeys       = 16
 )
 
-// loadConfig reads the configuration; nil if there is none.
+// loadConfig returns the configuration, or nil if it has not been written.
 func loadConfig(rq *engine.Request) (*config, error) {
 	c := new(config)
 	ok, err := rq.Storage.Load(configKey, c)
@@ -61,37 +61,36 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	}
 	return &engine.Response{Data: map[string]any{
 		"kubernetes_host": c.Host, "kubernetes_ca_cert": c.CA, "token_reviewer_jwt_set": len(c.Reviewer) > 0, "pem_keys": keys, "issuer": c.Issuer,
-		"disable_iss_validation": !c.CheckIssuer, "disable_local_ca_jwt": c.NotLocal, "use_annotations_as_alias_metadata": false,
+		"disable_iss_validation": !c.CheckIssuer, "disable_local_ca_jwt": c.DisableLocal, "use_annotations_as_alias_metadata": false,
 	}}, nil
 }
 
-// writeConfig replaces the configuration: what is not sent is as if it was never set, as in the
-// reference.
+// writeConfig replaces the configuration. As in Vault, omitted fields revert to their defaults.
 func (m *method) writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	c := &config{
 		Host: rq.Text("kubernetes_host"), CA: rq.Text("kubernetes_ca_cert"), Keys: rq.Strings("pem_keys"), Issuer: rq.Text("issuer"),
-		CheckIssuer: rq.Has("disable_iss_validation") && !rq.Boolean("disable_iss_validation"), NotLocal: rq.Boolean("disable_local_ca_jwt"),
+		CheckIssuer: rq.Has("disable_iss_validation") && !rq.Boolean("disable_iss_validation"), DisableLocal: rq.Boolean("disable_local_ca_jwt"),
 	}
-	if err := m.check(c); err != nil {
+	if err := m.validateConfig(c); err != nil {
 		return nil, err
 	}
 	if rq.Boolean("use_annotations_as_alias_metadata") {
-		return nil, engine.Invalid("use_annotations_as_alias_metadata must be false: there are no identities to keep metadata of yet")
+		return nil, engine.Invalid("use_annotations_as_alias_metadata must be false: Grove has no identity store")
 	}
 	if reviewer := strings.TrimSpace(rq.Text("token_reviewer_jwt")); reviewer != "" {
-		if len(reviewer) > maxToken || !printable(reviewer) {
-			return nil, engine.Invalid("token_reviewer_jwt is no bearer token: at most %d visible ASCII characters are allowed", maxToken)
+		if len(reviewer) > maxToken || !isHeaderSafe(reviewer) {
+			return nil, engine.Invalid("token_reviewer_jwt is not a bearer token: at most %d visible ASCII characters are allowed", maxToken)
 		}
 		var err error
-		if c.Reviewer, err = rq.Seal(reviewerPlace, []byte(reviewer)); err != nil {
+		if c.Reviewer, err = rq.Seal(reviewerLabel, []byte(reviewer)); err != nil {
 			return nil, err
 		}
 	}
 	return nil, rq.Storage.Save(configKey, c)
 }
 
-// check refuses what no login could work with.
-func (m *method) check(c *config) error {
+// validateConfig checks the host, the CA certificate and the public keys.
+func (m *method) validateConfig(c *config) error {
 	if c.Host == "" {
 		return engine.Invalid("no host provided")
 	}
@@ -99,7 +98,7 @@ func (m *method) check(c *config) error {
 	if err != nil {
 		return engine.Invalid("kubernetes_host: %v", err)
 	}
-	if _, err := m.clusters.At(base, c.CA); err != nil {
+	if _, err := m.servers.Get(base, c.CA); err != nil {
 		return engine.Invalid("kubernetes_ca_cert: %v", err)
 	}
 	if len(c.Keys) > maxKeys {
@@ -109,12 +108,12 @@ func (m *method) check(c *config) error {
 	return err
 }
 
-// printable reports whether s can be sent in a header.
-func printable(s string) bool {
+// isHeaderSafe reports whether s contains only visible ASCII characters.
+func isHeaderSafe(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// publicKeys are the keys by which tokens must be signed; none: whoever reviews them knows.
+// publicKeys parses pem_keys. Without keys, only the TokenReview verifies a token's signature.
 func (c *config) publicKeys() ([]crypto.PublicKey, error) {
 	var keys []crypto.PublicKey
 	for i, text := range c.Keys {
@@ -127,18 +126,18 @@ func (c *config) publicKeys() ([]crypto.PublicKey, error) {
 	return keys, nil
 }
 
-// parseKey reads a public key, or that of a certificate, in PEM.
+// parseKey returns the key of a PEM public key or certificate.
 func parseKey(text string) (crypto.PublicKey, error) {
-	none := errors.New("data does not contain any valid RSA or ECDSA public keys")
+	errNoKey := errors.New("data does not contain any valid RSA or ECDSA public keys")
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
-		return nil, none
+		return nil, errNoKey
 	}
 	key, err := x509.ParsePKIXPublicKey(block.Bytes)
 	if err != nil {
 		cert, e := x509.ParseCertificate(block.Bytes)
 		if e != nil {
-			return nil, none
+			return nil, errNoKey
 		}
 		key = cert.PublicKey
 	}
@@ -146,52 +145,52 @@ func parseKey(text string) (crypto.PublicKey, error) {
 	case *rsa.PublicKey, *ecdsa.PublicKey:
 		return key, nil
 	}
-	return nil, none
+	return nil, errNoKey
 }
 
-// cluster is where tokens are reviewed, and the token that gives the right to it; "": the one that
-// is reviewed.
-func (m *method) cluster(rq *engine.Request, c *config) (*remote.Server, string, error) {
+// apiServer returns the Kubernetes API server and the reviewer's bearer token. If the bearer token
+// is empty, the client's token must authorize its own review.
+func (m *method) apiServer(rq *engine.Request, c *config) (*remote.Server, string, error) {
 	ca, reviewer := c.CA, ""
 	if len(c.Reviewer) > 0 {
-		plain, err := rq.Open(reviewerPlace, c.Reviewer)
+		plain, err := rq.Open(reviewerLabel, c.Reviewer)
 		if err != nil {
 			return nil, "", err
 		}
 		reviewer = string(plain)
 	}
-	if !c.NotLocal {
+	if !c.DisableLocal {
 		var err error
-		if ca, err = m.local(ca, "ca.crt"); err != nil {
+		if ca, err = m.orPodFile(ca, "ca.crt"); err != nil {
 			return nil, "", err
 		}
-		if reviewer, err = m.local(reviewer, "token"); err != nil {
+		if reviewer, err = m.orPodFile(reviewer, "token"); err != nil {
 			return nil, "", err
 		}
 	}
 	base, err := remote.ParseBase(c.Host)
 	if err != nil {
-		return nil, "", fmt.Errorf("the stored kubernetes_host: %w", err)
+		return nil, "", fmt.Errorf("parsing the stored kubernetes_host: %w", err)
 	}
-	s, err := m.clusters.At(base, ca)
+	s, err := m.servers.Get(base, ca)
 	if err != nil {
-		return nil, "", engine.Unreachable("the certificate of the Kubernetes API's authority: %v", err)
+		return nil, "", engine.Unreachable("invalid CA certificate for the Kubernetes API: %v", err)
 	}
 	return s, reviewer, nil
 }
 
-// local is text, or else what the pod's service account has in a file; "" outside of a pod. It is
-// read each time, because Kubernetes renews it.
-func (m *method) local(text, name string) (string, error) {
+// orPodFile returns text if it is set, and otherwise the named file of the pod's service account,
+// or "" outside a pod. The file is read on every call, because Kubernetes rotates it.
+func (m *method) orPodFile(text, name string) (string, error) {
 	if text != "" {
 		return text, nil
 	}
-	b, err := os.ReadFile(filepath.Join(m.pod, name))
+	b, err := os.ReadFile(filepath.Join(m.accountDir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("the service account of this pod: %w", err)
+		return "", fmt.Errorf("reading the service account of this pod: %w", err)
 	}
 	return strings.TrimSpace(string(b)), nil
 }

@@ -1,18 +1,19 @@
-// Package kubernetes is the login method of workloads in a Kubernetes cluster: a service account's
-// token, which the cluster's own API reviews, shows who asks, and a role says which service
-// accounts may log in by it.
+// Package kubernetes implements Vault's login method for Kubernetes workloads. The TokenReview API
+// authenticates a service account token, and a role lists the service accounts that may log in.
 //
-// Whatever is wrong with a token, a role's name or how the two fit, the answer is the same 403
-// after the same review: nobody learns which roles there are, or what they are bound to. The
-// exception is a role with a namespace selector: the cluster is asked for the labels, too, if the
-// account fits otherwise. Storage:
+// A rejected token, an unknown role and a mismatch between the two all produce the same 403 after
+// the same review. So clients cannot discover roles or their bindings. The exception is a role with
+// a namespace selector: if the account passes all other checks, a second request fetches the labels
+// of its namespace.
 //
-//	config       the cluster; the reviewer's token in it is sealed
-//	role/NAME    a role; names are lower case
+// Storage:
 //
-// A flood of forged tokens costs the cluster at most one review each; pem_keys stops it at the
-// node. The three structs of a TokenReview are written here, because k8s.io/api brings some 30
-// modules.
+//	config     the Kubernetes API server, with the reviewer's token sealed
+//	role/NAME  a role; names are lower case
+//
+// Each forged token costs the API server at most one review. With pem_keys, the node rejects it
+// without a review. The three TokenReview structs are declared here, because k8s.io/api depends on
+// about 30 modules.
 package kubernetes
 
 import (
@@ -22,16 +23,16 @@ import (
 
 // method implements engine.Method.
 type method struct {
-	clusters *remote.Servers
-	pod      string // the folder of the service account of the pod that this node runs in
+	servers    *remote.Pool
+	accountDir string // the service account directory of this node's pod
 }
 
-// podFolder is where Kubernetes puts the service account of a pod.
-const podFolder = "/var/run/secrets/kubernetes.io/serviceaccount"
+// defaultAccountDir is where Kubernetes mounts the service account of a pod.
+const defaultAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-// New returns the method.
+// New returns the Kubernetes login method.
 func New() engine.Method {
-	return &method{clusters: remote.NewServers("the Kubernetes API"), pod: podFolder}
+	return &method{servers: remote.NewPool("the Kubernetes API"), accountDir: defaultAccountDir}
 }
 
 type ops = map[engine.Operation]engine.Handler
@@ -53,6 +54,6 @@ func (m *method) Paths() []engine.Path {
 		{Pattern: "login", Login: true, Fields: engine.Fields{"role": engine.Text, "jwt": engine.Text}, Ops: ops{engine.Write: m.login}},
 		{Pattern: "config", Fields: configFields, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
 		{Pattern: "role", Ops: ops{engine.List: listRoles}},
-		{Pattern: "role/{name}", Name: engine.LowerCase, Fields: roleFields, Exists: exists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
+		{Pattern: "role/{name}", Name: engine.LowerCase, Fields: roleFields, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
 	}
 }

@@ -31,7 +31,7 @@ type testMount struct {
 func newTestMount(t *testing.T, config values) *testMount {
 	t.Helper()
 	m := New().(*method)
-	m.pod, m.clusters.Wait = t.TempDir(), time.Minute // for a busy machine
+	m.accountDir, m.servers.Timeout = t.TempDir(), time.Minute // for a busy machine
 	w := &testMount{enginetest.New(t, m), testservices.NewKubernetes(t)}
 	v := values{"kubernetes_host": w.cluster.URL, "kubernetes_ca_cert": w.cluster.CA, "token_reviewer_jwt": testservices.Reviewer}
 	for name, x := range config {
@@ -200,9 +200,9 @@ func TestWhoReviews(t *testing.T) {
 	text := w.issue(web)
 	w.Login(values{"role": "web", "jwt": text})
 	w.forbidden("web", w.cluster.Sign(testservices.Claims(web, w.Now.Time())))
-	pod := w.Method.(*method).pod
+	accountDir := w.Method.(*method).accountDir
 	put := func(name, text string) {
-		if err := os.WriteFile(filepath.Join(pod, name), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(accountDir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -242,7 +242,7 @@ func TestClusterFails(t *testing.T) {
 	w := newTestMount(t, nil)
 	text := w.issue(web)
 	failures := testservices.Failures()
-	failures["no review"] = testservices.Failure{Handler: func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"kind":"Status"}`) }, Text: "something else than a TokenReview"}
+	failures["no review"] = testservices.Failure{Handler: func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"kind":"Status"}`) }, Text: "something other than a TokenReview"}
 	for name, f := range failures {
 		w.cluster.Break(f.Handler)
 		for _, role := range []string{"web", "none"} {
@@ -279,13 +279,13 @@ func TestConfig(t *testing.T) {
 		return true
 	})
 	for text, v := range map[string]values{
-		"no host provided":                 {},
-		"kubernetes_host: want https://":   {"kubernetes_host": "ftp://x"},
-		"kubernetes_ca_cert: there is no":  {"kubernetes_host": "x", "kubernetes_ca_cert": "x"},
-		"pem_keys: key 1: data does not":   {"kubernetes_host": "x", "pem_keys": []string{"x"}},
-		"pem_keys has at most 16 keys":     {"kubernetes_host": "x", "pem_keys": make([]string, 17)},
-		"token_reviewer_jwt is no bearer":  {"kubernetes_host": "x", "token_reviewer_jwt": "a b"},
-		"use_annotations_as_alias_metadat": {"kubernetes_host": "x", "use_annotations_as_alias_metadata": true},
+		"no host provided":                   {},
+		"kubernetes_host: want https://":     {"kubernetes_host": "ftp://x"},
+		"kubernetes_ca_cert: there is no":    {"kubernetes_host": "x", "kubernetes_ca_cert": "x"},
+		"pem_keys: key 1: data does not":     {"kubernetes_host": "x", "pem_keys": []string{"x"}},
+		"pem_keys has at most 16 keys":       {"kubernetes_host": "x", "pem_keys": make([]string, 17)},
+		"token_reviewer_jwt is not a bearer": {"kubernetes_host": "x", "token_reviewer_jwt": "a b"},
+		"use_annotations_as_alias_metadat":   {"kubernetes_host": "x", "use_annotations_as_alias_metadata": true},
 	} {
 		w.Refused(fsm.Invalid, text, engine.Write, "config", v)
 	}
@@ -336,7 +336,7 @@ func TestRoles(t *testing.T) {
 	} {
 		w.Refused(fsm.Invalid, tt.text, engine.Write, "role/"+tt.role, tt.v)
 	}
-	if !exists(w.Request(engine.Write, "", values{"name": "WEB"})) || exists(w.Request(engine.Write, "", values{"name": "new"})) {
+	if !roleExists(w.Request(engine.Write, "", values{"name": "WEB"})) || roleExists(w.Request(engine.Write, "", values{"name": "new"})) {
 		t.Error("a role is not there that should be, or the other way round")
 	}
 	l := w.Login(values{"role": "web", "jwt": w.issue(web)})

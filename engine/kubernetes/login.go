@@ -7,12 +7,11 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// nobody is the role of a name that no role has: it is for no service account.
-var nobody = new(role)
+// dummyRole stands in for an unknown role. It matches no service account.
+var dummyRole = new(role)
 
-// login asks the cluster whose token it is, and then whether the role is for that service account.
-// The order is what keeps roles and what they are bound to from being found out: whatever is wrong,
-// the cluster was asked.
+// login has Kubernetes review the token, and only then checks the service account against the role.
+// The review also runs for an unknown role, so that failures reveal nothing about roles.
 func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	name, text := rq.Text("role"), rq.Text("jwt")
 	switch {
@@ -32,57 +31,62 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if err != nil {
 		return nil, err
 	}
-	said, err := c.parseToken(text, keys, rq.Now)
+	tokenClaims, err := c.parseToken(text, keys, rq.Now)
 	if err != nil {
 		return nil, engine.ErrForbidden
 	}
+	return m.loginWithRole(ctx, rq, c, name, text, tokenClaims)
+}
+
+// loginWithRole reviews a parsed token and checks its service account against the named role.
+func (m *method) loginWithRole(ctx context.Context, rq *engine.Request, c *config, name, text string, tokenClaims *claims) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, name)
 	if err != nil {
 		return nil, err
 	}
 	if r == nil {
-		r = nobody
+		r = dummyRole
 	}
-	who, err := m.whose(ctx, rq, c, r, text, said)
+	sa, err := m.authenticate(ctx, rq, c, r, text, tokenClaims)
 	switch {
 	case err != nil:
 		return nil, err
-	case who == nil, !r.admits(who.Name, said.Audience), !engine.AddressAllowed(r.BoundCIDRs, rq.Client.Address):
+	case sa == nil, !r.allows(sa.Name, tokenClaims.Audience), !engine.AddressAllowed(r.BoundCIDRs, rq.Client.Address):
 		return nil, engine.ErrForbidden
 	}
-	switch ok, err := m.admitsNamespace(ctx, rq, c, r, who.Namespace); {
+	switch ok, err := m.allowsNamespace(ctx, rq, c, r, sa.Namespace); {
 	case err != nil:
 		return nil, err
 	case !ok:
 		return nil, engine.ErrForbidden
 	}
-	return &engine.Response{Login: r.loginOf(who, name)}, nil
+	return &engine.Response{Login: r.newLogin(sa, name)}, nil
 }
 
-// whose is the service account that the cluster and the token itself name; nil: they do not agree
-// on one.
-func (m *method) whose(ctx context.Context, rq *engine.Request, c *config, r *role, text string, said *claims) (*account, error) {
-	s, reviewer, err := m.cluster(rq, c)
+// authenticate returns the service account of a token. It returns nil if the review rejects the
+// token or names a different account than the token's claims.
+func (m *method) authenticate(ctx context.Context, rq *engine.Request, c *config, r *role, text string, tokenClaims *claims) (*account, error) {
+	s, reviewer, err := m.apiServer(rq, c)
 	if err != nil {
 		return nil, err
 	}
-	audiences := []string(said.Audience)
+	audiences := []string(tokenClaims.Audience)
 	if r.Audience != "" {
 		audiences = []string{r.Audience}
 	}
-	who, err := review(ctx, s, reviewer, text, audiences)
-	if err != nil || who == nil {
+	sa, err := reviewToken(ctx, s, reviewer, text, audiences)
+	if err != nil || sa == nil {
 		return nil, err
 	}
-	claimed := said.account()
-	who.Secret = claimed.Secret
-	if *who != claimed {
+	claimed := tokenClaims.account()
+	sa.Secret = claimed.Secret
+	if *sa != claimed {
 		return nil, nil
 	}
-	return who, nil
+	return sa, nil
 }
 
-func (r *role) loginOf(a *account, name string) *engine.Login {
+func (r *role) newLogin(a *account, name string) *engine.Login {
 	alias := a.UID
 	if r.AliasName == aliasName {
 		alias = a.Namespace + "/" + a.Name
@@ -95,7 +99,7 @@ func (r *role) loginOf(a *account, name string) *engine.Login {
 	}
 }
 
-// Renew implements engine.Method: the role must be there, and its TTLs hold.
+// Renew implements engine.Method. The role must still exist, and its current TTLs apply.
 func (m *method) Renew(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	r, err := loadRole(rq.Storage, rec.Login.Data)
 	if err == nil && r == nil {

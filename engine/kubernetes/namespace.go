@@ -14,8 +14,8 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// labelSelector is the part of a LabelSelector of Kubernetes that the reference supports. It
-// selects what has all these labels.
+// labelSelector is the subset of a Kubernetes LabelSelector that Vault supports. It selects the
+// namespaces that have all of the labels.
 type labelSelector struct {
 	MatchLabels map[string]string `yaml:"matchLabels"`
 }
@@ -33,7 +33,7 @@ func parseSelector(text string) (*labelSelector, error) {
 }
 
 func (s *labelSelector) matches(labels map[string]string) bool {
-	for name, want := range s.MatchLabels { // order: all must match
+	for name, want := range s.MatchLabels {
 		if got, ok := labels[name]; !ok || got != want {
 			return false
 		}
@@ -41,9 +41,9 @@ func (s *labelSelector) matches(labels map[string]string) bool {
 	return true
 }
 
-// admitsNamespace reports whether a role is for accounts of a namespace, by its name or by its
-// labels. The cluster is asked for labels only if nothing else speaks against the login.
-func (m *method) admitsNamespace(ctx context.Context, rq *engine.Request, c *config, r *role, namespace string) (bool, error) {
+// allowsNamespace reports whether a role allows a namespace, by name or by labels. Fetching the
+// labels costs a request, so a login runs this check last.
+func (m *method) allowsNamespace(ctx context.Context, rq *engine.Request, c *config, r *role, namespace string) (bool, error) {
 	if matchesAny(r.Namespaces, namespace) {
 		return true, nil
 	}
@@ -54,7 +54,7 @@ func (m *method) admitsNamespace(ctx context.Context, rq *engine.Request, c *con
 	if err != nil {
 		return false, err
 	}
-	s, reviewer, err := m.cluster(rq, c)
+	s, reviewer, err := m.apiServer(rq, c)
 	if err != nil {
 		return false, err
 	}
@@ -62,8 +62,8 @@ func (m *method) admitsNamespace(ctx context.Context, rq *engine.Request, c *con
 	return err == nil && labels != nil && selector.matches(labels), err
 }
 
-// namespaceLabels asks the cluster for the labels of a namespace; nil if there is no such
-// namespace.
+// namespaceLabels fetches the labels of a namespace. It returns nil if the namespace does not
+// exist.
 func namespaceLabels(ctx context.Context, s *remote.Server, bearer, namespace string) (map[string]string, error) {
 	a, err := s.Do(ctx, remote.Call{Method: http.MethodGet, Path: "/api/v1/namespaces/" + url.PathEscape(namespace), Bearer: bearer})
 	if err != nil {
@@ -80,7 +80,7 @@ func namespaceLabels(ctx context.Context, s *remote.Server, bearer, namespace st
 			Labels map[string]string `json:"labels"`
 		} `json:"metadata"`
 	}
-	if err := a.Into(&found); err != nil {
+	if err := a.Decode(&found); err != nil {
 		return nil, err
 	}
 	if found.Metadata.Labels == nil {

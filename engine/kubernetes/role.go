@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -8,10 +9,10 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// role is what is stored of one.
+// role is the stored form of a role.
 type role struct {
 	engine.TokenParams
-	Old        engine.DeprecatedParams `json:"old,omitzero"`
+	Deprecated engine.DeprecatedParams `json:"old,omitzero"`
 	Names      []string                `json:"bound_service_account_names"`
 	Namespaces []string                `json:"bound_service_account_namespaces"`
 	// NamespaceSelector selects more namespaces by their labels; see parseSelector.
@@ -20,26 +21,26 @@ type role struct {
 	AliasName         string `json:"alias_name_source"`
 }
 
-// What the alias of a service account is, and with it its entity.
+// Values of alias_name_source, which selects the alias of a service account.
 const (
 	aliasUID  = "serviceaccount_uid"
 	aliasName = "serviceaccount_name"
 )
 
-func keyOf(name string) string { return "role/" + strings.ToLower(name) }
+func roleKey(name string) string { return "role/" + strings.ToLower(name) }
 
-// loadRole reads a role; nil if there is none.
+// loadRole returns the named role, or nil if it does not exist.
 func loadRole(tx *engine.Tx, name string) (*role, error) {
 	r := new(role)
-	ok, err := tx.Load(keyOf(name), r)
+	ok, err := tx.Load(roleKey(name), r)
 	if err != nil || !ok {
 		return nil, err
 	}
 	return r, nil
 }
 
-func exists(rq *engine.Request) bool {
-	_, ok := rq.Storage.Find(keyOf(rq.Text("name")))
+func roleExists(rq *engine.Request) bool {
+	_, ok := rq.Storage.Find(roleKey(rq.Text("name")))
 	return ok
 }
 
@@ -63,16 +64,16 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		data["audience"] = r.Audience
 	}
 	r.Show(data)
-	r.Old.Show(data)
+	r.Deprecated.Show(data)
 	return &engine.Response{Data: data}, nil
 }
 
 func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	rq.Storage.Delete(keyOf(rq.Text("name")))
+	rq.Storage.Delete(roleKey(rq.Text("name")))
 	return nil, nil
 }
 
-// writeRole makes or changes a role.
+// writeRole creates or updates a role.
 func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, rq.Text("name"))
 	if err != nil {
@@ -84,7 +85,7 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	if err := r.Update(rq.Values); err != nil {
 		return nil, err
 	}
-	if err := r.Old.Update(rq.Values, &r.TokenParams); err != nil {
+	if err := r.Deprecated.Update(rq.Values, &r.TokenParams); err != nil {
 		return nil, err
 	}
 	if err := r.CheckTTLs("token ttl should not be greater than token max ttl"); err != nil {
@@ -93,21 +94,25 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	if r.Period > rq.Mount.MaxTTL {
 		return nil, engine.Invalid("token period of '%q' is greater than the backend's maximum lease TTL of '%q'", r.Period, rq.Mount.MaxTTL)
 	}
-	if err := r.bind(rq.Values); err != nil {
+	if err := r.applyBindings(rq.Values); err != nil {
 		return nil, err
 	}
-	rs := &engine.Response{}
-	if r.MaxTTL > rq.Mount.MaxTTL {
-		rs.Warnings = append(rs.Warnings, "max_ttl is greater than the system or backend mount's maximum TTL value; issued tokens' max TTL value will be truncated")
-	}
-	if r.Audience == "" {
-		rs.Warnings = append(rs.Warnings, "this role does not specify an audience: a token that was made for any other service logs in by it, too")
-	}
-	return rs, rq.Storage.Save(keyOf(rq.Text("name")), r)
+	return &engine.Response{Warnings: r.warnings(rq)}, rq.Storage.Save(roleKey(rq.Text("name")), r)
 }
 
-// bind takes what a service account must be.
-func (r *role) bind(v engine.Values) error {
+// warnings describes the settings that are unsafe or do not take effect as written.
+func (r *role) warnings(rq *engine.Request) (all []string) {
+	if r.MaxTTL > rq.Mount.MaxTTL {
+		all = append(all, "max_ttl is greater than the system or backend mount's maximum TTL value; issued tokens' max TTL value will be truncated")
+	}
+	if r.Audience == "" {
+		all = append(all, "this role does not specify an audience: it also accepts tokens issued for other services")
+	}
+	return all
+}
+
+// applyBindings validates and applies the fields that select service accounts and their alias.
+func (r *role) applyBindings(v engine.Values) error {
 	const names, namespaces, selector = "bound_service_account_names", "bound_service_account_namespaces", "bound_service_account_namespace_selector"
 	engine.Set(v, names, &r.Names)
 	engine.Set(v, namespaces, &r.Namespaces)
@@ -116,9 +121,7 @@ func (r *role) bind(v engine.Values) error {
 		r.Audience = strings.TrimSpace(v.Text("audience"))
 	}
 	if v.Has("alias_name_source") {
-		if r.AliasName = v.Text("alias_name_source"); r.AliasName == "" {
-			r.AliasName = aliasUID
-		}
+		r.AliasName = cmp.Or(v.Text("alias_name_source"), aliasUID)
 	}
 	if r.NamespaceSelector != "" {
 		if _, err := parseSelector(r.NamespaceSelector); err != nil {
@@ -130,7 +133,7 @@ func (r *role) bind(v engine.Values) error {
 		return engine.Invalid("%q can not be empty", names)
 	case len(r.Namespaces) == 0 && r.NamespaceSelector == "":
 		return engine.Invalid("%q can not be empty if %q is not set", namespaces, selector)
-	case mixed(r.Names), mixed(r.Namespaces):
+	case mixesWildcard(r.Names), mixesWildcard(r.Namespaces):
 		return engine.Invalid("can not mix %q with values", "*")
 	case r.AliasName != aliasUID && r.AliasName != aliasName:
 		return engine.Invalid("invalid alias_name_source, must be one of: %s, %s", aliasUID, aliasName)
@@ -138,14 +141,14 @@ func (r *role) bind(v engine.Values) error {
 	return nil
 }
 
-// mixed reports whether "*" is one of several.
-func mixed(globs []string) bool { return len(globs) > 1 && slices.Contains(globs, "*") }
+// mixesWildcard reports whether globs contains "*" together with other patterns.
+func mixesWildcard(globs []string) bool { return len(globs) > 1 && slices.Contains(globs, "*") }
 
 func matchesAny(globs []string, s string) bool {
 	return slices.ContainsFunc(globs, func(g string) bool { return engine.Glob(g, s) })
 }
 
-// admits reports whether the role is for accounts of that name whose tokens are for some audiences.
-func (r *role) admits(name string, audiences []string) bool {
+// allows reports whether the role accepts the service account name and one of the audiences.
+func (r *role) allows(name string, audiences []string) bool {
 	return matchesAny(r.Names, name) && (r.Audience == "" || slices.Contains(audiences, r.Audience))
 }

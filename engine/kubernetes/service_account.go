@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"crypto"
 	"errors"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// algorithms are what Kubernetes signs with. All are of public keys.
+// algorithms lists the signature algorithms of Kubernetes tokens. All are asymmetric.
 var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.ES256, jose.ES384, jose.ES512, jose.PS256, jose.PS384, jose.PS512,
 }
@@ -18,11 +19,11 @@ var algorithms = []jose.SignatureAlgorithm{
 // account is a service account.
 type account struct {
 	Namespace, Name, UID string
-	Secret               string // that the token is kept in; "": it is projected
+	Secret               string // the Secret that holds the token; empty for projected tokens
 }
 
-// claims are what a service account's token says. Older tokens have long names at the top,
-// projected ones an object.
+// claims is the payload of a service account token. Legacy tokens use long top-level names, and
+// projected tokens use a nested object.
 type claims struct {
 	jwt.Claims
 	Namespace string `json:"kubernetes.io/serviceaccount/namespace"`
@@ -45,8 +46,8 @@ func (c *claims) account() account {
 	return account{Namespace: c.Namespace, Name: c.Name, UID: c.UID, Secret: c.Secret}
 }
 
-// parseToken reads a token, and refuses it if it is over, of another issuer, or signed by none of
-// the keys. Without keys nothing of it is proven.
+// parseToken parses a token and checks its validity period, issuer and signature. Without keys the
+// signature is not checked, and the claims cannot be trusted before the review.
 func (cfg *config) parseToken(text string, keys []crypto.PublicKey, now token.Instant) (*claims, error) {
 	if len(text) > maxToken {
 		return nil, errors.New("too long")
@@ -56,19 +57,12 @@ func (cfg *config) parseToken(text string, keys []crypto.PublicKey, now token.In
 		return nil, err
 	}
 	c := new(claims)
-	if len(keys) == 0 {
-		err = parsed.UnsafeClaimsWithoutVerification(c)
-	} else {
-		err = verify(parsed, keys, c)
-	}
-	if err != nil {
+	if err := decodeClaims(parsed, keys, c); err != nil {
 		return nil, err
 	}
 	want := jwt.Expected{Time: now.Time()}
 	if cfg.CheckIssuer {
-		if want.Issuer = cfg.Issuer; want.Issuer == "" {
-			want.Issuer = usualIssuer
-		}
+		want.Issuer = cmp.Or(cfg.Issuer, defaultIssuer)
 	}
 	if err := c.Validate(want); err != nil {
 		return nil, err
@@ -79,8 +73,12 @@ func (cfg *config) parseToken(text string, keys []crypto.PublicKey, now token.In
 	return c, nil
 }
 
-// verify reads the claims if one of the keys has signed them.
-func verify(parsed *jwt.JSONWebToken, keys []crypto.PublicKey, c *claims) error {
+// decodeClaims decodes the claims into c. If there are keys, one of them must have signed the
+// token.
+func decodeClaims(parsed *jwt.JSONWebToken, keys []crypto.PublicKey, c *claims) error {
+	if len(keys) == 0 {
+		return parsed.UnsafeClaimsWithoutVerification(c)
+	}
 	for _, k := range keys {
 		if parsed.Claims(k, c) == nil {
 			return nil

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -10,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// tokenReview is the part of authentication.k8s.io/v1 TokenReview that is asked and looked at.
+// tokenReview holds the fields of an authentication.k8s.io/v1 TokenReview that Grove uses.
 type tokenReview struct {
 	APIVersion string       `json:"apiVersion"`
 	Kind       string       `json:"kind"`
@@ -25,7 +26,7 @@ type reviewSpec struct {
 
 type reviewStatus struct {
 	Authenticated bool     `json:"authenticated"`
-	Audiences     []string `json:"audiences,omitempty"` // of those that were asked for, or the API's own if none were
+	Audiences     []string `json:"audiences,omitempty"` // a subset of the request's, or the API's default
 	User          struct {
 		Username string `json:"username"`
 		UID      string `json:"uid"`
@@ -34,12 +35,10 @@ type reviewStatus struct {
 
 const reviewPath = "/apis/authentication.k8s.io/v1/tokenreviews"
 
-// review asks the cluster whose token it is. Who has no valid one is nobody: nil.
-func review(ctx context.Context, s *remote.Server, reviewer, text string, audiences []string) (*account, error) {
-	bearer := reviewer
-	if bearer == "" {
-		bearer = text
-	}
+// reviewToken sends a TokenReview and returns the token's service account. It returns nil if the
+// token is not a valid service account token.
+func reviewToken(ctx context.Context, s *remote.Server, reviewer, text string, audiences []string) (*account, error) {
+	bearer := cmp.Or(reviewer, text)
 	a, err := s.Do(ctx, remote.Call{Method: http.MethodPost, Path: reviewPath, Bearer: bearer, Body: tokenReview{
 		APIVersion: "authentication.k8s.io/v1", Kind: "TokenReview", Spec: reviewSpec{Token: text, Audiences: audiences},
 	}})
@@ -48,25 +47,31 @@ func review(ctx context.Context, s *remote.Server, reviewer, text string, audien
 	}
 	if a.Status == http.StatusUnauthorized || a.Status == http.StatusForbidden {
 		if reviewer == "" {
-			return nil, nil // of the token itself
+			return nil, nil // the client's own token was rejected
 		}
 		return nil, engine.Unreachable("the Kubernetes API does not let token_reviewer_jwt, or the service account of this pod, review tokens: it answers with status %d", a.Status)
 	}
 	var r tokenReview
-	if err := a.Into(&r); err != nil {
+	if err := a.Decode(&r); err != nil {
 		return nil, err
 	}
+	if r.Kind != "TokenReview" {
+		return nil, engine.Unreachable("the Kubernetes API answers with something other than a TokenReview")
+	}
+	return r.Status.account(audiences), nil
+}
+
+// account returns the service account that was authenticated for one of the audiences, or nil.
+func (s *reviewStatus) account(audiences []string) *account {
 	switch {
-	case r.Kind != "TokenReview":
-		return nil, engine.Unreachable("the Kubernetes API answers with something else than a TokenReview")
-	case !r.Status.Authenticated:
-		return nil, nil
-	case len(audiences) > 0 && !slices.ContainsFunc(r.Status.Audiences, func(a string) bool { return slices.Contains(audiences, a) }):
-		return nil, nil
+	case !s.Authenticated:
+		return nil
+	case len(audiences) > 0 && !slices.ContainsFunc(s.Audiences, func(a string) bool { return slices.Contains(audiences, a) }):
+		return nil
 	}
-	who := strings.Split(r.Status.User.Username, ":") // system:serviceaccount:NAMESPACE:NAME
-	if len(who) != 4 || who[0] != "system" || who[1] != "serviceaccount" {
-		return nil, nil // a token of somebody else
+	parts := strings.Split(s.User.Username, ":") // system:serviceaccount:NAMESPACE:NAME
+	if len(parts) != 4 || parts[0] != "system" || parts[1] != "serviceaccount" {
+		return nil // not a service account
 	}
-	return &account{Namespace: who[2], Name: who[3], UID: r.Status.User.UID}, nil
+	return &account{Namespace: parts[2], Name: parts[3], UID: s.User.UID}
 }

@@ -16,7 +16,7 @@ func TestConfig(t *testing.T) {
 	w := enginetest.New(t, New())
 	data := w.Must(engine.Read, "config", nil) // of a mount that says nothing
 	for name, want := range map[string]any{
-		"url": "ldap://127.0.0.1", "userattr": "cn", "userfilter": userFilter, "groupfilter": groupFilter, "groupattr": "cn", "tls_min_version": "tls12", "tls_max_version": "tls12",
+		"url": "ldap://127.0.0.1", "userattr": "cn", "userfilter": defaultUserFilter, "groupfilter": defaultGroupFilter, "groupattr": "cn", "tls_min_version": "tls12", "tls_max_version": "tls12",
 		"deny_null_bind": true, "use_token_groups": false, "request_timeout": int64(90), "connection_timeout": int64(30), "dereference_aliases": "never", "max_page_size": int64(0),
 		"token_policies": []string{}, "binddn": "", "case_sensitive_names": false,
 	} {
@@ -59,7 +59,7 @@ func TestConfigRefuses(t *testing.T) {
 		{values{"certificate": "x"}, "no certificate in PEM form"},
 		{values{"client_tls_cert": "x"}, "both client_tls_cert and client_tls_key"},
 		{values{"client_tls_cert": "x", "client_tls_key": "y"}, "failed to parse client X509 key pair"},
-		{values{"userfilter": "({{.UserAttr}}={{.UserDN}})"}, "{{.UserDN}} is not known, .UserAttr and .Username are"},
+		{values{"userfilter": "({{.UserAttr}}={{.UserDN}})"}, "{{.UserDN}} is unknown: use .UserAttr and .Username"},
 		{values{"userfilter": "(uid={{.Username}}"}, "invalid userfilter"},
 		{values{"groupfilter": "({{if .UserDN}}a=b{{end}})"}, "invalid groupfilter"},
 		{values{"dereference_aliases": "sometimes"}, "never, finding, searching or always"},

@@ -13,61 +13,62 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// maxAnswer bounds what a server may send in one login, in bytes.
-const maxAnswer = 4 << 20
+// maxResponseSize limits the total bytes that a server may send during one login.
+const maxResponseSize = 4 << 20
 
-// bounded is a connection that ends after so many bytes: whoever is between could send answers
-// without an end.
-type bounded struct {
+// limitedConn is a connection with a read limit. Without it, a man in the middle could send an
+// endless response.
+type limitedConn struct {
 	net.Conn
 	left atomic.Int64
 }
 
-var errTooMuch = errors.New("the answers are too long")
+var errResponseTooLarge = errors.New("response size limit exceeded")
 
 // Read implements io.Reader.
-func (b *bounded) Read(p []byte) (int, error) {
+func (b *limitedConn) Read(p []byte) (int, error) {
 	if b.left.Load() <= 0 {
-		return 0, errTooMuch
+		return 0, errResponseTooLarge
 	}
 	n, err := b.Conn.Read(p)
 	b.left.Add(-int64(n))
 	return n, err
 }
 
-// dial connects to the server. All that follows ends with ctx, because the connection does.
+// dial connects to the server. The connection inherits the deadline of ctx, which therefore limits
+// all operations of the session.
 func (s *server) dial(ctx context.Context, d *directory) (*session, error) {
 	connecting, cancel := ctx, context.CancelFunc(func() {})
-	if d.Server.ConnectWait > 0 {
-		connecting, cancel = context.WithTimeout(ctx, d.Server.ConnectWait)
+	if d.Server.ConnectTimeout > 0 {
+		connecting, cancel = context.WithTimeout(ctx, d.Server.ConnectTimeout)
 	}
 	defer cancel()
 	plain, err := new(net.Dialer).DialContext(connecting, "tcp", s.hostPort())
 	if err != nil {
-		return nil, &failure{remote.Reason(err), true}
+		return nil, &serverError{remote.Reason(err), true}
 	}
-	b := &bounded{Conn: plain}
-	b.left.Store(maxAnswer)
-	conn, err := s.secured(connecting, b, d)
+	b := &limitedConn{Conn: plain}
+	b.left.Store(maxResponseSize)
+	conn, err := s.upgradeTLS(connecting, b, d)
 	if err == nil {
 		end, _ := ctx.Deadline()
 		err = plain.SetDeadline(end)
 	}
 	if err != nil {
-		plain.Close() // the error is known
-		var said *failure
-		if !errors.As(err, &said) {
-			said = &failure{remote.Reason(err), true}
+		plain.Close() // err is the error to report
+		var serverErr *serverError
+		if !errors.As(err, &serverErr) {
+			serverErr = &serverError{remote.Reason(err), true}
 		}
-		return nil, said
+		return nil, serverErr
 	}
 	l := ldap.NewConn(conn, conn != net.Conn(b))
 	l.Start()
 	return &session{directory: d, server: s, ctx: ctx, conn: l, raw: b}, nil
 }
 
-// secured returns the connection, with TLS if the configuration wants it.
-func (s *server) secured(ctx context.Context, c net.Conn, d *directory) (net.Conn, error) {
+// upgradeTLS wraps the connection in TLS if the URL is ldaps:// or starttls is set.
+func (s *server) upgradeTLS(ctx context.Context, c net.Conn, d *directory) (net.Conn, error) {
 	if !s.secure && !d.Server.StartTLS {
 		return c, nil
 	}
@@ -87,27 +88,27 @@ func (s *server) secured(ctx context.Context, c net.Conn, d *directory) (net.Con
 	return t, t.HandshakeContext(ctx)
 }
 
-// startTLSName is the extended operation of RFC 4511, 4.14.
-const startTLSName = "1.3.6.1.4.1.1466.20037"
+// startTLSOID identifies the StartTLS extended operation (RFC 4511, 4.14).
+const startTLSOID = "1.3.6.1.4.1.1466.20037"
 
-// startTLS has the server expect a TLS handshake. The library could do that, too, but it has no
-// context, tells what is wrong with a certificate as a text only, and would have been listening
-// before.
+// startTLS asks the server to expect a TLS handshake. The StartTLS of go-ldap is not used: it takes
+// no context, reports certificate errors only as strings, and needs its reader to run before the
+// handshake.
 func startTLS(c net.Conn) error {
 	rq := ber.NewSequence("")
 	rq.AppendChild(ber.NewInteger(ber.ClassUniversal, ber.TypePrimitive, ber.TagInteger, 1, ""))
 	op := ber.Encode(ber.ClassApplication, ber.TypeConstructed, ldap.ApplicationExtendedRequest, nil, "")
-	op.AppendChild(ber.NewString(ber.ClassContext, ber.TypePrimitive, 0, startTLSName, ""))
+	op.AppendChild(ber.NewString(ber.ClassContext, ber.TypePrimitive, 0, startTLSOID, ""))
 	rq.AppendChild(op)
 	if _, err := c.Write(rq.Bytes()); err != nil {
 		return err
 	}
-	answer, err := ber.ReadPacket(c) // takes no byte more than it needs
+	answer, err := ber.ReadPacket(c) // does not read past the packet
 	if err != nil {
 		return err
 	}
 	if err := ldap.GetLDAPError(answer); err != nil {
-		return &failure{"does not offer StartTLS", true}
+		return &serverError{"does not offer StartTLS", true}
 	}
 	return nil
 }

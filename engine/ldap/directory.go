@@ -7,31 +7,31 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// directory is a configuration with its secrets open.
+// directory is a configuration with its secrets unsealed.
 type directory struct {
 	*config
-	pass string // of the bind account
-	tls  *tls.Config
+	bindPass string
+	tls      *tls.Config
 }
 
-var versions = map[string]uint16{"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13}
+var tlsVersions = map[string]uint16{"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13}
 
-// open makes of a configuration what a login needs.
+// open unseals the secrets and builds the TLS configuration.
 func (c *config) open(rq *engine.Request) (*directory, error) {
 	d := &directory{config: c, tls: &tls.Config{InsecureSkipVerify: c.Server.Insecure}}
 	if len(c.Users.BindPass) > 0 {
-		pass, err := rq.Open(passPlace, c.Users.BindPass)
+		bindPass, err := rq.Open(bindPassLabel, c.Users.BindPass)
 		if err != nil {
 			return nil, err
 		}
-		d.pass = string(pass)
+		d.bindPass = string(bindPass)
 	}
 	for name, v := range map[string]struct {
 		text string
 		to   *uint16
-	}{"tls_min_version": {c.Server.MinTLS, &d.tls.MinVersion}, "tls_max_version": {c.Server.MaxTLS, &d.tls.MaxVersion}} { // order: each by itself
+	}{"tls_min_version": {c.Server.MinTLS, &d.tls.MinVersion}, "tls_max_version": {c.Server.MaxTLS, &d.tls.MaxVersion}} {
 		var ok bool
-		if *v.to, ok = versions[v.text]; !ok {
+		if *v.to, ok = tlsVersions[v.text]; !ok {
 			return nil, engine.Invalid("invalid '%s': tls10, tls11, tls12 and tls13 are allowed", name)
 		}
 	}
@@ -44,15 +44,15 @@ func (c *config) open(rq *engine.Request) (*directory, error) {
 			return nil, engine.Invalid("certificate: there is no certificate in PEM form")
 		}
 	}
-	return d, d.identify(rq)
+	return d, d.loadClientCert(rq)
 }
 
-// identify adds the certificate that the directory knows this client by.
-func (d *directory) identify(rq *engine.Request) error {
+// loadClientCert adds the client certificate, if there is one, to the TLS configuration.
+func (d *directory) loadClientCert(rq *engine.Request) error {
 	if d.Server.ClientCert == "" {
 		return nil
 	}
-	key, err := rq.Open(keyPlace, d.Server.ClientKey)
+	key, err := rq.Open(clientKeyLabel, d.Server.ClientKey)
 	if err != nil {
 		return err
 	}
@@ -64,5 +64,5 @@ func (d *directory) identify(rq *engine.Request) error {
 	return nil
 }
 
-// hasAccount reports whether there is an account to search with.
-func (d *directory) hasAccount() bool { return d.Users.BindDN != "" && d.pass != "" }
+// hasAccount reports whether a search account (binddn and bindpass) is configured.
+func (d *directory) hasAccount() bool { return d.Users.BindDN != "" && d.bindPass != "" }

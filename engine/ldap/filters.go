@@ -15,13 +15,13 @@ import (
 	"github.com/tokengrove/grove/fsm/lockout"
 )
 
-// maxName is how many bytes the name of a user may have.
+// maxName is the maximum length of a user name in bytes.
 const maxName = 256
 
-// fold makes one name of all that a directory may take for the same (RFC 4518): case, accents,
-// width, and spaces do not count, nor does what nobody sees. Failures are counted by it, or
-// everybody would have as many guesses as there are ways to write "bob".
-func fold(name string) string {
+// foldName maps all spellings that a directory may treat as equal (RFC 4518) to one name. It
+// ignores case, accents, width, extra spaces and invisible characters. Lockout counts failures
+// under the folded name. Otherwise an attacker would get new guesses for every spelling of "bob".
+func foldName(name string) string {
 	name = strings.Map(func(r rune) rune {
 		switch {
 		case unicode.IsSpace(r):
@@ -32,21 +32,21 @@ func fold(name string) string {
 		return r
 	}, norm.NFKD.String(cases.Fold().String(norm.NFKC.String(name))))
 	name = strings.Join(strings.Fields(name), " ")
-	// some characters are a whole sentence
+	// Truncate, because normalization expands some characters to many.
 	return strings.ToValidUTF8(name[:min(len(name), lockout.MaxAlias)], "")
 }
 
 var placeholder = regexp.MustCompile(`\{\{.*?\}\}`)
 
-// fill puts values into a template, which has nothing but their names in braces. They must be
-// escaped.
-func fill(template string, values map[string]string) (string, error) {
+// renderFilter replaces the {{.Name}} placeholders of a template and checks the resulting filter.
+// No other template syntax is supported. The caller must escape the values.
+func renderFilter(template string, values map[string]string) (string, error) {
 	var unknown error
 	text := placeholder.ReplaceAllStringFunc(template, func(p string) string {
 		name := strings.TrimSpace(strings.Trim(p, "{}"))
 		v, ok := values[name]
 		if !ok && unknown == nil {
-			unknown = fmt.Errorf("%s is not known, %s are", p, names(values))
+			unknown = fmt.Errorf("%s is unknown: use %s", p, placeholderNames(values))
 		}
 		return v
 	})
@@ -57,28 +57,28 @@ func fill(template string, values map[string]string) (string, error) {
 	return text, err
 }
 
-// filterOfUser is what finds a user by the name that was typed.
-func (c *config) filterOfUser(name string) (string, error) {
+// userFilter returns the search filter for a login name.
+func (c *config) userFilter(name string) (string, error) {
 	template := c.Users.Filter
 	if template == "" {
-		template = userFilter
+		template = defaultUserFilter
 	}
 	values := map[string]string{".UserAttr": c.Users.Attr, ".Username": ldap.EscapeFilter(name)}
 	if c.Users.UPNDomain != "" {
 		values[".UserAttr"], values[".Username"] = upnAttr, ldap.EscapeFilter(name+"@"+c.Users.UPNDomain)
 	}
-	return fill(template, values)
+	return renderFilter(template, values)
 }
 
-// upnAttr is what Active Directory calls a name with a domain.
+// upnAttr is the Active Directory attribute that holds user@domain.
 const upnAttr = "userPrincipalName"
 
-// filterOfGroups is what finds the groups of a user.
-func (c *config) filterOfGroups(dn, name string) (string, error) {
-	return fill(c.Groups.Filter, map[string]string{".UserDN": ldap.EscapeFilter(dn), ".Username": ldap.EscapeFilter(name)})
+// groupFilter returns the search filter for the groups of a user.
+func (c *config) groupFilter(dn, name string) (string, error) {
+	return renderFilter(c.Groups.Filter, map[string]string{".UserDN": ldap.EscapeFilter(dn), ".Username": ldap.EscapeFilter(name)})
 }
 
-// bindName is what a user binds as who is not searched for before.
+// bindName returns the DN or UPN for binding as a user without a prior search.
 func (c *config) bindName(name string) string {
 	if c.Users.UPNDomain != "" {
 		return ldap.EscapeDN(name) + "@" + c.Users.UPNDomain
@@ -86,9 +86,9 @@ func (c *config) bindName(name string) string {
 	return c.Users.Attr + "=" + ldap.EscapeDN(name) + "," + c.Users.Base
 }
 
-// groupNames are the names of groups that an entry has: those in an attribute, or else its own.
-// What is in memberOf is a DN, of which the first CN counts; a CN is a name, also if it looks like
-// a DN.
+// groupNames returns the group names in the attribute attr of e, or the entry's own CN if the
+// attribute is missing. A DN, as in memberOf, is reduced to its first CN. Values of "cn" are used
+// unchanged, even if they look like a DN.
 func groupNames(e *ldap.Entry, attr string) (names []string) {
 	values := e.GetEqualFoldAttributeValues(attr)
 	switch {
@@ -103,7 +103,7 @@ func groupNames(e *ldap.Entry, attr string) (names []string) {
 	return names
 }
 
-// firstCN is that of a DN; what is none stays as it is.
+// firstCN returns the first CN of a DN. It returns text unchanged if text is not a DN with a CN.
 func firstCN(text string) string {
 	dn, err := ldap.ParseDN(text)
 	if err != nil {
@@ -119,7 +119,7 @@ func firstCN(text string) string {
 	return text
 }
 
-// names lists the names of values.
-func names(values map[string]string) string {
+// placeholderNames lists the keys of values for an error message.
+func placeholderNames(values map[string]string) string {
 	return strings.Join(slices.Sorted(maps.Keys(values)), " and ")
 }

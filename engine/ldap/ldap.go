@@ -1,21 +1,23 @@
-// Package ldap is the login method of the users of an LDAP directory, such as OpenLDAP or Active
-// Directory: the directory checks the password and says what groups the user is in, and maps of
-// groups and users say what policies that means.
+// Package ldap implements Vault's login method for LDAP directories such as OpenLDAP and Active
+// Directory. The directory checks the password and provides the user's groups. The mount maps
+// groups and users to policies.
 //
-// A wrong password, an unknown user and one whose name is not unique get the same answer after the
-// same questions, and not sooner than after what a right password takes. No password of a user is
-// kept: a renewal looks the user up with the account of the configuration. Storage:
+// A wrong password, an unknown user and an ambiguous name get the same response after the same LDAP
+// operations. The response is delayed to the duration of a successful bind. A directory accepts
+// many spellings of a name (case, width, invisible characters), so lockout counts failures under a
+// folded name.
 //
-//	config        the directory; the bind account's password and the client's key in it are sealed
-//	group/NAME    policies of a group
-//	user/NAME     policies and further groups of a user
+// Storage (names are lower case unless case_sensitive_names is set):
 //
-// Names are lower case, unless the configuration says that case matters.
+//	config      the directory, with the bind password and the client key sealed
+//	group/NAME  policies of a group
+//	user/NAME   policies and additional groups of a user
 //
-// Vault keeps the password with the token and logs in again at each renewal. Grove does not: a
-// password opens more than Grove, and cannot be revoked alone. Each login has a connection of its
-// own, because a bind changes the identity of a connection. A user has many spellings in a
-// directory (case, width, invisible characters), so failures are counted under a folded name.
+// Vault stores the password with the token and logs in again at each renewal. Grove never stores
+// it, because it also grants access to other systems and cannot be revoked for Grove alone. A
+// renewal looks the user up with the configured search account instead.
+//
+// Each login opens its own connection, because a bind changes the identity of a connection.
 package ldap
 
 import (
@@ -29,19 +31,19 @@ type method struct {
 	servers *lru.Cache[string, *server] // by URL
 }
 
-// New returns the method.
+// New returns the LDAP login method.
 func New() engine.Method {
 	servers, err := lru.New[string, *server](maxServers)
 	if err != nil {
-		panic(err) // the size is allowed
+		panic(err) // the size is positive
 	}
 	return &method{servers}
 }
 
 type ops = map[engine.Operation]engine.Handler
 
-// Paths implements engine.Method. Names may have spaces, slashes and all else that directories have
-// in them.
+// Paths implements engine.Method. As in a directory, names may contain any character, including
+// spaces and slashes.
 func (m *method) Paths() []engine.Path {
 	return []engine.Path{
 		{Pattern: "login/{username...}", Name: loginName, Login: true, Fields: engine.Fields{"password": engine.Text}, Ops: ops{engine.Write: m.login}},

@@ -76,12 +76,12 @@ func (w *testMount) in(name, password string) *engine.Login {
 }
 
 // denied wants the one answer to all that is not right, counted by a name.
-func (w *testMount) denied(name, password, counted string) {
+func (w *testMount) denied(name, password, lockoutName string) {
 	w.Helper()
 	_, err := w.login(name, password)
 	var d *engine.Denied
-	if !errors.As(err, &d) || *d != (engine.Denied{Alias: counted, Text: refused}) {
-		w.Errorf("%q: got %v, want it denied and counted by %q", name, err, counted)
+	if !errors.As(err, &d) || *d != (engine.Denied{Alias: lockoutName, Text: bindFailed}) {
+		w.Errorf("%q: got %v, want it denied and counted by %q", name, err, lockoutName)
 	}
 }
 
@@ -168,7 +168,7 @@ func TestRefusalsAreAlike(t *testing.T) {
 	const slow = 60 * time.Millisecond
 	w.dir.Slow(slow)
 	w.dir.Find("(uid=twin)", person(amy, "amy"), person("uid=other", "x"))
-	for _, tt := range []struct{ name, filter, bind string }{{"eve", "eve", nobody}, {"amy", "amy", amy}, {"eve", "eve", nobody}, {"twin", "twin", nobody}, {"a*)(b", `a\2a\29\28b`, nobody}} {
+	for _, tt := range []struct{ name, filter, bind string }{{"eve", "eve", dummyDN}, {"amy", "amy", amy}, {"eve", "eve", dummyDN}, {"twin", "twin", dummyDN}, {"a*)(b", `a\2a\29\28b`, dummyDN}} {
 		w.dir.Asked()
 		start := time.Now()
 		w.denied(tt.name, "no", tt.name)
@@ -196,11 +196,11 @@ func TestFold(t *testing.T) {
 		"Bob": "bob", " bob\t ": "bob", "b\u00adob": "bob", "ｂｏｂ": "bob", "Zoë": "zoe", "zoe\u0308": "zoe", "STRASSE": "strasse", "Straße": "strasse", "a  b": "a b", "a\u00a0b": "a b",
 		"\u200b": "", "bob@x.org": "bob@x.org", `X\bob`: `x\bob`, "İ": "i", "b\x00ob": "bob",
 	} {
-		if got := fold(name); got != want {
+		if got := foldName(name); got != want {
 			t.Errorf("fold(%q): %q, want %q", name, got, want)
 		}
 	}
-	if n := len(fold(strings.Repeat("\ufdfa", maxName/3))); n > lockout.MaxAlias || n < lockout.MaxAlias-4 {
+	if n := len(foldName(strings.Repeat("\ufdfa", maxName/3))); n > lockout.MaxAlias || n < lockout.MaxAlias-4 {
 		t.Errorf("a name is folded to %d bytes, want %d at most", n, lockout.MaxAlias)
 	}
 }
@@ -221,7 +221,7 @@ func TestRenew(t *testing.T) {
 	w.Fails(fsm.Invalid, "is not in the directory any more", err)
 	w.Write("config", values{"bindpass": "wrong"})
 	_, err = w.Renew(l)
-	w.Fails(fsm.Unavailable, "does not take binddn and bindpass", err)
+	w.Fails(fsm.Unavailable, "rejects binddn and bindpass", err)
 	w.Write("config", values{"bindpass": ""})
 	_, err = w.Renew(l)
 	w.Fails(fsm.Invalid, "cannot look the user up again", err)
@@ -247,7 +247,7 @@ func TestMaps(t *testing.T) {
 	w.Refused(fsm.NotFound, "", engine.Read, "groups/50/", nil)
 	w.Must(engine.Delete, "users/BOB", nil)
 	w.Refused(fsm.NotFound, "", engine.Read, "users/bob", nil)
-	w.Refused(fsm.Invalid, "something else than spaces", engine.Write, "users/ ", nil)
+	w.Refused(fsm.Invalid, "characters other than spaces", engine.Write, "users/ ", nil)
 	w.Write("config", values{"case_sensitive_names": true})
 	w.Write("groups/Devs", values{"policies": []string{"upper"}})
 	if l := w.in("amy", "amys"); !slices.Equal(l.Policies, []string{"amy", "upper"}) {

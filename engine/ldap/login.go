@@ -11,18 +11,18 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// member is a user, as the directory knows them.
+// member is a user found in the directory.
 type member struct {
 	dn, alias string
 	groups    []string
 }
 
-// nobody is the name of a user who does not exist: binding as them is what is done for those whom
-// the directory does not know.
-const nobody = "cn=no-such-user"
+// dummyDN is the bind name for unknown users, so that their logins cause the same LDAP operations
+// as a wrong password.
+const dummyDN = "cn=no-such-user"
 
-// refused is what whoever is not let in is told.
-const refused = "ldap operation failed: failed to bind as user"
+// bindFailed is the error text for all invalid credentials.
+const bindFailed = "ldap operation failed: failed to bind as user"
 
 func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq.Storage)
@@ -35,152 +35,154 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 		return nil, engine.ErrForbidden
 	}
 	name, password := rq.Text("username"), rq.Text("password")
-	counted := fold(name[:min(len(name), maxName)])
+	lockoutName := foldName(name[:min(len(name), maxName)])
 	switch {
-	case password == "" || strings.Contains(password, "\x00"): // some directories read up to there, and let in who has no password
+	case password == "" || strings.Contains(password, "\x00"): // some servers stop at NUL and accept an empty password
 		return nil, engine.Invalid("password cannot be of zero length when passwordless binds are being denied")
-	case counted == "" || len(name) > maxName:
-		return nil, &engine.Denied{Text: refused}
-	case rq.Locked(counted):
+	case lockoutName == "" || len(name) > maxName:
+		return nil, &engine.Denied{Text: bindFailed}
+	case rq.Locked(lockoutName):
 		return nil, engine.ErrForbidden
 	}
 	d, err := c.open(rq)
 	if err != nil {
 		return nil, err
 	}
-	if !d.searches() && c.Users.UPNDomain == "" && c.Users.Base == "" {
+	if !d.searchesBeforeBind() && c.Users.UPNDomain == "" && c.Users.Base == "" {
 		return nil, engine.Invalid("the configuration does not say how to find users: set userdn, upndomain, discoverdn, or binddn and bindpass")
 	}
-	var who *member
-	err = m.ask(ctx, d, func(s *session) (err error) {
-		who, err = s.authenticate(name, password)
+	var user *member
+	err = m.withFailover(ctx, d, func(s *session) (err error) {
+		user, err = s.authenticate(name, password)
 		return err
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	case who == nil:
-		return nil, &engine.Denied{Alias: counted, Text: refused}
+	case user == nil:
+		return nil, &engine.Denied{Alias: lockoutName, Text: bindFailed}
 	}
-	return d.admit(rq, name, who)
+	return d.loginResponse(rq, name, user)
 }
 
-// admit makes the login of a user whose password was right.
-func (d *directory) admit(rq *engine.Request, name string, who *member) (*engine.Response, error) {
+// loginResponse builds the login of an authenticated user.
+func (d *directory) loginResponse(rq *engine.Request, name string, user *member) (*engine.Response, error) {
 	params := d.TokenParams
 	var err error
-	if params.Policies, err = d.grant(rq.Storage, name, who.groups); err != nil {
+	if params.Policies, err = d.resolvePolicies(rq.Storage, name, user.groups); err != nil {
 		return nil, err
 	}
 	l := &engine.Login{
-		TokenParams: params, Alias: who.alias, CountedAs: fold(name), DisplayName: name, Metadata: map[string]string{"username": name}, Data: name, NotRenewable: !d.findsAgain(),
+		TokenParams: params, Alias: user.alias, CountedAs: foldName(name), DisplayName: name, Metadata: map[string]string{"username": name}, Data: name, NotRenewable: !d.canRenew(),
 	}
 	if d.Users.NameIsAlias {
-		l.Alias = d.plain(name)
+		l.Alias = d.normalize(name)
 	}
 	rs := &engine.Response{Login: l}
-	if len(who.groups) == 0 {
+	if len(user.groups) == 0 {
 		rs.Warnings = append(rs.Warnings, fmt.Sprintf("no LDAP groups found in groupDN %q; only policies from locally-defined groups available", d.Groups.Base))
 	}
 	if l.NotRenewable {
-		rs.Warnings = append(rs.Warnings, "this token cannot be renewed: "+notAgain)
+		rs.Warnings = append(rs.Warnings, "this token cannot be renewed: "+notRenewableReason)
 	}
 	return rs, nil
 }
 
-// searches reports whether a user is searched for before the password is tried.
-func (d *directory) searches() bool { return d.Users.Discover || d.hasAccount() }
+// searchesBeforeBind reports whether a login searches for the user's DN before it checks the
+// password.
+func (d *directory) searchesBeforeBind() bool { return d.Users.Discover || d.hasAccount() }
 
-// findsAgain reports whether a user can be looked up without a password, with the groups that a
-// login finds.
-func (d *directory) findsAgain() bool {
+// canRenew reports whether a lookup without the user's password finds the same user and groups as a
+// login.
+func (d *directory) canRenew() bool {
 	return d.hasAccount() || d.Users.Discover && (d.Groups.Anonymous || d.Groups.Base == "")
 }
 
-const notAgain = "without binddn and bindpass in its configuration, this login method cannot look the user up again"
+const notRenewableReason = "without binddn and bindpass in its configuration, this login method cannot look the user up again"
 
-// authenticate returns the user with that name and password; nil: there is none.
+// authenticate returns the user with the given name and password, or nil if they are invalid.
 func (s *session) authenticate(name, password string) (*member, error) {
-	who, bindAs := (*member)(nil), s.bindName(name)
-	if s.searches() {
+	user, bindAs := (*member)(nil), s.bindName(name)
+	if s.searchesBeforeBind() {
 		var err error
-		if who, err = s.lookUp(name); err != nil {
+		if user, err = s.findUser(name); err != nil {
 			return nil, err
 		}
-		if bindAs = nobody; who != nil {
-			bindAs = who.dn
+		if bindAs = dummyDN; user != nil {
+			bindAs = user.dn
 		}
 	}
-	ok, err := s.try(bindAs, password)
-	if err != nil || !ok || s.searches() && who == nil {
+	ok, err := s.bindUser(bindAs, password)
+	if err != nil || !ok || s.searchesBeforeBind() && user == nil {
 		return nil, err
 	}
-	if who == nil {
-		if who, err = s.self(name, bindAs); err != nil {
+	if user == nil {
+		if user, err = s.boundUser(name, bindAs); err != nil {
 			return nil, err
 		}
 	}
-	if err := s.asAccount(); err != nil {
+	if err := s.bindAccount(); err != nil {
 		return nil, err
 	}
-	return who, s.join(who, name)
+	return user, s.loadGroups(user, name)
 }
 
-// lookUp searches for a user, with the account or as nobody; nil: there is none, or more than one.
-func (s *session) lookUp(name string) (*member, error) {
-	if err := s.asAccount(); err != nil {
+// findUser searches for a user, with the search account or anonymously. It returns nil unless
+// exactly one entry matches.
+func (s *session) findUser(name string) (*member, error) {
+	if err := s.bindAccount(); err != nil {
 		return nil, err
 	}
-	filter, err := s.filterOfUser(name)
+	filter, err := s.userFilter(name)
 	if err != nil {
-		return nil, fmt.Errorf("the stored userfilter: %w", err)
+		return nil, fmt.Errorf("parsing the stored userfilter: %w", err)
 	}
-	e, err := s.unique(filter)
+	e, err := s.searchUnique(filter)
 	if err != nil || e == nil {
 		return nil, err
 	}
-	who := &member{dn: e.DN, alias: e.DN}
+	user := &member{dn: e.DN, alias: e.DN}
 	if values := e.GetEqualFoldAttributeValues(s.Users.Attr); len(values) == 1 {
-		who.alias = values[0]
+		user.alias = values[0]
 	}
-	return who, nil
+	return user, nil
 }
 
-// self is the user as whom the session is bound. A name with a domain is no DN, by which groups
-// name their members: that is searched for.
-func (s *session) self(name, boundAs string) (*member, error) {
-	who := &member{dn: boundAs, alias: s.plain(boundAs)}
+// boundUser returns the user that the session is bound as. After a bind with a UPN it searches for
+// the DN, because groups list their members by DN.
+func (s *session) boundUser(name, boundAs string) (*member, error) {
+	user := &member{dn: boundAs, alias: s.normalize(boundAs)}
 	if s.Users.UPNDomain == "" {
-		return who, nil
+		return user, nil
 	}
-	who.dn = ""
-	e, err := s.unique("(" + upnAttr + "=" + ldap.EscapeFilter(name+"@"+s.Users.UPNDomain) + ")")
+	user.dn = ""
+	e, err := s.searchUnique("(" + upnAttr + "=" + ldap.EscapeFilter(name+"@"+s.Users.UPNDomain) + ")")
 	if e != nil {
-		who.dn = e.DN
+		user.dn = e.DN
 	}
-	return who, err
+	return user, err
 }
 
-// join finds the groups of a user.
-func (s *session) join(who *member, name string) error {
+// loadGroups searches for the groups of a user and adds them to user.groups.
+func (s *session) loadGroups(user *member, name string) error {
 	if s.Groups.Base == "" || s.Groups.Filter == "" {
 		return nil
 	}
 	if s.Groups.Anonymous {
 		if err := s.conn.UnauthenticatedBind(""); err != nil {
-			return s.explain(err)
+			return s.classifyError(err)
 		}
 	}
-	filter, err := s.filterOfGroups(who.dn, name)
+	filter, err := s.groupFilter(user.dn, name)
 	if err != nil {
-		return fmt.Errorf("the stored groupfilter: %w", err)
+		return fmt.Errorf("parsing the stored groupfilter: %w", err)
 	}
 	found, err := s.search(s.Groups.Base, filter, s.Groups.Attr, 0)
 	if err != nil {
 		return err
 	}
 	for _, e := range found {
-		who.groups = append(who.groups, groupNames(e, s.Groups.Attr)...)
+		user.groups = append(user.groups, groupNames(e, s.Groups.Attr)...)
 	}
 	return nil
 }
@@ -199,24 +201,24 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 	switch {
 	case err != nil:
 		return engine.RenewalTTLs{}, err
-	case !d.findsAgain():
-		return engine.RenewalTTLs{}, engine.Invalid("not renewing: %s", notAgain)
+	case !d.canRenew():
+		return engine.RenewalTTLs{}, engine.Invalid("not renewing: %s", notRenewableReason)
 	}
 	name := rec.Login.Data
-	var who *member
-	err = m.ask(ctx, d, func(s *session) (err error) {
-		if who, err = s.lookUp(name); err == nil && who != nil {
-			err = s.join(who, name)
+	var user *member
+	err = m.withFailover(ctx, d, func(s *session) (err error) {
+		if user, err = s.findUser(name); err == nil && user != nil {
+			err = s.loadGroups(user, name)
 		}
 		return err
 	})
 	switch {
 	case err != nil:
 		return engine.RenewalTTLs{}, err
-	case who == nil:
+	case user == nil:
 		return engine.RenewalTTLs{}, engine.Invalid("user %q is not in the directory any more, not renewing", name)
 	}
-	policies, err := c.grant(rq.Storage, name, who.groups)
+	policies, err := c.resolvePolicies(rq.Storage, name, user.groups)
 	switch {
 	case err != nil:
 		return engine.RenewalTTLs{}, err

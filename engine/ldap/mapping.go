@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// mapping says what policies the members of something get. It is the prefix of its entries.
+// mapping maps group or user names to policies. Its value is the storage prefix.
 type mapping string
 
 const (
@@ -16,42 +16,42 @@ const (
 	users  mapping = "user/"
 )
 
-// entry is what is stored for one name.
+// entry is the stored mapping of one name.
 type entry struct {
 	Policies []string `json:"policies"`
-	Groups   []string `json:"groups,omitempty"` // of a user, besides those of the directory
+	Groups   []string `json:"groups,omitempty"` // a user's groups in addition to the directory's
 }
 
-// A name is one segment of a key, whatever is in it.
+// Slashes are escaped, so that a name is always a single segment of a storage key.
 var (
 	toKey   = strings.NewReplacer("%", "%25", "/", "%2F")
 	fromKey = strings.NewReplacer("%25", "%", "%2F", "/")
 )
 
-// plain is a name as it is compared.
-func (c *config) plain(name string) string {
+// normalize trims a name and converts it to lower case, unless names are case-sensitive.
+func (c *config) normalize(name string) string {
 	name = strings.TrimSpace(name)
-	if !c.Users.CaseCounts {
+	if !c.Users.CaseSensitive {
 		name = strings.ToLower(name)
 	}
 	return name
 }
 
-// mappedName is the name of the entry that a path means.
+// mappedName returns the canonical form of the name in a groups/ or users/ path.
 func mappedName(rq *engine.Request, text string) string {
-	c, err := current(rq.Storage)
+	c, err := loadConfigOrDefault(rq.Storage)
 	if err != nil {
 		return text
 	}
-	return c.plain(text)
+	return c.normalize(text)
 }
 
-// loginName is one name for all ways to write that of a user.
-func loginName(_ *engine.Request, text string) string { return fold(text) }
+// loginName returns the canonical form of the name in a login path.
+func loginName(_ *engine.Request, text string) string { return foldName(text) }
 
-// key is where the entry is that the request names.
+// key returns the storage key of the entry that the request names.
 func (m mapping) key(rq *engine.Request) (string, error) {
-	c, err := current(rq.Storage)
+	c, err := loadConfigOrDefault(rq.Storage)
 	if err != nil {
 		return "", err
 	}
@@ -59,7 +59,7 @@ func (m mapping) key(rq *engine.Request) (string, error) {
 }
 
 func (m mapping) keyOf(c *config, name string) string {
-	return string(m) + toKey.Replace(c.plain(name))
+	return string(m) + toKey.Replace(c.normalize(name))
 }
 
 func (m mapping) list(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -92,22 +92,22 @@ func (m mapping) read(_ context.Context, rq *engine.Request) (*engine.Response, 
 
 // write replaces the entry.
 func (m mapping) write(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	c, err := current(rq.Storage)
+	c, err := loadConfigOrDefault(rq.Storage)
 	if err != nil {
 		return nil, err
 	}
 	key := m.keyOf(c, rq.Text("name"))
 	if key == string(m) {
-		return nil, engine.Invalid("a name must have something else than spaces")
+		return nil, engine.Invalid("a name must have characters other than spaces")
 	}
-	return nil, rq.Storage.Save(key, entry{Policies: engine.ParsePolicies(rq.Strings("policies")), Groups: c.groupNames(rq.Strings("groups"))})
+	return nil, rq.Storage.Save(key, entry{Policies: engine.ParsePolicies(rq.Strings("policies")), Groups: c.normalizeGroups(rq.Strings("groups"))})
 }
 
-// groupNames are names of groups as they are compared, sorted and without doubles.
-func (c *config) groupNames(names []string) []string {
+// normalizeGroups returns the normalized names, sorted and without duplicates.
+func (c *config) normalizeGroups(names []string) []string {
 	var out []string
 	for _, n := range names {
-		if n = c.plain(n); n != "" {
+		if n = c.normalize(n); n != "" {
 			out = append(out, n)
 		}
 	}
@@ -123,16 +123,16 @@ func (m mapping) delete(_ context.Context, rq *engine.Request) (*engine.Response
 	return nil, err
 }
 
-// grant collects the policies of a user, and of the user's groups. Of the groups only those are
-// read that have an entry: some users are in thousands.
-func (c *config) grant(tx *engine.Tx, name string, of []string) ([]string, error) {
+// resolvePolicies collects the policies of the configuration, the user and the user's groups. It
+// reads only the groups that have an entry, because a user can be in thousands of groups.
+func (c *config) resolvePolicies(tx *engine.Tx, name string, ldapGroups []string) ([]string, error) {
 	var u entry
-	if _, err := tx.Load(string(users)+toKey.Replace(c.plain(name)), &u); err != nil {
+	if _, err := tx.Load(string(users)+toKey.Replace(c.normalize(name)), &u); err != nil {
 		return nil, err
 	}
 	member := map[string]bool{}
-	for _, g := range slices.Concat(of, u.Groups) {
-		member[toKey.Replace(c.plain(g))] = true
+	for _, g := range slices.Concat(ldapGroups, u.Groups) {
+		member[toKey.Replace(c.normalize(g))] = true
 	}
 	all := slices.Concat(c.Policies, u.Policies)
 	for _, key := range tx.List(string(groups)) {

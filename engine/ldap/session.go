@@ -15,115 +15,118 @@ type session struct {
 	server *server
 	ctx    context.Context // ends with the connection
 	conn   *ldap.Conn
-	raw    *bounded
+	raw    *limitedConn
 }
 
 const (
 	maxPage = 10000
-	// maxPace bounds how long a refusal is held back.
-	maxPace = time.Second
+	// maxRejectDelay limits how long the rejection of a password is delayed.
+	maxRejectDelay = time.Second
 )
 
-var dereference = map[string]int{"never": ldap.NeverDerefAliases, "finding": ldap.DerefFindingBaseObj, "searching": ldap.DerefInSearching, "always": ldap.DerefAlways}
+var derefModes = map[string]int{"never": ldap.NeverDerefAliases, "finding": ldap.DerefFindingBaseObj, "searching": ldap.DerefInSearching, "always": ldap.DerefAlways}
 
-// ofServer are results of a bind that say nothing of the user: true if another server may do
-// better.
-var ofServer = map[uint16]bool{
+// serverResultCodes lists the result codes that indicate a server problem instead of wrong
+// credentials. The value is true if another server may succeed.
+var serverResultCodes = map[uint16]bool{
 	ldap.LDAPResultOperationsError: false, ldap.LDAPResultProtocolError: false, ldap.LDAPResultStrongAuthRequired: false, ldap.LDAPResultConfidentialityRequired: false,
 	ldap.LDAPResultAdminLimitExceeded: true, ldap.LDAPResultTimeLimitExceeded: true, ldap.LDAPResultBusy: true, ldap.LDAPResultUnavailable: true, ldap.LDAPResultOther: true,
 }
 
-// explain makes a failure of an error of the library.
-func (s *session) explain(err error) *failure {
-	var said *ldap.Error
+// classifyError converts an error of go-ldap to a serverError.
+func (s *session) classifyError(err error) *serverError {
+	var ldapErr *ldap.Error
 	switch {
 	case s.raw.left.Load() <= 0:
-		return &failure{fmt.Sprintf("answers with more than %d bytes", maxAnswer), false}
-	case errors.As(err, &said) && said.ResultCode < ldap.ErrorNetwork:
-		return &failure{fmt.Sprintf("refuses: %s", ldap.LDAPResultCodeMap[said.ResultCode]), ofServer[said.ResultCode]}
-	case s.ctx.Err() != nil || s.over():
-		return &failure{"did not answer in time", true}
+		return &serverError{fmt.Sprintf("answers with more than %d bytes", maxResponseSize), false}
+	case errors.As(err, &ldapErr) && ldapErr.ResultCode < ldap.ErrorNetwork:
+		return &serverError{fmt.Sprintf("refuses: %s", ldap.LDAPResultCodeMap[ldapErr.ResultCode]), serverResultCodes[ldapErr.ResultCode]}
+	case s.ctx.Err() != nil || s.deadlineReached():
+		return &serverError{"did not answer in time", true}
 	}
-	return &failure{"broke off, or answers with something else than LDAP", true}
+	return &serverError{"broke off the connection, or does not speak LDAP", true}
 }
 
-// over reports whether the connection's time is up, which it may notice a little before ctx does.
-func (s *session) over() bool {
+// deadlineReached reports whether the deadline has passed or is imminent. The connection may time
+// out slightly before ctx does.
+func (s *session) deadlineReached() bool {
 	end, _ := s.ctx.Deadline()
 	return time.Until(end) < 5*time.Millisecond
 }
 
-// bind reports whether the directory takes a name and a password.
+// bind reports whether the directory accepts a name and password.
 func (s *session) bind(name, password string) (bool, error) {
 	err := s.conn.Bind(name, password)
 	if err == nil {
 		return true, nil
 	}
-	f := s.explain(err)
-	var said *ldap.Error
-	if errors.As(err, &said) && said.ResultCode < ldap.ErrorNetwork {
-		if _, server := ofServer[said.ResultCode]; !server {
+	f := s.classifyError(err)
+	var ldapErr *ldap.Error
+	if errors.As(err, &ldapErr) && ldapErr.ResultCode < ldap.ErrorNetwork {
+		if _, server := serverResultCodes[ldapErr.ResultCode]; !server {
 			return false, nil
 		}
 	}
 	return false, f
 }
 
-// try is bind with the password of somebody who logs in. A refusal takes at least as long as the
-// last password that was right: directories that hash slowly do so for users whom they know.
-func (s *session) try(name, password string) (bool, error) {
+// bindUser binds with a user's password. A rejection takes at least as long as the last successful
+// bind. Directories run their slow password hash only for existing users, so a fast rejection would
+// reveal that a user is unknown.
+func (s *session) bindUser(name, password string) (bool, error) {
 	start := time.Now()
 	ok, err := s.bind(name, password)
 	took := time.Since(start)
 	if ok {
-		s.server.pace.Store(int64(min(took, maxPace)))
+		s.server.bindDuration.Store(int64(min(took, maxRejectDelay)))
 	}
 	if !ok && err == nil {
 		select {
-		case <-time.After(time.Duration(s.server.pace.Load()) - took):
+		case <-time.After(time.Duration(s.server.bindDuration.Load()) - took):
 		case <-s.ctx.Done():
 		}
 	}
 	return ok, err
 }
 
-// asAccount goes on as the account that may search; without one, as whoever it is now.
-func (s *session) asAccount() error {
+// bindAccount binds as the search account. Without such an account, the session keeps its identity.
+func (s *session) bindAccount() error {
 	if !s.hasAccount() {
 		return nil
 	}
 	start := time.Now()
-	ok, err := s.bind(s.Users.BindDN, s.pass)
+	ok, err := s.bind(s.Users.BindDN, s.bindPass)
 	switch {
-	case ok: // until a user logs in, this is the best guess
-		s.server.pace.CompareAndSwap(0, int64(min(time.Since(start), maxPace)))
+	case ok: // an initial estimate until a user logs in
+		s.server.bindDuration.CompareAndSwap(0, int64(min(time.Since(start), maxRejectDelay)))
 	case err == nil:
-		err = &failure{"does not take binddn and bindpass of the configuration", false}
+		err = &serverError{"rejects binddn and bindpass of the configuration", false}
 	}
 	return err
 }
 
-// search returns what there is below a base; nothing if that is more than limit, unless it is 0.
+// search returns the matching entries below base. If limit is positive and more entries match, it
+// returns none.
 func (s *session) search(base, filter, attr string, limit int) ([]*ldap.Entry, error) {
 	rq := &ldap.SearchRequest{
-		BaseDN: base, Scope: ldap.ScopeWholeSubtree, DerefAliases: dereference[s.Server.Aliases], SizeLimit: limit, Filter: filter, Attributes: []string{attr},
+		BaseDN: base, Scope: ldap.ScopeWholeSubtree, DerefAliases: derefModes[s.Server.Aliases], SizeLimit: limit, Filter: filter, Attributes: []string{attr},
 	}
 	find := func() (*ldap.SearchResult, error) { return s.conn.Search(rq) }
 	if page := s.Groups.PageSize; page > 0 && limit == 0 {
 		find = func() (*ldap.SearchResult, error) { return s.conn.SearchWithPaging(rq, uint32(page)) }
 	}
 	found, err := find()
-	switch { // what is on other servers (referrals) is not looked for
+	switch { // referrals are not followed
 	case err == nil:
 		return found.Entries, nil
 	case limit > 0 && ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded):
-		return nil, nil // the server may have a lower limit: what it has sent may look unique
+		return nil, nil // a truncated result could look unique
 	}
-	return nil, s.explain(err)
+	return nil, s.classifyError(err)
 }
 
-// unique returns the only entry with a filter; nil: there is none, or more than one.
-func (s *session) unique(filter string) (*ldap.Entry, error) {
+// searchUnique returns the user entry that matches filter, or nil unless exactly one matches.
+func (s *session) searchUnique(filter string) (*ldap.Entry, error) {
 	all, err := s.search(s.Users.Base, filter, s.Users.Attr, 1)
 	if err != nil || len(all) != 1 || all[0].DN == "" {
 		return nil, err

@@ -13,15 +13,15 @@ import (
 	"github.com/hashicorp/hcl/hcl/token"
 )
 
-// Bounds of a policy. Those of the length are the reference's.
+// Limits of a policy. The length limits are the same as in Vault.
 const (
 	minLength = 4
 	maxLength = 100
-	// maxText also bounds how deep a text can nest, and with that the stack of the parser.
+	// maxText limits the size of a policy, and thereby its nesting and the parser's stack depth.
 	maxText = 16 << 10
 )
 
-// document is a policy as it is written.
+// document is the HCL or JSON form of a policy.
 type document struct {
 	Length  int           `hcl:"length"`
 	Rules   []charsetRule `hcl:"rule"`
@@ -35,11 +35,11 @@ type charsetRule struct {
 	Unknown  unknownKeys `hcl:",unusedKeyPositions"`
 }
 
-// unknownKeys are keys that are misspelled: ignored, they would make passwords weaker than
-// intended.
+// unknownKeys collects unrecognized keys. Ignoring a misspelled key could make passwords weaker
+// than intended.
 type unknownKeys map[string][]token.Pos
 
-// check refuses them. allowed says which keys there are.
+// check fails if there is an unknown key. allowed lists the valid keys for the error message.
 func (k unknownKeys) check(allowed string) error {
 	if len(k) == 0 {
 		return nil
@@ -47,9 +47,9 @@ func (k unknownKeys) check(allowed string) error {
 	return fmt.Errorf("unknown key %q: allowed are %s", slices.Sorted(maps.Keys(k))[0], allowed)
 }
 
-// Parse reads a policy, and refuses one that no password can satisfy.
+// Parse parses a policy. It rejects a policy that no password can satisfy.
 func Parse(text string) (p *Policy, err error) {
-	// The parser of HCL 1 panics at some texts: here that is an error.
+	// The HCL 1 parser panics on some inputs.
 	defer func() {
 		if r := recover(); r != nil {
 			p, err = nil, fmt.Errorf("not a password policy: %v", r)
@@ -62,10 +62,15 @@ func Parse(text string) (p *Policy, err error) {
 	if err := hcl.Decode(&d, text); err != nil {
 		return nil, fmt.Errorf("unable to decode: %w", err)
 	}
+	return d.policy(text)
+}
+
+// policy validates d, which was decoded from text, and converts it to a Policy.
+func (d *document) policy(text string) (*Policy, error) {
 	if err := d.Unknown.check("length and rule"); err != nil {
 		return nil, err
 	}
-	p = &Policy{Text: text, length: d.Length}
+	p := &Policy{Text: text, length: d.Length}
 	needed := 0
 	for i := range d.Rules {
 		r, err := d.Rules[i].check()

@@ -1,9 +1,10 @@
-// Package password makes passwords by password policies: documents in HCL or JSON that say how long
-// a password is, and how many characters of which sets it has.
+// Package password generates passwords from password policies. A policy is an HCL or JSON document
+// that sets the length and the minimum number of characters from each character set.
 //
-// Contract: Parse accepts only policies that Generate can satisfy. A stored policy is its text, an
-// entry of the storage of the token store's mount: every cluster has that mount, and nothing else
-// is stored there, so that policies are replicated, restored and bounded like what engines keep.
+// Parse accepts only policies that Generate can satisfy.
+//
+// Policies are stored as text in the storage of the token mount, which exists in every cluster and
+// is otherwise unused. So they are replicated, restored and limited in size like any engine's data.
 package password
 
 import (
@@ -18,27 +19,27 @@ import (
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
-// Policy says how passwords are made.
+// Policy is a parsed password policy.
 type Policy struct {
 	Text   string
 	length int
 	rules  []rule
 }
 
-// rule is a set of characters, and how many of them a password has at least.
+// rule requires at least minChars characters from charset.
 type rule struct {
 	charset  []rune
 	minChars int
 }
 
-// Generate returns a random password. It takes the characters that each rule needs from the rule's
-// set, the others from all sets, and shuffles them. That always ends, where drawing until all rules
-// hold could take for ever.
+// Generate returns a random password. It draws the minimum of each rule from that rule's set, draws
+// the rest from all sets, and shuffles the result. Unlike retrying until all rules hold, this
+// always terminates.
 func (p *Policy) Generate(r io.Reader) (string, error) {
 	out := make([]rune, 0, p.length)
 	draw := func(charset []rune, n int) error {
 		for range n {
-			i, err := below(r, len(charset))
+			i, err := randomIndex(r, len(charset))
 			if err != nil {
 				return err
 			}
@@ -55,7 +56,7 @@ func (p *Policy) Generate(r io.Reader) (string, error) {
 		return "", err
 	}
 	for i := len(out) - 1; i > 0; i-- {
-		j, err := below(r, i+1)
+		j, err := randomIndex(r, i+1)
 		if err != nil {
 			return "", err
 		}
@@ -64,7 +65,7 @@ func (p *Policy) Generate(r io.Reader) (string, error) {
 	return string(out), nil
 }
 
-// HasAny reports whether passwords may have one of the characters.
+// HasAny reports whether a generated password can contain any of chars.
 func (p *Policy) HasAny(chars string) bool { return strings.ContainsAny(string(p.charset()), chars) }
 
 // charset returns the characters of all rules.
@@ -82,8 +83,8 @@ func distinct(chars []rune) []rune {
 	return slices.Compact(chars)
 }
 
-// below returns a random number from 0 to n-1.
-func below(r io.Reader, n int) (int, error) {
+// randomIndex returns a uniform random number in [0, n).
+func randomIndex(r io.Reader, n int) (int, error) {
 	i, err := rand.Int(r, big.NewInt(int64(n)))
 	if err != nil {
 		return 0, fmt.Errorf("generating a password: %w", err)
@@ -91,42 +92,42 @@ func below(r io.Reader, n int) (int, error) {
 	return int(i.Int64()), nil
 }
 
-// Mount is the mount whose storage has the policies.
+// Mount is the path of the mount that stores the policies.
 const Mount = "auth/token/"
 
-// prefix is that of the keys of policies.
+// prefix starts the storage key of every policy.
 const prefix = "password-policy/"
 
-// Key is where the policy of a name is stored.
+// Key returns the storage key of the named policy.
 func Key(name string) string { return prefix + name }
 
-// Store is the replicated machine as this package reads it.
+// Store provides read access to the state machine.
 type Store interface {
-	// View runs f under the machine's read lock. f must not block, and not keep m.
+	// View runs f under the machine's read lock. f must not block or retain m.
 	View(f func(m *fsm.Machine))
 }
 
-func stored(s Store) (kept storage.Store) {
+func policyStorage(s Store) (store storage.Store) {
 	s.View(func(m *fsm.Machine) {
 		if mt, ok := m.Mount(Mount); ok {
-			kept = m.Storage(mt.UUID)
+			store = m.Storage(mt.UUID)
 		}
 	})
-	return kept
+	return store
 }
 
 // Names returns the names of all policies, sorted.
 func Names(s Store) (names []string) {
-	stored(s).Walk(prefix, func(key string, _ storage.Entry) bool {
+	policyStorage(s).Walk(prefix, func(key string, _ storage.Entry) bool {
 		names = append(names, strings.TrimPrefix(key, prefix))
 		return true
 	})
 	return names
 }
 
-// Load returns the policy of a name; nil if there is none.
+// Load returns the named policy, or nil if it does not exist.
 func Load(s Store, name string) (*Policy, error) {
-	e := stored(s).Find(Key(name))
+	e := policyStorage(s).Find(Key(name))
 	if e.Version == 0 {
 		return nil, nil
 	}

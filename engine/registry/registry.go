@@ -1,4 +1,4 @@
-// Package registry lists what can be mounted.
+// Package registry lists the built-in login methods and lease engines.
 package registry
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine/webhook"
 )
 
-// Methods makes every login method, by the type under which it is mounted.
+// Methods returns a new instance of every login method, keyed by mount type.
 func Methods() map[string]engine.Method {
 	return map[string]engine.Method{
 		"approle":    approle.New(),
@@ -31,7 +31,7 @@ func Methods() map[string]engine.Method {
 	}
 }
 
-// LeaseEngines makes every lease engine, by the type under which it is mounted.
+// LeaseEngines returns a new instance of every lease engine, keyed by mount type.
 func LeaseEngines() map[string]engine.LeaseEngine {
 	return map[string]engine.LeaseEngine{
 		"database": database.New(map[string]database.Plugin{

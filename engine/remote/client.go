@@ -10,17 +10,17 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// Bounds are how far a client goes.
+// Bounds holds the limits and the trust settings of an HTTP client.
 type Bounds struct {
-	Wait     time.Duration // for one question, with its redirects
-	Answer   int64         // bytes, as they are after decompression
+	Timeout  time.Duration // timeout of one request, including redirects
+	MaxBody  int64         // maximum response size in bytes, after decompression
 	Redirect func(to *http.Request, via []*http.Request) error
-	// AlsoSystem trusts the authorities of the system besides those that are given.
+	// AlsoSystem trusts the system roots in addition to the given CAs.
 	AlsoSystem bool
 }
 
-// NewClient makes a client that waits, reads and follows within bounds. ca are the authorities that
-// it trusts, in PEM; "": those of the system.
+// NewClient returns an HTTP client that enforces b. ca holds the trusted CAs in PEM; empty means
+// the system roots.
 func NewClient(ca string, b Bounds) (*http.Client, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
 	if ca != "" {
@@ -35,21 +35,20 @@ func NewClient(ca string, b Bounds) (*http.Client, error) {
 		}
 	}
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.TLSClientConfig, t.TLSHandshakeTimeout, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = conf, b.Wait, MaxConcurrent, 64<<10
-	return &http.Client{Transport: bounded{t, b.Answer}, Timeout: b.Wait, CheckRedirect: b.Redirect}, nil
+	t.TLSClientConfig, t.TLSHandshakeTimeout, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = conf, b.Timeout, MaxConcurrent, 64<<10
+	return &http.Client{Transport: limitedTransport{t, b.MaxBody}, Timeout: b.Timeout, CheckRedirect: b.Redirect}, nil
 }
 
-// bounded cuts answers that are too long, with an http.MaxBytesError, and takes none after the
-// request's deadline. There can be one: while a connection is given up, the server hears that
-// nobody is there, ends its work, and what it says then may still come in. Transport prefers it to
-// the deadline.
-type bounded struct {
+// limitedTransport fails oversized responses with an http.MaxBytesError, and discards responses
+// that arrive after the request's deadline. A server that notices the closing connection may abort
+// its work and still respond. http.Transport would return that response instead of the timeout.
+type limitedTransport struct {
 	*http.Transport
-	most int64
+	maxBody int64
 }
 
 // RoundTrip implements http.RoundTripper.
-func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
+func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	rs, err := b.Transport.RoundTrip(r)
 	if err != nil {
 		return nil, err
@@ -58,30 +57,30 @@ func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
 		rs.Body.Close()
 		return nil, err
 	}
-	rs.Body = http.MaxBytesReader(nil, rs.Body, b.most)
+	rs.Body = http.MaxBytesReader(nil, rs.Body, b.maxBody)
 	return rs, nil
 }
 
-// MaxConcurrent is how many requests wait for one server.
+// MaxConcurrent is the maximum number of requests in flight to one server.
 const MaxConcurrent = 32
 
-// Semaphore see to that: a dead server must not take all the room that a node has for requests. As
-// many are free at first as its capacity.
+// Semaphore limits the requests in flight to one server, so that an unresponsive server cannot
+// occupy all request slots of the node.
 type Semaphore chan struct{}
 
-// NewSemaphore are those of one server.
+// NewSemaphore returns a semaphore with MaxConcurrent slots.
 func NewSemaphore() Semaphore { return make(Semaphore, MaxConcurrent) }
 
-// Acquire takes a turn if one is free; Done must follow. name is what the server is, for whoever is
-// refused.
-func (t Semaphore) Acquire(name string) error {
+// Acquire takes a slot, or fails immediately if none is free. name describes the server in the
+// error. After a success the caller must call Release.
+func (s Semaphore) Acquire(name string) error {
 	select {
-	case t <- struct{}{}:
+	case s <- struct{}{}:
 		return nil
 	default:
-		return engine.Unreachable("%s is slow, and %d requests wait for it already: try again later", name, cap(t))
+		return engine.Unreachable("%s is slow, and %d requests wait for it already: try again later", name, cap(s))
 	}
 }
 
-// Release gives a turn back.
-func (t Semaphore) Release() { <-t }
+// Release frees a slot.
+func (s Semaphore) Release() { <-s }

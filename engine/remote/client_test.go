@@ -25,11 +25,11 @@ func (tooLate) RoundTrip(r *http.Request) (*http.Response, error) {
 // been too slow.
 func TestNoAnswerAfterTheDeadline(t *testing.T) {
 	t.Parallel()
-	c, err := NewClient("", Bounds{Wait: time.Minute, Answer: 1})
+	c, err := NewClient("", Bounds{Timeout: time.Minute, MaxBody: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Transport.(bounded).RegisterProtocol("late", tooLate{})
+	c.Transport.(limitedTransport).RegisterProtocol("late", tooLate{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "late://x/", nil)
@@ -59,7 +59,7 @@ func TestAlsoSystem(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !c.Transport.(bounded).TLSClientConfig.RootCAs.Equal(want) {
+		if !c.Transport.(limitedTransport).TLSClientConfig.RootCAs.Equal(want) {
 			t.Errorf("besides the system's %v: the authorities are others", also)
 		}
 	}

@@ -33,9 +33,9 @@ func serve(t *testing.T, h http.HandlerFunc) (base, ca string) {
 // at is a server that is waited for as long as a busy machine may need.
 func at(t *testing.T, base, ca string) *Server {
 	t.Helper()
-	all := NewServers("the oracle")
-	all.Wait = time.Minute
-	s, err := all.At(base, ca)
+	all := NewPool("the oracle")
+	all.Timeout = time.Minute
+	s, err := all.Get(base, ca)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestCall(t *testing.T) {
 		var got struct{ Got string }
 		a, err := s.Do(t.Context(), tt.call)
 		if err == nil {
-			err = a.Into(&got)
+			err = a.Decode(&got)
 		}
 		if err != nil || got.Got != tt.want {
 			t.Errorf("%v: got %q %v, want %q", tt.call, got.Got, err, tt.want)
@@ -95,7 +95,7 @@ func TestFailures(t *testing.T) {
 		case "/text":
 			io.WriteString(w, "s3cret")
 		case "/long":
-			io.WriteString(w, `"`+strings.Repeat("x", maxAnswer)+`"`)
+			io.WriteString(w, `"`+strings.Repeat("x", maxResponseSize)+`"`)
 		case "/cut":
 			w.Header().Set("Content-Length", "100")
 			io.WriteString(w, `{`)
@@ -141,7 +141,7 @@ func TestFailures(t *testing.T) {
 			defer cancel()
 			a, err := at(t, tt.base, tt.ca).Do(ctx, Call{Method: "POST", Path: tt.path, Bearer: "s3cret", Body: "s3cret"})
 			if err == nil {
-				err = a.Into(new(any))
+				err = a.Decode(new(any))
 			}
 			if tt.name == "redirect at home" {
 				if err != nil {
@@ -192,9 +192,9 @@ func TestSlowServerKeepsFewWaiting(t *testing.T) {
 func TestServersAreRemembered(t *testing.T) {
 	t.Parallel()
 	_, ca := serve(t, nil)
-	s := NewServers("x")
+	s := NewPool("x")
 	get := func(i int, ca string) *Server {
-		r, err := s.At(fmt.Sprintf("https://host%d", i), ca)
+		r, err := s.Get(fmt.Sprintf("https://host%d", i), ca)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,7 +210,7 @@ func TestServersAreRemembered(t *testing.T) {
 	if len(s.recent) != maxServers || get(0, "") != first || get(1, "") == second {
 		t.Errorf("%d servers are remembered, want %d, and not the oldest", len(s.recent), maxServers)
 	}
-	if _, err := s.At("https://x", "no certificate"); err == nil || !strings.Contains(err.Error(), "PEM") {
+	if _, err := s.Get("https://x", "no certificate"); err == nil || !strings.Contains(err.Error(), "PEM") {
 		t.Errorf("got %v, want a complaint about PEM", err)
 	}
 }

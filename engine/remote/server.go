@@ -16,44 +16,44 @@ import (
 )
 
 const (
-	wait      = 10 * time.Second // of one call, unless Servers.Wait says otherwise
-	maxAnswer = 2 << 20          // bytes
-	redirects = 3
+	defaultTimeout  = 10 * time.Second // per call
+	maxResponseSize = 2 << 20          // bytes
+	maxRedirects    = 3
 )
 
-// Server is one server and the connections to it. It is safe for concurrent use.
+// Server is a client for one external server. It is safe for concurrent use.
 type Server struct {
 	name     string // for error texts
 	base, ca string
 	http     *http.Client
-	turns    Semaphore
+	inFlight Semaphore
 }
 
-func newServer(name, base, ca string, wait time.Duration) (*Server, error) {
-	c, err := NewClient(ca, Bounds{Wait: wait, Answer: maxAnswer, Redirect: sameServer})
-	return &Server{name: name, base: base, ca: ca, turns: NewSemaphore(), http: c}, err
+func newServer(name, base, ca string, timeout time.Duration) (*Server, error) {
+	c, err := NewClient(ca, Bounds{Timeout: timeout, MaxBody: maxResponseSize, Redirect: sameServer})
+	return &Server{name: name, base: base, ca: ca, inFlight: NewSemaphore(), http: c}, err
 }
 
 var errRedirect = errors.New("redirected to another server")
 
 func sameServer(to *http.Request, via []*http.Request) error {
 	from := via[0].URL
-	if to.URL.Scheme != from.Scheme || to.URL.Host != from.Host || len(via) > redirects {
+	if to.URL.Scheme != from.Scheme || to.URL.Host != from.Host || len(via) > maxRedirects {
 		return errRedirect
 	}
 	return nil
 }
 
-// Call is one request. Sending it twice must do what sending it once does.
+// Call is one request. It must be idempotent, because it may be sent twice.
 type Call struct {
-	Method, Path string // below the server's base
+	Method, Path string // Path is relative to the base URL
 	Query        url.Values
-	Bearer       string // "": none
-	Accept       string // "": JSON
-	Body         any    // as JSON; nil: none
+	Bearer       string // optional
+	Accept       string // defaults to JSON
+	Body         any    // optional; sent as JSON
 }
 
-// Answer is what came back, whatever its status.
+// Answer is a response with any status code.
 type Answer struct {
 	Status int
 	Header http.Header
@@ -61,12 +61,12 @@ type Answer struct {
 	body   []byte
 }
 
-// Do asks the server. An error is engine.Unreachable.
+// Do sends a request and reads the response. Transport failures are engine.Unreachable errors.
 func (s *Server) Do(ctx context.Context, c Call) (*Answer, error) {
-	if err := s.turns.Acquire(s.name); err != nil {
+	if err := s.inFlight.Acquire(s.name); err != nil {
 		return nil, err
 	}
-	defer s.turns.Release()
+	defer s.inFlight.Release()
 	rq, err := s.request(ctx, c)
 	if err != nil {
 		return nil, err
@@ -98,9 +98,10 @@ func (s *Server) request(ctx context.Context, c Call) (*http.Request, error) {
 	}
 	rq, err := http.NewRequestWithContext(ctx, c.Method, to, body)
 	if err != nil {
-		return nil, fmt.Errorf("a request to %s: %w", s.name, err)
+		return nil, fmt.Errorf("creating a request to %s: %w", s.name, err)
 	}
-	// Not sent: it lets the client try again when the server has just closed an idle connection.
+	// A nil header is not sent, but lets net/http retry if the server has just closed an idle
+	// connection.
 	rq.Header["Idempotency-Key"] = nil
 	rq.Header.Set("User-Agent", "grove")
 	rq.Header.Set("Accept", "application/json")
@@ -116,16 +117,16 @@ func (s *Server) request(ctx context.Context, c Call) (*http.Request, error) {
 	return rq, nil
 }
 
-// OK reports whether the status is one of success.
+// OK reports whether the status is 2xx.
 func (a *Answer) OK() bool { return a.Status >= 200 && a.Status < 300 }
 
-// Says reports whether the answer's text has a phrase, however that is written.
-func (a *Answer) Says(phrase string) bool {
+// Contains reports whether the body contains phrase, ignoring case.
+func (a *Answer) Contains(phrase string) bool {
 	return bytes.Contains(bytes.ToLower(a.body), bytes.ToLower([]byte(phrase)))
 }
 
-// Into decodes the answer, unless its status is none of success.
-func (a *Answer) Into(v any) error {
+// Decode parses the JSON body into v. It fails if the status is not 2xx.
+func (a *Answer) Decode(v any) error {
 	if !a.OK() {
 		return engine.Unreachable("%s answers with status %d", a.name, a.Status)
 	}
@@ -135,8 +136,8 @@ func (a *Answer) Into(v any) error {
 	return nil
 }
 
-// ParseBase checks the address of an API, and returns it without a slash at its end. One without a
-// scheme is of HTTPS.
+// ParseBase validates the base URL of an API and returns it without a trailing slash. The scheme
+// defaults to HTTPS.
 func ParseBase(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	if !strings.Contains(text, "://") {

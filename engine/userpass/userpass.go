@@ -1,6 +1,6 @@
-// Package userpass is the login method of names and passwords, which are kept as bcrypt hashes.
+// Package userpass implements Vault's login method for user names and passwords.
 //
-// Storage: "user/NAME" is a user. Names are lower case.
+// Each user is stored at "user/NAME" with a bcrypt hash of the password. Names are lower case.
 package userpass
 
 import (
@@ -17,43 +17,43 @@ import (
 
 // method implements engine.Method.
 type method struct {
-	// dummy is what the password of a user who does not exist is compared with.
-	dummy func() []byte
+	// dummyHash returns the hash that the password of an unknown user is compared with.
+	dummyHash func() []byte
 }
 
-// New returns the method.
+// New returns the userpass login method.
 func New() engine.Method {
 	return &method{
-		dummy: sync.OnceValue(func() []byte {
+		dummyHash: sync.OnceValue(func() []byte {
 			h, err := bcrypt.GenerateFromPassword([]byte("nobody has this password"), bcrypt.DefaultCost)
 			if err != nil {
-				panic(err) // the cost is allowed, and the password short
+				panic(err) // the cost and the password length are valid
 			}
 			return h
 		}),
 	}
 }
 
-// user is what is stored of one.
+// user is the stored form of a user.
 type user struct {
 	engine.TokenParams
-	Old  engine.DeprecatedParams `json:"old,omitzero"`
-	Hash []byte                  `json:"hash"`
+	Deprecated engine.DeprecatedParams `json:"old,omitzero"`
+	Hash       []byte                  `json:"hash"`
 }
 
 var (
-	passwordFields = engine.Fields{"password": engine.Text, "password_hash": engine.Text}
-	old            = engine.DeprecatedFields.Only("policies", "ttl", "max_ttl", "bound_cidrs")
-	userFields     = passwordFields.With(engine.TokenParamFields, old)
-	policyFields   = engine.Fields{"policies": engine.Strings, "token_policies": engine.Strings}
+	passwordFields   = engine.Fields{"password": engine.Text, "password_hash": engine.Text}
+	deprecatedFields = engine.DeprecatedFields.Only("policies", "ttl", "max_ttl", "bound_cidrs")
+	userFields       = passwordFields.With(engine.TokenParamFields, deprecatedFields)
+	policyFields     = engine.Fields{"policies": engine.Strings, "token_policies": engine.Strings}
 )
 
 // Paths implements engine.Method.
 func (m *method) Paths() []engine.Path {
 	return []engine.Path{
 		{Pattern: "login/{username}", Name: engine.LowerCase, Login: true, Fields: engine.Fields{"password": engine.Text}, Ops: ops{engine.Write: m.login}},
-		{Pattern: "users", Ops: ops{engine.List: list}},
-		{Pattern: "users/{username}", Name: engine.LowerCase, Fields: userFields, Exists: exists, Ops: ops{engine.Read: read, engine.Write: m.write, engine.Delete: remove}},
+		{Pattern: "users", Ops: ops{engine.List: listUsers}},
+		{Pattern: "users/{username}", Name: engine.LowerCase, Fields: userFields, Exists: userExists, Ops: ops{engine.Read: readUser, engine.Write: m.writeUser, engine.Delete: deleteUser}},
 		{Pattern: "users/{username}/password", Name: engine.LowerCase, Fields: passwordFields, Ops: ops{engine.Write: m.changePassword}},
 		{Pattern: "users/{username}/policies", Name: engine.LowerCase, Fields: policyFields, Ops: ops{engine.Write: changePolicies}},
 	}
@@ -61,10 +61,10 @@ func (m *method) Paths() []engine.Path {
 
 type ops = map[engine.Operation]engine.Handler
 
-func nameOf(rq *engine.Request) string { return strings.ToLower(rq.Text("username")) }
+func userName(rq *engine.Request) string { return strings.ToLower(rq.Text("username")) }
 
-// load reads the user that the request names; nil if there is none.
-func load(rq *engine.Request, name string) (*user, error) {
+// loadUser returns the named user, or nil if it does not exist.
+func loadUser(rq *engine.Request, name string) (*user, error) {
 	u := new(user)
 	ok, err := rq.Storage.Load("user/"+name, u)
 	if err != nil || !ok {
@@ -73,17 +73,17 @@ func load(rq *engine.Request, name string) (*user, error) {
 	return u, nil
 }
 
-func exists(rq *engine.Request) bool {
-	_, ok := rq.Storage.Find("user/" + nameOf(rq))
+func userExists(rq *engine.Request) bool {
+	_, ok := rq.Storage.Find("user/" + userName(rq))
 	return ok
 }
 
-func list(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+func listUsers(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	return &engine.Response{Keys: rq.Storage.List("user/")}, nil
 }
 
-func read(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	u, err := load(rq, nameOf(rq))
+func readUser(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	u, err := loadUser(rq, userName(rq))
 	if err != nil {
 		return nil, err
 	}
@@ -92,18 +92,18 @@ func read(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	}
 	data := map[string]any{}
 	u.Show(data)
-	u.Old.Show(data)
+	u.Deprecated.Show(data)
 	return &engine.Response{Data: data}, nil
 }
 
-func remove(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	rq.Storage.Delete("user/" + nameOf(rq))
+func deleteUser(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	rq.Storage.Delete("user/" + userName(rq))
 	return nil, nil
 }
 
-// write makes or changes a user.
-func (m *method) write(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	u, err := load(rq, nameOf(rq))
+// writeUser creates or updates a user.
+func (m *method) writeUser(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	u, err := loadUser(rq, userName(rq))
 	if err != nil {
 		return nil, err
 	}
@@ -116,20 +116,20 @@ func (m *method) write(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if err := u.Update(rq.Values); err != nil {
 		return nil, err
 	}
-	if err := u.Old.Update(rq.Values, &u.TokenParams); err != nil {
+	if err := u.Deprecated.Update(rq.Values, &u.TokenParams); err != nil {
 		return nil, err
 	}
 	if rq.Text("password") != "" || rq.Text("password_hash") != "" {
-		if u.Hash, err = m.hash(ctx, rq); err != nil {
+		if u.Hash, err = m.passwordHash(ctx, rq); err != nil {
 			return nil, err
 		}
 	}
-	return nil, rq.Storage.Save("user/"+nameOf(rq), u)
+	return nil, rq.Storage.Save("user/"+userName(rq), u)
 }
 
-// named loads the user that a sub-path needs.
-func named(rq *engine.Request) (*user, error) {
-	u, err := load(rq, nameOf(rq))
+// requireUser loads the user named in the request path and fails if it does not exist.
+func requireUser(rq *engine.Request) (*user, error) {
+	u, err := loadUser(rq, userName(rq))
 	if err == nil && u == nil {
 		err = engine.Invalid("username does not exist")
 	}
@@ -137,34 +137,34 @@ func named(rq *engine.Request) (*user, error) {
 }
 
 func (m *method) changePassword(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	u, err := named(rq)
+	u, err := requireUser(rq)
 	if err != nil {
 		return nil, err
 	}
-	if u.Hash, err = m.hash(ctx, rq); err != nil {
+	if u.Hash, err = m.passwordHash(ctx, rq); err != nil {
 		return nil, err
 	}
-	return nil, rq.Storage.Save("user/"+nameOf(rq), u)
+	return nil, rq.Storage.Save("user/"+userName(rq), u)
 }
 
 func changePolicies(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	u, err := named(rq)
+	u, err := requireUser(rq)
 	if err != nil {
 		return nil, err
 	}
 	if rq.Has("token_policies") {
 		u.Policies = engine.ParsePolicies(rq.Strings("token_policies"))
 	}
-	if err := u.Old.Update(rq.Values, &u.TokenParams); err != nil {
+	if err := u.Deprecated.Update(rq.Values, &u.TokenParams); err != nil {
 		return nil, err
 	}
-	return nil, rq.Storage.Save("user/"+nameOf(rq), u)
+	return nil, rq.Storage.Save("user/"+userName(rq), u)
 }
 
 var errNoPassword = engine.Invalid(`"password" or "password_hash" must be supplied`)
 
-// hash makes the hash of the password that was sent, or takes the one that was.
-func (m *method) hash(ctx context.Context, rq *engine.Request) ([]byte, error) {
+// passwordHash hashes the request's password, or returns its validated password_hash.
+func (m *method) passwordHash(ctx context.Context, rq *engine.Request) ([]byte, error) {
 	password, given := rq.Text("password"), rq.Text("password_hash")
 	switch {
 	case password == "" && given == "":
@@ -172,11 +172,11 @@ func (m *method) hash(ctx context.Context, rq *engine.Request) ([]byte, error) {
 	case password != "" && given != "":
 		return nil, engine.Invalid(`"password" and "password_hash" cannot be supplied together`)
 	case given != "":
-		return takeHash(given)
+		return parseHash(given)
 	case len(password) > 72:
 		return nil, engine.Invalid("a password has at most 72 bytes, this one has %d", len(password))
 	}
-	done, err := turn(ctx, rq)
+	done, err := acquireHashSlot(ctx, rq)
 	if err != nil {
 		return nil, err
 	}
@@ -184,9 +184,9 @@ func (m *method) hash(ctx context.Context, rq *engine.Request) ([]byte, error) {
 	return bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 }
 
-// takeHash takes a bcrypt hash as it is, or in base64. A cost that takes seconds would let whoever
-// may log in tie up the node.
-func takeHash(text string) ([]byte, error) {
+// parseHash accepts a bcrypt hash, optionally in base64. It limits the cost, because login attempts
+// against a very slow hash would tie up the node.
+func parseHash(text string) ([]byte, error) {
 	h := []byte(text)
 	if !strings.HasPrefix(text, "$2") {
 		if b, err := base64.StdEncoding.DecodeString(text); err == nil {
@@ -195,7 +195,7 @@ func takeHash(text string) ([]byte, error) {
 	}
 	switch cost, err := bcrypt.Cost(h); {
 	case err != nil:
-		return nil, engine.Invalid("password_hash is no bcrypt hash: %v", err)
+		return nil, engine.Invalid("password_hash is not a bcrypt hash: %v", err)
 	case cost > maxCost:
 		return nil, engine.Invalid("password_hash has a cost of %d, at most %d is allowed", cost, maxCost)
 	}
@@ -204,38 +204,38 @@ func takeHash(text string) ([]byte, error) {
 
 const maxCost = 14
 
-// turn waits until a password may be hashed, which takes a processor for some 50 ms; done must
-// follow.
-func turn(ctx context.Context, rq *engine.Request) (done func(), err error) {
+// acquireHashSlot waits for permission to run bcrypt, which occupies a CPU for about 50 ms. The
+// caller must call done afterwards.
+func acquireHashSlot(ctx context.Context, rq *engine.Request) (done func(), err error) {
 	if rq.Client.Turn == nil {
 		return func() {}, nil
 	}
 	done, err = rq.Client.Turn(ctx)
 	if err != nil {
-		return nil, engine.Unreachable("too many passwords are checked at once: try again")
+		return nil, engine.Unreachable("too many concurrent password checks: try again")
 	}
 	return done, nil
 }
 
-// login checks a password. That of a user who does not exist takes as long, and is answered as a
-// wrong one.
+// login checks a password. An unknown user gets the same response as a wrong password, after the
+// same amount of work.
 func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	name, password := nameOf(rq), rq.Text("password")
+	name, password := userName(rq), rq.Text("password")
 	if password == "" {
 		return nil, engine.Invalid("invalid credentials")
 	}
 	if rq.Locked(name) {
 		return nil, engine.ErrForbidden
 	}
-	u, err := load(rq, name)
+	u, err := loadUser(rq, name)
 	if err != nil {
 		return nil, err
 	}
-	hash := m.dummy()
+	hash := m.dummyHash()
 	if u != nil {
 		hash = u.Hash
 	}
-	done, err := turn(ctx, rq)
+	done, err := acquireHashSlot(ctx, rq)
 	if err != nil {
 		return nil, err
 	}
@@ -252,9 +252,9 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	}}, nil
 }
 
-// Renew implements engine.Method: the user must be there, with the same policies.
+// Renew implements engine.Method. The user must still exist and have the same policies.
 func (m *method) Renew(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
-	u, err := load(rq, rec.Login.Data)
+	u, err := loadUser(rq, rec.Login.Data)
 	switch {
 	case err != nil:
 		return engine.RenewalTTLs{}, err

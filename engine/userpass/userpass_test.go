@@ -102,7 +102,7 @@ func TestPasswords(t *testing.T) {
 	for text, v := range map[string]values{
 		"must be supplied":          {},
 		"cannot be supplied togeth": {"password": "x", "password_hash": string(hash)},
-		"is no bcrypt hash":         {"password_hash": "x"},
+		"is not a bcrypt hash":      {"password_hash": "x"},
 		"has a cost of 15":          {"password_hash": strings.Replace(string(hash), "$04$", "$15$", 1)},
 		"at most 72 bytes":          {"password": strings.Repeat("x", 73)},
 	} {

@@ -17,22 +17,22 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// attemptLife is how long a user has to log in at the provider.
-const attemptLife = 10 * time.Minute
+// attemptTTL is how long a user has to log in at the provider.
+const attemptTTL = 10 * time.Minute
 
-// attempt is a login by browser, from auth_url to the callback. It is kept nowhere: the state
-// parameter is the attempt, sealed. So any node finishes what another began, and nobody can fill
-// anything by beginning. Its seed makes what must be secret or unique.
+// attempt is a browser login between auth_url and the callback. It is not stored: the state
+// parameter is the sealed attempt. So any node can complete it, and starting logins consumes no
+// storage. The nonce, the PKCE verifier and the storage key are derived from Seed.
 type attempt struct {
 	Seed     []byte        `json:"s"` // 32 random bytes
 	Role     string        `json:"r"`
 	Redirect string        `json:"u"`
 	Deadline token.Instant `json:"d"`
-	// Client is the SHA-256 of the client's own nonce, empty without one.
+	// Client is the SHA-256 of client_nonce, or empty if the client sent none.
 	Client []byte `json:"c,omitempty"`
 }
 
-// derive makes a text of 43 characters for one purpose.
+// derive returns a 43-character secret that is specific to the attempt and the purpose.
 func (a *attempt) derive(purpose string) string {
 	h := hmac.New(sha256.New, a.Seed)
 	io.WriteString(h, purpose)
@@ -42,16 +42,16 @@ func (a *attempt) derive(purpose string) string {
 func (a *attempt) nonce() string    { return a.derive("nonce") }
 func (a *attempt) verifier() string { return a.derive("PKCE verifier") }
 
-// key is where something about the attempt is stored: in the order of deadlines, so that what is
-// over comes first.
+// key returns the attempt's storage key below prefix. Keys sort by deadline, so expired attempts
+// come first.
 func (a *attempt) key(prefix string) string {
 	return fmt.Sprintf("%s%011d-%s", prefix, a.Deadline.Time().Unix(), a.derive("key"))
 }
 
 func newAttempt(rq *engine.Request, role, redirect, clientNonce string) (*attempt, error) {
-	a := &attempt{Seed: make([]byte, 32), Role: role, Redirect: redirect, Deadline: rq.Now.Add(attemptLife)}
+	a := &attempt{Seed: make([]byte, 32), Role: role, Redirect: redirect, Deadline: rq.Now.Add(attemptTTL)}
 	if _, err := io.ReadFull(rq.Rand, a.Seed); err != nil {
-		return nil, fmt.Errorf("random bytes: %w", err)
+		return nil, fmt.Errorf("reading random bytes: %w", err)
 	}
 	if clientNonce != "" {
 		sum := sha256.Sum256([]byte(clientNonce))
@@ -60,37 +60,37 @@ func newAttempt(rq *engine.Request, role, redirect, clientNonce string) (*attemp
 	return a, nil
 }
 
-// state seals the attempt.
+// state seals the attempt into an OAuth state parameter.
 func (a *attempt) state(rq *engine.Request) (string, error) {
 	plain, err := json.Marshal(a)
 	if err != nil {
 		return "", fmt.Errorf("encoding a state: %w", err)
 	}
-	sealed, err := rq.Seal(statePlace, plain)
+	sealed, err := rq.Seal(stateLabel, plain)
 	return base64.RawURLEncoding.EncodeToString(sealed), err
 }
 
-// errState is one answer for a state that is missing, forged, too old, or spent.
+// errState is the error for a missing, forged, expired or already used state.
 var errState = engine.Invalid(loginFailed + " Expired or missing OAuth state.")
 
-// loginFailed starts the texts that clients look for.
+// loginFailed is the error prefix that Vault clients match.
 const loginFailed = "Vault login failed."
 
-// namespaceMark is put between a state and the namespace that it carries.
+// namespaceMark separates a state from the namespace appended to it.
 const namespaceMark = ",ns="
 
-// openAttempt returns the attempt that a request is about, if it has time left and is not over.
+// openAttempt unseals the request's state. It fails if the attempt has expired or is finished.
 func openAttempt(rq *engine.Request) (*attempt, error) {
 	text, _, _ := strings.Cut(rq.Text("state"), namespaceMark)
 	sealed, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(sealed) == 0 {
 		return nil, errState
 	}
-	plain, err := rq.Open(statePlace, sealed)
-	var known *fsm.Error
+	plain, err := rq.Open(stateLabel, sealed)
+	var coded *fsm.Error
 	switch {
-	case errors.As(err, &known):
-		return nil, err // there is no key to open it with
+	case errors.As(err, &coded):
+		return nil, err // the seal key is unavailable
 	case err != nil:
 		return nil, errState
 	}
@@ -107,8 +107,9 @@ func openAttempt(rq *engine.Request) (*attempt, error) {
 	return a, nil
 }
 
-// fits reports whether a client that named a nonce at the start names it again.
-func (a *attempt) fits(clientNonce string) bool {
+// matchesClientNonce reports whether clientNonce equals the nonce sent to auth_url. It is always
+// true if none was sent.
+func (a *attempt) matchesClientNonce(clientNonce string) bool {
 	if len(a.Client) == 0 {
 		return true
 	}
@@ -116,27 +117,28 @@ func (a *attempt) fits(clientNonce string) bool {
 	return subtle.ConstantTimeCompare(sum[:], a.Client) == 1
 }
 
-// What is stored of attempts.
+// Storage prefixes of attempts.
 const (
 	donePrefix   = "done/"
 	postedPrefix = "posted/"
 )
 
-// tidied is how many entries a write looks at: more than it adds, so that what is over goes away.
-const tidied = 8
+// tidyBatch is the number of entries per prefix that a write examines. It is more than a write
+// adds, so expired entries do not accumulate.
+const tidyBatch = 8
 
-// finish marks the attempt as one that is over: it has got its token, in the same transaction, or
-// was refused.
+// finish marks the attempt as used. The mark commits together with the token, or before a rejection
+// is sent.
 func (a *attempt) finish(tx *engine.Tx) {
 	tx.Put(a.key(donePrefix), nil)
 	tx.Delete(a.key(postedPrefix))
 }
 
-// tidy deletes some of what is over.
+// tidy deletes a batch of entries of expired attempts.
 func tidy(rq *engine.Request) {
 	now := fmt.Sprintf("%011d", rq.Now.Time().Unix())
 	for _, prefix := range []string{donePrefix, postedPrefix} {
-		for _, name := range rq.Storage.Names(prefix, "", tidied) {
+		for _, name := range rq.Storage.Names(prefix, "", tidyBatch) {
 			if name < now {
 				rq.Storage.Delete(prefix + name)
 			}

@@ -6,36 +6,36 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// bySecret finds the secret ID that was sent: nil if the role has none like it.
-func bySecret(rq *engine.Request) (r *role, sum string, s *secret, err error) {
+// findBySecretID looks up the secret ID of the request. s is nil if the role has no such secret ID.
+func findBySecretID(rq *engine.Request) (r *role, sum string, s *secretEntry, err error) {
 	id := rq.Text("secret_id")
 	switch {
 	case id == "":
 		return nil, "", nil, engine.Invalid("missing secret_id")
-	case len(id) > maxSecret:
-		return nil, "", nil, engine.Invalid("a secret_id has at most %d bytes, this one has %d", maxSecret, len(id))
+	case len(id) > maxSecretID:
+		return nil, "", nil, engine.Invalid("a secret_id has at most %d bytes, this one has %d", maxSecretID, len(id))
 	}
-	if r, err = named(rq); err != nil {
+	if r, err = requireRole(rq); err != nil {
 		return nil, "", nil, err
 	}
-	sum = r.sum(id)
-	s, err = r.secretAt(rq, sum)
+	sum = r.hashSecret(id)
+	s, err = r.loadSecret(rq, sum)
 	return r, sum, s, err
 }
 
-// byAccessor finds the secret ID with the accessor that was sent.
-func byAccessor(rq *engine.Request) (r *role, sum string, s *secret, err error) {
+// findByAccessor looks up the accessor of the request and fails if it is unknown.
+func findByAccessor(rq *engine.Request) (r *role, sum string, s *secretEntry, err error) {
 	accessor := rq.Text("secret_id_accessor")
 	if accessor == "" {
 		return nil, "", nil, engine.Invalid("missing secret_id_accessor")
 	}
-	if r, err = named(rq); err != nil {
+	if r, err = requireRole(rq); err != nil {
 		return nil, "", nil, err
 	}
 	b, ok := rq.Storage.Find(r.accessorKey(accessor))
 	if ok {
 		sum = string(b)
-		s, err = r.secretAt(rq, sum)
+		s, err = r.loadSecret(rq, sum)
 	}
 	if err == nil && s == nil {
 		err = engine.Missing("failed to find accessor entry for secret_id_accessor: %q", accessor)
@@ -44,7 +44,7 @@ func byAccessor(rq *engine.Request) (r *role, sum string, s *secret, err error) 
 }
 
 func lookupSecret(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	_, _, s, err := bySecret(rq)
+	_, _, s, err := findBySecretID(rq)
 	if err != nil || s == nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func lookupSecret(_ context.Context, rq *engine.Request) (*engine.Response, erro
 }
 
 func lookupAccessor(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	_, _, s, err := byAccessor(rq)
+	_, _, s, err := findByAccessor(rq)
 	if err != nil {
 		return nil, err
 	}
@@ -60,19 +60,19 @@ func lookupAccessor(_ context.Context, rq *engine.Request) (*engine.Response, er
 }
 
 func destroySecret(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	r, sum, s, err := bySecret(rq)
+	r, sum, s, err := findBySecretID(rq)
 	if err != nil || s == nil {
 		return nil, err
 	}
-	r.drop(rq.Storage, sum, s)
+	r.deleteSecret(rq.Storage, sum, s)
 	return nil, nil
 }
 
 func destroyAccessor(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	r, sum, s, err := byAccessor(rq)
+	r, sum, s, err := findByAccessor(rq)
 	if err != nil {
 		return nil, err
 	}
-	r.drop(rq.Storage, sum, s)
+	r.deleteSecret(rq.Storage, sum, s)
 	return nil, nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// names are the fields of patterns, and what of a certificate one of them must fit.
-var names = map[string]func(c *x509.Certificate) []string{
+// nameConstraints maps each allowed_* field to the certificate values that its patterns apply to.
+var nameConstraints = map[string]func(c *x509.Certificate) []string{
 	"allowed_names":                func(c *x509.Certificate) []string { return slices.Concat(commonName(c), c.DNSNames, c.EmailAddresses) },
 	"allowed_common_names":         commonName,
 	"allowed_dns_sans":             func(c *x509.Certificate) []string { return c.DNSNames },
@@ -23,7 +23,7 @@ var names = map[string]func(c *x509.Certificate) []string{
 
 func allowedFields() engine.Fields {
 	f := engine.Fields{}
-	for field := range names { // order: a map of them
+	for field := range nameConstraints {
 		f[field] = engine.Strings
 	}
 	return f
@@ -39,40 +39,40 @@ func uris(c *x509.Certificate) []string {
 	return all
 }
 
-// fits reports whether a certificate has what the entry wants: of each field with patterns one that
-// fits, and all extensions.
-func (e *entry) fits(c *x509.Certificate) bool {
-	for field, patterns := range e.Allowed { // order: all must fit
-		if len(patterns) > 0 && !anyFits(patterns, names[field](c)) {
+// allows reports whether c satisfies the entry's constraints: c matches at least one pattern of
+// each non-empty allowed_* field and has all required extensions.
+func (e *entry) allows(c *x509.Certificate) bool {
+	for field, patterns := range e.Allowed {
+		if len(patterns) > 0 && !matchesAny(patterns, nameConstraints[field](c)) {
 			return false
 		}
 	}
 	return !slices.ContainsFunc(e.Required, func(text string) bool {
-		r, ok := parseRequirement(text)
-		return !ok || !r.met(c)
+		r, ok := parseRequiredExtension(text)
+		return !ok || !r.satisfiedBy(c)
 	})
 }
 
-func anyFits(patterns, in []string) bool {
+func matchesAny(patterns, in []string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
 		return slices.ContainsFunc(in, func(s string) bool { return engine.Glob(p, s) })
 	})
 }
 
-// requirement is an extension that a certificate must have.
-type requirement struct {
+// requiredExtension is an extension that a certificate must have.
+type requiredExtension struct {
 	oid, pattern string
-	// the pattern is for the whole value in hexadecimal digits, not for the text in it
+	// hex matches the pattern against the hex-encoded raw value instead of the decoded string.
 	hex bool
 }
 
-func parseRequirement(text string) (r requirement, ok bool) {
+func parseRequiredExtension(text string) (r requiredExtension, ok bool) {
 	text, r.hex = strings.CutPrefix(text, "hex:")
 	r.oid, r.pattern, ok = strings.Cut(text, ":")
 	return r, ok && r.oid != ""
 }
 
-func (r requirement) met(c *x509.Certificate) bool {
+func (r requiredExtension) satisfiedBy(c *x509.Certificate) bool {
 	return slices.ContainsFunc(c.Extensions, func(x pkix.Extension) bool {
 		if x.Id.String() != r.oid {
 			return false
@@ -80,12 +80,12 @@ func (r requirement) met(c *x509.Certificate) bool {
 		if r.hex {
 			return engine.Glob(strings.ToLower(r.pattern), hex.EncodeToString(x.Value))
 		}
-		return engine.Glob(r.pattern, textOf(x))
+		return engine.Glob(r.pattern, extensionText(x))
 	})
 }
 
-// textOf is the text that an extension holds; "" if it holds something else.
-func textOf(x pkix.Extension) string {
+// extensionText returns the value of an extension, or "" if it is not an ASN.1 string.
+func extensionText(x pkix.Extension) string {
 	var s string
 	if _, err := asn1.Unmarshal(x.Value, &s); err != nil {
 		return ""
@@ -93,22 +93,22 @@ func textOf(x pkix.Extension) string {
 	return s
 }
 
-// metadata is what the token tells of the certificate.
+// metadata returns the token metadata for a login with c.
 func (e *entry) metadata(c *x509.Certificate) map[string]string {
 	m := map[string]string{
 		"cert_name": e.name, "common_name": c.Subject.CommonName, "serial_number": c.SerialNumber.String(),
-		"subject_key_id": colons(c.SubjectKeyId), "authority_key_id": colons(c.AuthorityKeyId),
+		"subject_key_id": colonHex(c.SubjectKeyId), "authority_key_id": colonHex(c.AuthorityKeyId),
 	}
 	for _, x := range c.Extensions {
 		if oid := x.Id.String(); slices.Contains(e.Metadata, oid) {
-			m[strings.ReplaceAll(oid, ".", "-")] = textOf(x) // templates of policies take no dots
+			m[strings.ReplaceAll(oid, ".", "-")] = extensionText(x) // policy templates do not allow dots
 		}
 	}
 	return m
 }
 
-// colons writes bytes as "0a:ff".
-func colons(b []byte) string {
+// colonHex formats bytes as "0a:ff".
+func colonHex(b []byte) string {
 	parts := make([]string, len(b))
 	for i, x := range b {
 		parts[i] = hex.EncodeToString([]byte{x})

@@ -104,12 +104,12 @@ func TestKeySet(t *testing.T) {
 		sign(jose.EdDSA, edKey(), "", claims{"a": 4}): true, sign(jose.EdDSA, edKey(), "ec", claims{"a": 5}): false, sign(jose.EdDSA, edKey(), "x", claims{"a": 6}): false,
 	} {
 		jws := must(jose.ParseSignedCompact(token, allAlgorithms))
-		if _, ok := try(keys, jws); ok != want {
+		if _, ok := verifyWithKeys(keys, jws); ok != want {
 			t.Errorf("%s of key %q: verified %v, want %v", jws.UnsafePayloadWithoutVerification(), jws.Signatures[0].Header.KeyID, ok, want)
 		}
 	}
 	keys[0].Algorithm = "ES384" // a key says for which algorithm it is
-	if _, ok := try(keys, must(jose.ParseSignedCompact(sign(jose.ES256, ecKey(), "ec", claims{}), allAlgorithms))); ok {
+	if _, ok := verifyWithKeys(keys, must(jose.ParseSignedCompact(sign(jose.ES256, ecKey(), "ec", claims{}), allAlgorithms))); ok {
 		t.Error("a key is used with another algorithm than its own")
 	}
 }
@@ -117,7 +117,7 @@ func TestKeySet(t *testing.T) {
 func TestParsePublicKey(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{publicPEM(rsaKey()), publicPEM(ecKey()), publicPEM(edKey()), newIssuer(t).ca} {
-		if k, err := parsePublicKey(text); err != nil || !public(k) {
+		if k, err := parsePublicKey(text); err != nil || !isPublicKey(k) {
 			t.Errorf("%T %v", k, err)
 		}
 	}

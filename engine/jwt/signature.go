@@ -15,34 +15,33 @@ import (
 	jose "github.com/go-jose/go-jose/v4"
 )
 
-// maxToken bounds the bytes of a token.
+// maxToken is the maximum length of a token in bytes.
 const maxToken = 64 << 10
 
-// errSignature: no key has made the signature. It is the same for a key that is unknown and for a
-// wrong signature.
+// errSignature is the error for both an unknown key and a wrong signature.
 var errSignature = errors.New("error verifying token signature: failed to verify id token signature")
 
 // keySet verifies signatures. It is safe for concurrent use.
 type keySet interface {
-	// verify returns the payload of jws if one of the keys has signed it, and otherwise
-	// errSignature or why keys cannot be had.
+	// verify returns the payload of jws if one of the keys has signed it. Otherwise it returns
+	// errSignature or the error from fetching the keys.
 	verify(ctx context.Context, jws *jose.JSONWebSignature) ([]byte, error)
 }
 
-// signed is a token whose signature was verified.
-type signed struct {
+// verifiedToken is a token with a valid signature. Its claims still need validation.
+type verifiedToken struct {
 	claims
 	algorithm jose.SignatureAlgorithm
 }
 
-// verify verifies the signature of a token, made with one of some algorithms.
-func verify(ctx context.Context, keys keySet, text string, allowed []jose.SignatureAlgorithm) (*signed, error) {
+// verify parses a token and verifies its signature, which must use an allowed algorithm.
+func verify(ctx context.Context, keys keySet, text string, allowed []jose.SignatureAlgorithm) (*verifiedToken, error) {
 	if len(text) > maxToken {
 		return nil, fmt.Errorf("a token has at most %d bytes, this one has %d", maxToken, len(text))
 	}
 	jws, err := jose.ParseSignedCompact(text, allowed)
 	if err != nil {
-		return nil, fmt.Errorf("error parsing token: no JWT that is signed with one of %s: %w", joined(allowed), err)
+		return nil, fmt.Errorf("error parsing token: not a JWT signed with one of %s: %w", joinAlgorithms(allowed), err)
 	}
 	payload, err := keys.verify(ctx, jws)
 	if err != nil {
@@ -52,10 +51,10 @@ func verify(ctx context.Context, keys keySet, text string, allowed []jose.Signat
 	if err != nil {
 		return nil, err
 	}
-	return &signed{c, jose.SignatureAlgorithm(jws.Signatures[0].Header.Algorithm)}, nil
+	return &verifiedToken{c, jose.SignatureAlgorithm(jws.Signatures[0].Header.Algorithm)}, nil
 }
 
-// staticKeys are public keys of the configuration.
+// staticKeys is the keySet for jwt_validation_pubkeys.
 type staticKeys []crypto.PublicKey
 
 func (s staticKeys) verify(_ context.Context, jws *jose.JSONWebSignature) ([]byte, error) {
@@ -67,7 +66,7 @@ func (s staticKeys) verify(_ context.Context, jws *jose.JSONWebSignature) ([]byt
 	return nil, errSignature
 }
 
-// parsePublicKey reads a public key, or that of a certificate, in PEM.
+// parsePublicKey returns the key of a PEM public key or certificate.
 func parsePublicKey(text string) (crypto.PublicKey, error) {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
@@ -91,14 +90,14 @@ func parsePublicKey(text string) (crypto.PublicKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("error parsing public key: %w", err)
 	}
-	if !public(key) {
+	if !isPublicKey(key) {
 		return nil, fmt.Errorf("error parsing public key: a key of type %T: RSA, ECDSA and Ed25519 are allowed", key)
 	}
 	return key, nil
 }
 
-// public reports whether k is a public key that an algorithm takes.
-func public(k any) bool {
+// isPublicKey reports whether k is a public key of a supported type.
+func isPublicKey(k any) bool {
 	switch k.(type) {
 	case *rsa.PublicKey, *ecdsa.PublicKey, ed25519.PublicKey:
 		return true
@@ -106,19 +105,19 @@ func public(k any) bool {
 	return false
 }
 
-// parseKeySet reads a JWK set. Keys that are not for signatures, or of no type that is allowed, are
-// left out, and never a reason to refuse the others.
+// parseKeySet parses a JWK set. It skips keys that are malformed, unsupported or not meant for
+// signatures, so that the other keys remain usable.
 func parseKeySet(body []byte) ([]jose.JSONWebKey, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if err := json.Unmarshal(body, &set); err != nil {
-		return nil, fmt.Errorf("no JWK set: %w", err)
+		return nil, fmt.Errorf("invalid JWK set: %w", err)
 	}
 	var keys []jose.JSONWebKey
 	for _, raw := range set.Keys {
 		var k jose.JSONWebKey
-		if json.Unmarshal(raw, &k) == nil && public(k.Key) && k.Valid() && (k.Use == "" || k.Use == "sig") {
+		if json.Unmarshal(raw, &k) == nil && isPublicKey(k.Key) && k.Valid() && (k.Use == "" || k.Use == "sig") {
 			keys = append(keys, k)
 		}
 	}
@@ -128,8 +127,8 @@ func parseKeySet(body []byte) ([]jose.JSONWebKey, error) {
 	return keys, nil
 }
 
-// try verifies with the keys that a token's header allows.
-func try(keys []jose.JSONWebKey, jws *jose.JSONWebSignature) ([]byte, bool) {
+// verifyWithKeys tries each key that matches the key ID and algorithm in the token's header.
+func verifyWithKeys(keys []jose.JSONWebKey, jws *jose.JSONWebSignature) ([]byte, bool) {
 	h := &jws.Signatures[0].Header
 	for i := range keys {
 		k := &keys[i]

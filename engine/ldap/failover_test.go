@@ -41,9 +41,9 @@ func TestServerFails(t *testing.T) {
 		{"no StartTLS", "does not offer StartTLS", nil, values{"url": w.dir.URL, "starttls": true}},
 		{"silent at StartTLS", "did not answer in time", silent, nil},
 		{"nobody listens", "refuses connections", nil, values{"url": "ldap://" + enginetest.ClosedPort(t), "starttls": false}},
-		{"wrong account", "does not take binddn and bindpass", nil, values{"url": w.dir.URL, "bindpass": "no"}},
+		{"wrong account", "rejects binddn and bindpass", nil, values{"url": w.dir.URL, "bindpass": "no"}},
 	} {
-		wait := most // which a busy machine does not need
+		wait := loginTimeout // which a busy machine does not need
 		if strings.HasPrefix(tt.name, "silent") {
 			wait = time.Second
 		}
@@ -56,7 +56,7 @@ func TestServerFails(t *testing.T) {
 		if err != nil && (strings.Contains(err.Error(), "s3cret") || strings.Contains(err.Error(), "127.0.0.1")) {
 			t.Errorf("%s: %v tells too much", tt.name, err)
 		}
-		if took := time.Since(start); took > most {
+		if took := time.Since(start); took > loginTimeout {
 			t.Errorf("%s: took %s", tt.name, took)
 		}
 	}
@@ -76,11 +76,11 @@ func TestNextServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := m.find(all[0])
-	if s.rest.Load() == 0 {
+	s := m.serverAt(all[0])
+	if s.backoffUntil.Load() == 0 {
 		t.Fatal("the dead server does not rest")
 	}
-	s.rest.Store(math.MaxInt64) // a busy machine may take longer than the pause
+	s.backoffUntil.Store(math.MaxInt64) // a busy machine may take longer than the pause
 	for range 3 {
 		w.denied("amy", "no", "amy")
 		w.in("amy", "amys")
@@ -88,13 +88,13 @@ func TestNextServer(t *testing.T) {
 	if n := calls.Load(); n != 1 {
 		t.Errorf("the dead server was asked %d times, want once", n)
 	}
-	if s.rest.Store(1); s.recentlyFailed(time.Now().UnixNano()) || !s.recentlyFailed(time.Now().UnixNano()) {
+	if s.backoffUntil.Store(1); s.recentlyFailed(time.Now().UnixNano()) || !s.recentlyFailed(time.Now().UnixNano()) {
 		t.Error("when the pause is over one login tries, and one only")
 	}
 	w.Write("config", values{"request_timeout": time.Second})
 	w.dir.Break(silent)
 	_, err = w.login("amy", "amys")
-	w.Fails(fsm.Unavailable, "none of the 2 LDAP servers can be asked: the last one did not answer in time", err)
+	w.Fails(fsm.Unavailable, "none of the 2 LDAP servers is available: the last one did not answer in time", err)
 }
 
 // TestDeadServerKeepsFewWaiting: one login more than the bound is refused at once, and there is
@@ -115,14 +115,14 @@ func TestDeadServerKeepsFewWaiting(t *testing.T) {
 	}
 	m := w.Method.(*method)
 	var all sync.WaitGroup
-	for range atOnce {
+	for range maxConcurrent {
 		all.Go(func() {
-			m.ask(ctx, d, func(*session) error { <-ctx.Done(); return nil })
+			m.withFailover(ctx, d, func(*session) error { <-ctx.Done(); return nil })
 		})
 	}
-	for deadline := time.Now().Add(time.Minute); in.Load() < atOnce; {
+	for deadline := time.Now().Add(time.Minute); in.Load() < maxConcurrent; {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d connections, want %d", in.Load(), atOnce)
+			t.Fatalf("%d connections, want %d", in.Load(), maxConcurrent)
 		}
 		time.Sleep(time.Millisecond) // until all are there
 	}

@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// Reason tells what is wrong with a server that cannot be asked, without addresses and names: these
-// are in the texts of most errors.
+// Reason describes a failed request with a phrase that follows the server's name. Unlike the text
+// of most errors, the phrase contains no addresses or host names.
 func Reason(err error) string {
 	var (
 		timeout net.Error
@@ -26,15 +26,15 @@ func Reason(err error) string {
 	case errors.Is(err, errRedirect):
 		return "redirects to another server, which is not followed"
 	case errors.As(err, &trust):
-		return "shows a certificate that is not trusted, or is of another server"
+		return "presents a certificate that is not trusted or does not match its name"
 	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
 		return "does not speak TLS"
 	case errors.As(err, &long):
 		return fmt.Sprintf("answers with more than %d bytes", long.Limit)
 	case errors.As(err, &name):
-		return "has a name that cannot be found"
+		return "has a host name that cannot be resolved"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "refuses connections"
 	}
-	return "cannot be reached, or broke off"
+	return "cannot be reached, or broke off the connection"
 }
