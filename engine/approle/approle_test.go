@@ -14,19 +14,19 @@ import (
 
 func TestLogin(t *testing.T) {
 	w := newTestMount(t)
-	id, _ := w.role(values{"token_policies": []string{"p"}, "token_ttl": time.Minute})
+	id, _ := w.createRole(values{"token_policies": []string{"p"}, "token_ttl": time.Minute})
 	l := w.login(" rid ", " "+id+" ")
 	if l.Alias != "rid" || l.Data != "r" || l.Metadata["role_name"] != "r" || l.TTL != time.Minute || l.DisplayName != "" {
 		t.Errorf("logged in as %+v", l)
 	}
 	for name, v := range map[string]values{
-		"wrong secret": {"role_id": "rid", "secret_id": "no"}, "nobody": {"role_id": "none", "secret_id": "no"}, "another's": {"role_id": "RID", "secret_id": "no"},
+		"wrong secret": {"role_id": "rid", "secret_id": "no"}, "nobody": {"role_id": "none", "secret_id": "no"}, "role ID in another case": {"role_id": "RID", "secret_id": "no"},
 	} {
-		if alias := w.denied(v); alias != v.Text("role_id") {
+		if alias := w.wantDenied(v); alias != v.Text("role_id") {
 			t.Errorf("%s: counted against %q", name, alias)
 		}
 	}
-	if alias := w.denied(values{"role_id": strings.Repeat("x", 513), "secret_id": id}); alias != "" {
+	if alias := w.wantDenied(values{"role_id": strings.Repeat("x", 513), "secret_id": id}); alias != "" {
 		t.Errorf("a name of 513 bytes is counted")
 	}
 	for _, role := range []string{"rid", "none"} {
@@ -37,22 +37,22 @@ func TestLogin(t *testing.T) {
 	w.Refused(fsm.Forbidden, "permission denied", engine.Write, "login", values{"role_id": "rid", "secret_id": id})
 }
 
-// TestSpentSecretIDLocksNobodyOut: a client that goes on with an old secret ID keeps no other out.
-func TestSpentSecretIDLocksNobodyOut(t *testing.T) {
+// A client that keeps sending a used-up secret ID must not lock out the role's other clients.
+func TestUsedUpSecretIDCausesNoLockout(t *testing.T) {
 	w := newTestMount(t)
-	id, _ := w.role(values{"secret_id_num_uses": int64(1)})
+	id, _ := w.createRole(values{"secret_id_num_uses": int64(1)})
 	w.login("rid", id)
 	for _, role := range []string{"rid", "nobody"} {
-		if alias := w.denied(values{"role_id": role, "secret_id": id}); alias != "" {
+		if alias := w.wantDenied(values{"role_id": role, "secret_id": id}); alias != "" {
 			t.Errorf("a spent secret ID is counted against %q", alias)
 		}
 	}
 }
 
-// TestNarrowedRole: a secret ID gives no token for addresses that its role allows no more.
+// A secret ID is rejected while its token CIDRs lie outside the current CIDRs of its role.
 func TestNarrowedRole(t *testing.T) {
 	w := newTestMount(t)
-	w.role(values{"token_bound_cidrs": []string{"192.0.2.0/24"}})
+	w.createRole(values{"token_bound_cidrs": []string{"192.0.2.0/24"}})
 	id := w.Write("role/r/secret-id", values{"token_bound_cidrs": []string{"192.0.2.0/25"}, "num_uses": int64(1)})["secret_id"].(string)
 	w.Write("role/r", values{"token_bound_cidrs": []string{"192.0.2.128/25"}})
 	w.Refused(fsm.Invalid, "failed to verify subset relationship", engine.Write, "login", values{"role_id": "rid", "secret_id": id})
@@ -62,7 +62,7 @@ func TestNarrowedRole(t *testing.T) {
 
 func TestNoSecretIDIsStored(t *testing.T) {
 	w := newTestMount(t)
-	id, _ := w.role(values{"secret_id_num_uses": int64(9)})
+	id, _ := w.createRole(values{"secret_id_num_uses": int64(9)})
 	w.Write("role/r/custom-secret-id", values{"secret_id": "chosen-by-hand"})
 	w.login("rid", id)
 	w.Store.Walk("", func(key string, e storage.Entry) bool {
@@ -77,7 +77,7 @@ func TestNoSecretIDIsStored(t *testing.T) {
 
 func TestUsesOfASecretID(t *testing.T) {
 	w := newTestMount(t)
-	id, accessor := w.role(values{"secret_id_num_uses": int64(2)})
+	id, accessor := w.createRole(values{"secret_id_num_uses": int64(2)})
 	at := w.Now
 	w.Now = w.Now.Add(time.Second)
 	w.login("rid", id)
@@ -87,37 +87,37 @@ func TestUsesOfASecretID(t *testing.T) {
 	w.Is(data, "last_updated_time", w.Now.Time().Format(time.RFC3339Nano))
 	w.Is(data, "expiration_time", "0001-01-01T00:00:00Z")
 	w.login("rid", id)
-	w.denied(values{"role_id": "rid", "secret_id": id})
+	w.wantDenied(values{"role_id": "rid", "secret_id": id})
 	w.Refused(fsm.NotFound, accessor, engine.Write, "role/r/secret-id-accessor/lookup", values{"secret_id_accessor": accessor})
 	if n := w.Keys("secret_id/") + w.Keys("accessor/"); n != 0 {
 		t.Errorf("%d keys are left of a used up secret ID", n)
 	}
 }
 
-// TestALoginReliesOnWhatItRead: apply refuses it if the role or the secret ID has changed.
-func TestALoginReliesOnWhatItRead(t *testing.T) {
+// The transaction of a login becomes invalid when the role or the secret ID changes.
+func TestLoginConflictsWithChanges(t *testing.T) {
 	w := newTestMount(t)
-	id, _ := w.role(values{"secret_id_num_uses": int64(1)})
+	id, _ := w.createRole(values{"secret_id_num_uses": int64(1)})
 	before := w.Store
 	w.login("rid", id)
 	tx := w.Last
 	if !tx.StillValid(before) || tx.StillValid(w.Store) {
-		t.Error("a second login with the same state would be let through")
+		t.Error("a second login with the same state is still valid")
 	}
 	w.Store = before
 	w.Write("role/r", values{"token_policies": []string{"x"}})
 	if tx.StillValid(w.Store) {
-		t.Error("a login would be let through by a role that has changed")
+		t.Error("a login is still valid after the role has changed")
 	}
 }
 
 func TestExpiry(t *testing.T) {
 	w := newTestMount(t)
-	id, accessor := w.role(values{"secret_id_ttl": time.Minute})
+	id, accessor := w.createRole(values{"secret_id_ttl": time.Minute})
 	w.Now = w.Now.Add(time.Minute - 1)
 	w.login("rid", id)
 	w.Now++
-	w.denied(values{"role_id": "rid", "secret_id": id})
+	w.wantDenied(values{"role_id": "rid", "secret_id": id})
 	if data := w.Write("role/r/secret-id/lookup", values{"secret_id": id}); data != nil {
 		t.Errorf("a lookup finds %v", data)
 	}
@@ -125,15 +125,15 @@ func TestExpiry(t *testing.T) {
 	w.Write("role/r/custom-secret-id", values{"secret_id": id})
 	w.login("rid", id)
 	if n := w.Keys("accessor/"); n != 1 {
-		t.Errorf("%d accessors, want that of the new one", n)
+		t.Errorf("%d accessors, want 1 for the new secret ID", n)
 	}
 	w.Write("role/r", values{"secret_id_ttl": 48 * time.Hour})
-	w.Is(w.Write("role/r/secret-id", nil), "secret_id_ttl", int64(24*3600)) // what the mount allows
+	w.Is(w.Write("role/r/secret-id", nil), "secret_id_ttl", int64(24*3600)) // the mount's maximum
 }
 
 func TestTidy(t *testing.T) {
 	w := newTestMount(t)
-	w.role(values{})
+	w.createRole(values{})
 	kept := w.Write("role/r/secret-id", values{"ttl": time.Hour})["secret_id"].(string)
 	for range tidyLimit + 5 {
 		w.Write("role/r/secret-id", values{"ttl": time.Minute})
@@ -157,14 +157,14 @@ func TestTidy(t *testing.T) {
 	w.Store = before
 	w.Write("role/r", values{"secret_id_num_uses": int64(5)})
 	if !tx.Written() || !tx.StillValid(w.Store) {
-		t.Error("a tidy conflicts with what it does not delete")
+		t.Error("tidy wrote nothing, or conflicts with an unrelated write")
 	}
 }
 
-// TestExpiredOnesAreSweptUp: without any tidy, what has expired does not pile up.
-func TestExpiredOnesAreSweptUp(t *testing.T) {
+// Expired secret IDs do not accumulate, even if tidy is never called.
+func TestExpiredSecretIDsAreSwept(t *testing.T) {
 	w := newTestMount(t)
-	w.role(values{"secret_id_ttl": time.Second})
+	w.createRole(values{"secret_id_ttl": time.Second})
 	for range 2000 {
 		w.Now = w.Now.Add(2 * time.Second)
 		w.Write("role/r/secret-id", nil)
@@ -174,18 +174,18 @@ func TestExpiredOnesAreSweptUp(t *testing.T) {
 	}
 }
 
-func TestWhereFrom(t *testing.T) {
+func TestCIDRRestrictions(t *testing.T) {
 	w := newTestMount(t)
-	w.role(values{"secret_id_bound_cidrs": []string{"192.0.2.0/24"}, "token_bound_cidrs": []string{"10.0.0.0/8"}, "secret_id_num_uses": int64(1)})
+	w.createRole(values{"secret_id_bound_cidrs": []string{"192.0.2.0/24"}, "token_bound_cidrs": []string{"10.0.0.0/8"}, "secret_id_num_uses": int64(1)})
 	w.Refused(fsm.Invalid, "failed to verify subset", engine.Write, "role/r/secret-id", values{"cidr_list": []string{"198.51.100.0/24"}})
 	w.Refused(fsm.Invalid, "failed to verify subset", engine.Write, "role/r/secret-id", values{"cidr_list": []string{"192.0.0.0/16"}})
 	w.Refused(fsm.Invalid, "failed to verify subset", engine.Write, "role/r/secret-id", values{"token_bound_cidrs": []string{"11.0.0.1/32"}})
 	w.Refused(fsm.Invalid, "failed to validate CIDR blocks", engine.Write, "role/r/secret-id", values{"cidr_list": []string{"nonsense"}})
 	id := w.Write("role/r/secret-id", values{"cidr_list": []string{"192.0.2.8/29"}, "token_bound_cidrs": []string{"10.1.0.0/16"}})["secret_id"].(string)
-	who := values{"role_id": "rid", "secret_id": id}
-	w.Refused(fsm.Invalid, `source address "192.0.2.1" unauthorized by CIDR restrictions on the secret ID`, engine.Write, "login", who)
+	credentials := values{"role_id": "rid", "secret_id": id}
+	w.Refused(fsm.Invalid, `source address "192.0.2.1" unauthorized by CIDR restrictions on the secret ID`, engine.Write, "login", credentials)
 	w.From = "192.0.2.9:1"
-	// the use was not taken before
+	// The rejected login has not consumed the only use.
 	if l := w.login("rid", id); len(l.BoundCIDRs) != 1 || l.BoundCIDRs[0] != "10.1.0.0/16" {
 		t.Errorf("the token is bound to %v", l.BoundCIDRs)
 	}
@@ -198,7 +198,7 @@ func TestWhereFrom(t *testing.T) {
 
 func TestRoles(t *testing.T) {
 	w := newTestMount(t)
-	id, _ := w.role(values{"policies": []string{"B", "a"}, "period": time.Minute, "local_secret_ids": true})
+	id, _ := w.createRole(values{"policies": []string{"B", "a"}, "period": time.Minute, "local_secret_ids": true})
 	data := w.Must(engine.Read, "role/R", nil)
 	w.Is(data, "policies", []string{"a", "b"})
 	w.Is(data, "token_policies", []string{"a", "b"})
@@ -222,7 +222,7 @@ func TestRoles(t *testing.T) {
 	}
 	w.Refused(fsm.Invalid, "role_id already in use", engine.Write, "role/other", values{"role_id": "rid"})
 	w.Write("role/r", values{"role_id": "rid2"})
-	w.denied(values{"role_id": "rid", "secret_id": id})
+	w.wantDenied(values{"role_id": "rid", "secret_id": id})
 	w.login("rid2", id)
 	w.Write("role/other", values{"role_id": "rid"})
 	w.Must(engine.Delete, "role/r", nil)
@@ -236,9 +236,9 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-func TestSubPaths(t *testing.T) {
+func TestFieldPaths(t *testing.T) {
 	w := newTestMount(t)
-	w.role(values{})
+	w.createRole(values{})
 	for _, c := range []struct {
 		path, field  string
 		value, shown any
@@ -264,7 +264,7 @@ func TestSubPaths(t *testing.T) {
 		w.Must(engine.Delete, at, nil)
 		w.Is(w.Must(engine.Read, at, nil), c.field, c.reset)
 		if strings.Contains(c.path, "cidr") {
-			w.Write(at, nil) // changes nothing, as in the reference
+			w.Write(at, nil) // a no-op, as in Vault
 		} else {
 			w.Refused(fsm.Invalid, "missing ", engine.Write, at, nil)
 		}
@@ -280,11 +280,11 @@ func TestSubPaths(t *testing.T) {
 	w.Refused(fsm.Invalid, "at least one constraint", engine.Write, "role/r/bind-secret-id", values{"bind_secret_id": false})
 }
 
-// TestParts: what differs between a part written by itself and with its role.
-func TestParts(t *testing.T) {
+// Some fields follow different rules on their own path than on the role's path.
+func TestFieldPathRules(t *testing.T) {
 	w := newTestMount(t)
-	// more than the mount allows: bounded at each login
-	w.role(values{"token_policies": []string{"b", "a", "b"}, "token_period": 48 * time.Hour})
+	// The period exceeds the mount's maximum. It is accepted here and capped at login.
+	w.createRole(values{"token_policies": []string{"b", "a", "b"}, "token_period": 48 * time.Hour})
 	w.Is(w.Must(engine.Read, "role/r", nil), "token_policies", []string{"b", "a", "b"})
 	w.Write("role/r/policies", values{"token_policies": []string{"B", "a", "b"}})
 	w.Is(w.Must(engine.Read, "role/r/policies", nil), "token_policies", []string{"a", "b"})
@@ -306,7 +306,7 @@ func TestParts(t *testing.T) {
 
 func TestSecretIDRefusals(t *testing.T) {
 	w := newTestMount(t)
-	id, accessor := w.role(values{"secret_id_num_uses": int64(2), "secret_id_ttl": time.Minute})
+	id, accessor := w.createRole(values{"secret_id_num_uses": int64(2), "secret_id_ttl": time.Minute})
 	for text, v := range map[string]values{
 		"num_uses cannot be negative":                                  {"num_uses": int64(-1)},
 		"num_uses cannot be higher than the role's secret_id_num_uses": {"num_uses": int64(0)},
@@ -341,16 +341,16 @@ func TestMetadata(t *testing.T) {
 	}
 }
 
-func TestRenewAsksTheRole(t *testing.T) {
+func TestRenewUsesCurrentRole(t *testing.T) {
 	w := newTestMount(t)
-	w.role(values{"token_ttl": time.Minute, "token_max_ttl": time.Hour})
+	w.createRole(values{"token_ttl": time.Minute, "token_max_ttl": time.Hour})
 	rec := &token.Record{Login: token.Login{Data: "r"}}
-	terms, err := method{}.Renew(context.Background(), w.Request(engine.Write, "", nil), rec)
-	if err != nil || terms.TTL != time.Minute || terms.MaxTTL != time.Hour {
-		t.Errorf("got %+v %v", terms, err)
+	ttls, err := method{}.Renew(context.Background(), w.Request(engine.Write, "", nil), rec)
+	if err != nil || ttls.TTL != time.Minute || ttls.MaxTTL != time.Hour {
+		t.Errorf("got %+v %v", ttls, err)
 	}
 	w.Must(engine.Delete, "role/r", nil)
 	if _, err = (method{}).Renew(context.Background(), w.Request(engine.Write, "", nil), rec); err == nil || !strings.Contains(err.Error(), `role "r" does not exist during renewal`) {
-		t.Errorf("renewed by a role that is gone: %v", err)
+		t.Errorf("renewal after the role was deleted: %v", err)
 	}
 }

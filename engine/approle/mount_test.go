@@ -18,8 +18,9 @@ func newTestMount(t *testing.T) *testMount {
 	return &testMount{enginetest.New(t, New())}
 }
 
-// denied wants a login to be refused, and says whom it is counted against.
-func (w *testMount) denied(v values) string {
+// wantDenied asserts that a login is denied. It returns the alias that the failure counts against,
+// or "" if it is not counted.
+func (w *testMount) wantDenied(v values) string {
 	w.Helper()
 	_, err := w.Do(engine.Write, "login", v)
 	var d *engine.Denied
@@ -37,8 +38,8 @@ func (w *testMount) login(roleID, secretID string) *engine.Login {
 	return w.Login(values{"role_id": roleID, "secret_id": secretID})
 }
 
-// role makes a role r with role ID "rid" and returns a secret ID of it and its accessor.
-func (w *testMount) role(v values) (id, accessor string) {
+// createRole creates the role "r" with role ID "rid", and returns a new secret ID and its accessor.
+func (w *testMount) createRole(v values) (id, accessor string) {
 	w.Helper()
 	v["role_id"] = "rid"
 	w.Write("role/r", v)

@@ -11,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// BenchmarkLogin: what a login costs beside the log, with more and more entries.
+// BenchmarkLogin measures the login handler, without Raft, for a growing number of entries.
 func BenchmarkLogin(b *testing.B) {
 	m, _ := New().(method)
 	now := time.Unix(1_800_000_000, 0)

@@ -7,6 +7,7 @@ import (
 	"encoding/asn1"
 	"errors"
 	"fmt"
+	"maps"
 	"math/big"
 	"net/url"
 	"strings"
@@ -22,7 +23,7 @@ import (
 
 type values = engine.Values
 
-// testMount is a mount that trusts an authority by the entry "web".
+// testMount is a mount with an entry "web" that trusts ca.
 type testMount struct {
 	*enginetest.TestMount
 	ca *testservices.Authority
@@ -35,9 +36,7 @@ func newTestMount(t *testing.T, more values) *testMount {
 	w := &testMount{TestMount: enginetest.New(t, m)}
 	w.ca = w.authority("root")
 	v := values{"certificate": w.ca.PEM(), "token_policies": []string{"p"}, "token_ttl": time.Minute}
-	for name, x := range more {
-		v[name] = x
-	}
+	maps.Copy(v, more)
 	w.Write("certs/web", v)
 	return w
 }
@@ -46,8 +45,8 @@ func (w *testMount) authority(name string) *testservices.Authority {
 	return testservices.NewAuthority(w.T, name, w.Now.Time())
 }
 
-// show makes c the client's certificate from here on; nil: none.
-func (w *testMount) show(c *tls.Certificate) {
+// presentCert sets the client certificate of later requests. c may be nil.
+func (w *testMount) presentCert(c *tls.Certificate) {
 	w.Helper()
 	w.TLS = new(tls.ConnectionState)
 	if c != nil {
@@ -55,10 +54,11 @@ func (w *testMount) show(c *tls.Certificate) {
 	}
 }
 
-// by wants a login with c that an entry admits; "": none does, and the refusal has a text.
-func (w *testMount) by(entry, text string, c *tls.Certificate, v values) {
+// wantLogin asserts that a login with c matches the given entry. If entry is empty, it asserts an
+// error that contains text.
+func (w *testMount) wantLogin(entry, text string, c *tls.Certificate, v values) {
 	w.Helper()
-	w.show(c)
+	w.presentCert(c)
 	rs, err := w.Do(engine.Write, "login", v)
 	if entry == "" {
 		w.Fails(fsm.Invalid, text, err)
@@ -71,13 +71,13 @@ func (w *testMount) by(entry, text string, c *tls.Certificate, v values) {
 
 const (
 	untrusted = "invalid certificate or no client certificate supplied"
-	unfit     = "no chain matching all constraints could be found for this login certificate"
+	noMatch   = "no chain matching all constraints could be found for this login certificate"
 )
 
 func TestLogin(t *testing.T) {
 	w := newTestMount(t, values{"allowed_metadata_extensions": []string{"1.2.3.4"}, "display_name": "Web"})
 	c := w.ca.Issue("bob", extension("blue"), func(c *x509.Certificate) { c.SerialNumber, c.SubjectKeyId = big.NewInt(77), []byte{10, 255} })
-	w.show(c)
+	w.presentCert(c)
 	l := w.Login(nil)
 	if l.Alias != "bob" || l.DisplayName != "Web" || l.TTL != time.Minute || l.Policies[0] != "p" {
 		t.Errorf("login: %+v", l)
@@ -88,26 +88,25 @@ func TestLogin(t *testing.T) {
 		}
 	}
 	workload := func(c *x509.Certificate) { c.URIs = []*url.URL{{Scheme: "spiffe", Host: "grove", Path: "/web"}} }
-	w.show(w.ca.Issue("", workload))
+	w.presentCert(w.ca.Issue("", workload))
 	if l := w.Login(nil); l.Alias != "spiffe://grove/web" {
 		t.Errorf("without a common name the alias is %q", l.Alias)
 	}
 }
 
-// extension puts a text at the OID 1.2.3.4 of a certificate.
+// extension returns an option that adds a string extension with OID 1.2.3.4 to a certificate.
 func extension(text string) func(c *x509.Certificate) {
 	return func(c *x509.Certificate) {
 		b, err := asn1.Marshal(text)
 		if err != nil {
-			panic(err) // it is text
+			panic(err) // strings always marshal
 		}
 		c.ExtraExtensions = append(c.ExtraExtensions, pkix.Extension{Id: asn1.ObjectIdentifier{1, 2, 3, 4}, Value: b})
 	}
 }
 
-// TestRefused: whatever is wrong with a certificate, the answer is the same for a name that is
-// there and for one that is not.
-func TestRefused(t *testing.T) {
+// A rejected certificate gets the same error whether or not the named entry exists.
+func TestRejectedCertificates(t *testing.T) {
 	w := newTestMount(t, values{"allowed_common_names": []string{"bob"}})
 	w.Write("certs/other", values{"certificate": w.authority("another root").PEM()})
 	now := w.Now.Time()
@@ -121,48 +120,48 @@ func TestRefused(t *testing.T) {
 	}
 	bare := w.ca.Below("unsent").Issue("bob")
 	bare.Certificate = bare.Certificate[:1]
-	for what, c := range map[string]struct {
+	for desc, c := range map[string]struct {
 		cert *tls.Certificate
 		text string
 	}{
-		"fits":             {w.ca.Issue("bob"), ""},
-		"fits by a chain":  {w.ca.Below("middle").Issue("bob"), ""},
-		"in the domain":    {limited.Issue("bob", inDomain("x.a.example")), ""},
-		"none":             {nil, "client certificate must be supplied"},
-		"unknown issuer":   {w.authority("root").Issue("bob"), untrusted}, // of the same name
-		"missing link":     {bare, untrusted},
-		"expired":          {w.ca.Issue("bob", func(c *x509.Certificate) { c.NotAfter = now.Add(-time.Second) }), "certificate has expired or is not yet valid"},
-		"not yet":          {w.ca.Issue("bob", func(c *x509.Certificate) { c.NotBefore = now.Add(time.Second) }), "certificate has expired or is not yet valid"},
-		"a server's":       {w.ca.Issue("bob", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), "incompatible key usage"},
-		"out of domain":    {limited.Issue("bob", inDomain("b.example")), "not permitted by any constraint"},
-		"revoked":          {revoked, unfit},
-		"of somebody else": {w.ca.Issue("eve"), unfit},
+		"valid":                      {w.ca.Issue("bob"), ""},
+		"valid with an intermediate": {w.ca.Below("middle").Issue("bob"), ""},
+		"in the domain":              {limited.Issue("bob", inDomain("x.a.example")), ""},
+		"none":                       {nil, "client certificate must be supplied"},
+		"unknown issuer":             {w.authority("root").Issue("bob"), untrusted}, // same name, different key
+		"missing link":               {bare, untrusted},
+		"expired":                    {w.ca.Issue("bob", func(c *x509.Certificate) { c.NotAfter = now.Add(-time.Second) }), "certificate has expired or is not yet valid"},
+		"not yet":                    {w.ca.Issue("bob", func(c *x509.Certificate) { c.NotBefore = now.Add(time.Second) }), "certificate has expired or is not yet valid"},
+		"server certificate":         {w.ca.Issue("bob", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), "incompatible key usage"},
+		"out of domain":              {limited.Issue("bob", inDomain("b.example")), "not permitted by any constraint"},
+		"revoked":                    {revoked, noMatch},
+		"other common name":          {w.ca.Issue("eve"), noMatch},
 	} {
 		entry := "web"
 		if c.text != "" {
 			entry = ""
 		}
-		t.Log(what)
-		w.by(entry, c.text, c.cert, values{})
-		w.by(entry, c.text, c.cert, values{"name": "WEB"})
+		t.Log(desc)
+		w.wantLogin(entry, c.text, c.cert, values{})
+		w.wantLogin(entry, c.text, c.cert, values{"name": "WEB"})
 		for _, name := range []string{"other", "none"} {
 			text := c.text
 			if text == "" {
-				text = unfit
+				text = noMatch
 			}
-			w.by("", text, c.cert, values{"name": name})
+			w.wantLogin("", text, c.cert, values{"name": name})
 		}
 	}
 	w.TLS = nil
 	w.Refused(fsm.Invalid, "tls connection required", engine.Write, "login", nil)
-	w.show(w.ca.Issue("bob"))
+	w.presentCert(w.ca.Issue("bob"))
 	w.Write("certs/web", values{"token_bound_cidrs": []string{"10.0.0.0/8"}})
 	if _, err := w.Do(engine.Write, "login", nil); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("from elsewhere: %v", err)
+		t.Errorf("login from outside the bound CIDRs: %v", err)
 	}
 }
 
-// TestConstraints: each field by itself lets in what fits, and nothing else.
+// Each constraint accepts a matching certificate and rejects any other.
 func TestConstraints(t *testing.T) {
 	w := newTestMount(t, nil)
 	c := w.ca.Issue("web-1.example", extension("blue"), func(c *x509.Certificate) {
@@ -170,7 +169,7 @@ func TestConstraints(t *testing.T) {
 		c.Subject.OrganizationalUnit = []string{"dev", "ops"}
 	})
 	for field, patterns := range map[string][2]string{
-		"allowed_names":                {"b.*", "spiffe://*"}, // URIs are no names
+		"allowed_names":                {"b.*", "spiffe://*"}, // allowed_names ignores URIs
 		"allowed_common_names":         {"web-*.example", "a.example"},
 		"allowed_dns_sans":             {"b.example", "web-1.example"},
 		"allowed_email_sans":           {"ops@*", "*@other"},
@@ -179,35 +178,35 @@ func TestConstraints(t *testing.T) {
 		"required_extensions":          {"1.2.3.4:b*e", "1.2.3.4:red"},
 	} {
 		w.Write("certs/web", values{field: []string{patterns[0]}})
-		w.by("web", "", c, nil)
+		w.wantLogin("web", "", c, nil)
 		w.Write("certs/web", values{field: []string{patterns[1]}})
-		w.by("", unfit, c, nil)
+		w.wantLogin("", noMatch, c, nil)
 		w.Write("certs/web", values{field: []string{}})
 	}
 	for text, admitted := range map[string]bool{"hex:1.2.3.4:*626C7565": true, "hex:1.2.3.4:626c7565": false, "1.2.3.5:*": false} {
 		w.Write("certs/web", values{"required_extensions": []string{"1.2.3.4:*", text}})
 		if admitted {
-			w.by("web", "", c, nil)
+			w.wantLogin("web", "", c, nil)
 		} else {
-			w.by("", unfit, c, nil)
+			w.wantLogin("", noMatch, c, nil)
 		}
 	}
 	w.Refused(fsm.Invalid, "neither OID:PATTERN nor hex:OID:PATTERN", engine.Write, "certs/web", values{"required_extensions": []string{"1.2.3.4"}})
 }
 
-// TestWhichEntry: of several that fit the pinned one, and then the first by name, whatever was
-// written first.
-func TestWhichEntry(t *testing.T) {
+// If several entries match, a pinned entry wins, then the first by name. The order of creation does
+// not matter.
+func TestEntryPrecedence(t *testing.T) {
 	w := newTestMount(t, nil)
 	c := w.ca.Issue("bob")
 	for _, name := range []string{"b", "z", "a"} {
 		w.Write("certs/"+name, values{"certificate": w.ca.PEM()})
 	}
-	w.by("a", "", c, nil)
-	w.by("z", "", c, values{"name": "z"})
+	w.wantLogin("a", "", c, nil)
+	w.wantLogin("z", "", c, values{"name": "z"})
 	w.Write("certs/y", values{"certificate": testservices.PEM(c.Leaf)})
-	w.by("y", "", c, nil)
-	w.by("a", "", w.ca.Issue("bob"), nil)
+	w.wantLogin("y", "", c, nil)
+	w.wantLogin("a", "", w.ca.Issue("bob"), nil)
 	w.Is(map[string]any{"keys": w.keys("certs")}, "keys", []string{"a", "b", "web", "y", "z"})
 }
 
@@ -220,19 +219,18 @@ func (w *testMount) keys(path string) []string {
 	return rs.Keys
 }
 
-// TestPinned: a client's certificate as an entry admits itself only: none that it has signed, and
-// none of its issuer.
+// An entry with client certificates accepts exactly those, and no others from the same issuer.
 func TestPinned(t *testing.T) {
 	w := newTestMount(t, nil)
 	w.Must(engine.Delete, "certs/web", nil)
 	one, two := w.ca.Issue("one"), w.ca.Issue("two")
 	w.Write("certs/pin", values{"certificate": testservices.PEM(one.Leaf, two.Leaf, w.ca.Cert)})
-	w.by("pin", "", one, nil)
-	w.by("pin", "", two, nil)
-	w.by("", untrusted, w.ca.Issue("one"), nil)
-	w.by("", untrusted, w.ca.Issue("one", func(c *x509.Certificate) { c.SerialNumber = one.Leaf.SerialNumber }), nil)
+	w.wantLogin("pin", "", one, nil)
+	w.wantLogin("pin", "", two, nil)
+	w.wantLogin("", untrusted, w.ca.Issue("one"), nil)
+	w.wantLogin("", untrusted, w.ca.Issue("one", func(c *x509.Certificate) { c.SerialNumber = one.Leaf.SerialNumber }), nil)
 	w.Now = w.Now.Add(25 * time.Hour)
-	w.by("", "expired", one, nil)
+	w.wantLogin("", "expired", one, nil)
 }
 
 func TestEntries(t *testing.T) {
@@ -245,7 +243,7 @@ func TestEntries(t *testing.T) {
 	w.Is(got, "token_ttl", int64(60))
 	rs, err := w.Do(engine.Write, "certs/web", values{"token_max_ttl": 48 * time.Hour})
 	if err != nil || !strings.Contains(strings.Join(rs.Warnings, "\n"), "Given max_ttl of 48h0m0s") {
-		t.Errorf("a TTL that the mount cuts: %+v, %v", rs, err)
+		t.Errorf("TTL above the mount's maximum: %+v, %v", rs, err)
 	}
 	leaf := func(usage x509.ExtKeyUsage) string {
 		return testservices.PEM(w.ca.Issue("x", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{usage} }).Leaf)
@@ -273,9 +271,8 @@ func TestEntries(t *testing.T) {
 	w.Refused(fsm.NotFound, "", engine.Read, "certs/web", nil)
 }
 
-// TestMostEntries: as many as a mount may have still let somebody in, because a login relies on all
-// of them in one transaction.
-func TestMostEntries(t *testing.T) {
+// A login reads all entries in one transaction, which must also work in a full mount.
+func TestFullMount(t *testing.T) {
 	w := newTestMount(t, nil)
 	web := w.Store.Find("cert/web").Value
 	for i := range maxTrusted - 2 {
@@ -287,7 +284,7 @@ func TestMostEntries(t *testing.T) {
 	w.Refused(fsm.Invalid, "at most 4000 entries and CRLs", engine.Write, "crls/two", list)
 	w.Write("crls/one", list)
 	w.Write("certs/web", values{"token_policies": []string{"q"}})
-	w.show(w.ca.Issue("bob"))
+	w.presentCert(w.ca.Issue("bob"))
 	w.Login(nil)
 	var c fsm.Transact
 	if w.Last.Into(&c); len(c.Reads) > fsm.MaxTransactItems {
@@ -299,16 +296,16 @@ func TestCRLs(t *testing.T) {
 	w := newTestMount(t, nil)
 	middle := w.ca.Below("middle")
 	bob, eve := w.ca.Issue("bob", func(c *x509.Certificate) { c.SerialNumber = big.NewInt(7) }), middle.Issue("eve")
-	w.by("web", "", eve, nil)
+	w.wantLogin("web", "", eve, nil)
 	w.Write("crls/One", values{"crl": w.ca.Revoke(middle.Cert, bob.Leaf)})
-	w.by("", unfit, bob, nil)
-	w.by("", unfit, eve, nil) // its issuer is revoked
+	w.wantLogin("", noMatch, bob, nil)
+	w.wantLogin("", noMatch, eve, nil) // its issuer is revoked
 	serials, _ := w.Must(engine.Read, "crls/one", nil)["serials"].(map[string]any)
 	if len(serials) != 2 || serials["7"] == nil {
 		t.Errorf("serials: %v", serials)
 	}
 	w.Write("crls/one", values{"crl": w.ca.Revoke()})
-	w.by("web", "", bob, nil)
+	w.wantLogin("web", "", bob, nil)
 	w.Is(map[string]any{"keys": w.keys("crls")}, "keys", []string{"one"})
 	w.Must(engine.Delete, "crls/one", nil)
 	for text, v := range map[string]values{
@@ -320,33 +317,33 @@ func TestCRLs(t *testing.T) {
 	w.Refused(fsm.Invalid, "no such CRL one", engine.Delete, "crls/one", nil)
 }
 
-// TestRenew: only who shows the certificate of the login again, unless the mount says otherwise.
+// A renewal needs the certificate of the login, unless disable_binding is set.
 func TestRenew(t *testing.T) {
 	w := newTestMount(t, nil)
 	bob := w.ca.Issue("bob")
-	w.show(bob)
+	w.presentCert(bob)
 	l := w.Login(nil)
 	renews := func(text string) {
 		t.Helper()
-		terms, err := w.Renew(l)
+		ttls, err := w.Renew(l)
 		if text != "" {
 			w.Fails(fsm.Invalid, text, err)
-		} else if err != nil || terms.TTL != time.Minute {
-			t.Errorf("renewing: %+v, %v", terms, err)
+		} else if err != nil || ttls.TTL != time.Minute {
+			t.Errorf("renewing: %+v, %v", ttls, err)
 		}
 	}
 	renews("")
-	w.show(w.ca.Issue("bob"))
+	w.presentCert(w.ca.Issue("bob"))
 	renews("client identity during renewal not matching")
-	w.show(nil)
+	w.presentCert(nil)
 	renews("client certificate must be supplied")
 	w.Write("config", values{"disable_binding": true})
 	renews("")
 	w.Write("config", values{"disable_binding": false})
-	w.show(bob)
+	w.presentCert(bob)
 	renews("")
 	w.Write("crls/x", values{"crl": w.ca.Revoke(bob.Leaf)})
-	renews(unfit)
+	renews(noMatch)
 	w.Must(engine.Delete, "crls/x", nil)
 	w.Write("certs/web", values{"token_policies": []string{"q"}})
 	renews("policies have changed")
@@ -365,6 +362,6 @@ func TestConfig(t *testing.T) {
 	w.Is(w.Must(engine.Read, "config", nil), "enable_identity_alias_metadata", true)
 	rs, err = w.Do(engine.Write, "config", values{"enable_identity_alias_metadata": false, "ocsp_cache_size": int64(100)})
 	if err != nil || len(rs.Warnings) != 1 {
-		t.Errorf("a cache of OCSP: %+v, %v", rs, err)
+		t.Errorf("ocsp_cache_size: %+v, %v", rs, err)
 	}
 }

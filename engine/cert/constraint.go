@@ -101,7 +101,8 @@ func (e *entry) metadata(c *x509.Certificate) map[string]string {
 	}
 	for _, x := range c.Extensions {
 		if oid := x.Id.String(); slices.Contains(e.Metadata, oid) {
-			m[strings.ReplaceAll(oid, ".", "-")] = extensionText(x) // policy templates do not allow dots
+			// Policy templates do not allow dots.
+			m[strings.ReplaceAll(oid, ".", "-")] = extensionText(x)
 		}
 	}
 	return m

@@ -21,49 +21,49 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// responder answers for an authority, by what a test sets.
+// responder is a configurable OCSP responder for the mount's CA.
 type responder struct {
 	*httptest.Server
-	asked  atomic.Int32
-	status int
-	fails  int32 // so many of the first requests
-	this   time.Time
-	next   time.Time
-	serial *big.Int          // "": the one that is asked for
-	by     *x509.Certificate // who signs; nil: the authority
-	issuer *x509.Certificate // of whose certificate it tells; nil: the authority
-	key    crypto.Signer
+	requests   atomic.Int32
+	status     int
+	fails      int32 // the number of initial requests that fail
+	thisUpdate time.Time
+	nextUpdate time.Time
+	serial     *big.Int          // nil means the requested serial number
+	signer     *x509.Certificate // nil means the CA
+	issuer     *x509.Certificate // the issuer named in the response; nil means the CA
+	key        crypto.Signer
 }
 
 func (w *testMount) responder() *responder {
-	r := &responder{status: ocsp.Good, this: w.Now.Time(), next: w.Now.Time().Add(time.Hour)}
+	r := &responder{status: ocsp.Good, thisUpdate: w.Now.Time(), nextUpdate: w.Now.Time().Add(time.Hour)}
 	r.Server = httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, rq *http.Request) {
 		b, err := io.ReadAll(rq.Body)
 		if err != nil {
 			w.Error(err)
 		}
-		if r.asked.Add(1) <= r.fails {
+		if r.requests.Add(1) <= r.fails {
 			http.Error(rw, "busy", http.StatusServiceUnavailable)
 			return
 		}
 		q, err := ocsp.ParseRequest(b)
 		if err != nil || rq.Header.Get("Content-Type") != "application/ocsp-request" {
-			w.Errorf("the question: %v, %v", rq.Header, err)
+			w.Errorf("invalid OCSP request: %v, %v", rq.Header, err)
 			return
 		}
-		t := ocsp.Response{Status: r.status, SerialNumber: q.SerialNumber, ThisUpdate: r.this, NextUpdate: r.next, RevokedAt: r.this}
+		t := ocsp.Response{Status: r.status, SerialNumber: q.SerialNumber, ThisUpdate: r.thisUpdate, NextUpdate: r.nextUpdate, RevokedAt: r.thisUpdate}
 		if r.serial != nil {
 			t.SerialNumber = r.serial
 		}
-		by, key := w.ca.Cert, w.ca.Key()
-		if r.by != nil {
-			by, key, t.Certificate = r.by, r.key, r.by
+		signer, key := w.ca.Cert, w.ca.Key()
+		if r.signer != nil {
+			signer, key, t.Certificate = r.signer, r.key, r.signer
 		}
 		issuer := w.ca.Cert
 		if r.issuer != nil {
 			issuer = r.issuer
 		}
-		a, err := ocsp.CreateResponse(issuer, by, t, key)
+		a, err := ocsp.CreateResponse(issuer, signer, t, key)
 		if err != nil {
 			w.Error(err)
 		}
@@ -73,30 +73,32 @@ func (w *testMount) responder() *responder {
 	return r
 }
 
-// signer has answers signed by another one than the authority.
-func (r *responder) signer(c *x509.Certificate, key crypto.Signer) { r.by, r.key = c, key }
+// signWith makes the responder sign with c instead of the CA.
+func (r *responder) signWith(c *x509.Certificate, key crypto.Signer) { r.signer, r.key = c, key }
 
-// TestOCSP: what a responder may say, and what becomes of the login.
+// TestOCSP checks the result of a login for each kind of OCSP response.
 func TestOCSP(t *testing.T) {
 	hour := time.Hour
 	for name, c := range map[string]struct {
 		set    func(w *testMount, r *responder)
-		code   fsm.Code // 0: logs in
+		code   fsm.Code // 0 if the login succeeds
 		text   string
-		closed bool // also with ocsp_fail_open
+		closed bool // rejected even with ocsp_fail_open
 	}{
-		"good":            {set: func(*testMount, *responder) {}},
-		"revoked":         {func(_ *testMount, r *responder) { r.status = ocsp.Revoked }, fsm.Invalid, unfit, true},
-		"unknown":         {func(_ *testMount, r *responder) { r.status = ocsp.Unknown }, fsm.Unavailable, "does not know the certificate", false},
-		"old":             {func(_ *testMount, r *responder) { r.this, r.next = r.this.Add(-2*hour), r.this.Add(-hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
-		"of the future":   {func(_ *testMount, r *responder) { r.this = r.this.Add(hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
-		"older than said": {func(_ *testMount, r *responder) { r.this = r.this.Add(-3 * hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
-		"without an end":  {set: func(_ *testMount, r *responder) { r.next = time.Time{} }},
-		"of another one":  {func(_ *testMount, r *responder) { r.serial = big.NewInt(7) }, fsm.Unavailable, "something other than the status", false},
-		"of another authority's": {func(w *testMount, r *responder) {
+		"good":    {set: func(*testMount, *responder) {}},
+		"revoked": {func(_ *testMount, r *responder) { r.status = ocsp.Revoked }, fsm.Invalid, noMatch, true},
+		"unknown": {func(_ *testMount, r *responder) { r.status = ocsp.Unknown }, fsm.Unavailable, "does not know the certificate", false},
+		"old": {func(_ *testMount, r *responder) {
+			r.thisUpdate, r.nextUpdate = r.thisUpdate.Add(-2*hour), r.thisUpdate.Add(-hour)
+		}, fsm.Unavailable, "a status that is outdated or not yet valid", false},
+		"issued in the future":       {func(_ *testMount, r *responder) { r.thisUpdate = r.thisUpdate.Add(hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
+		"older than the maximum age": {func(_ *testMount, r *responder) { r.thisUpdate = r.thisUpdate.Add(-3 * hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
+		"no next update":             {set: func(_ *testMount, r *responder) { r.nextUpdate = time.Time{} }},
+		"other serial number":        {func(_ *testMount, r *responder) { r.serial = big.NewInt(7) }, fsm.Unavailable, "something other than the status", false},
+		"other issuer": {func(w *testMount, r *responder) {
 			s := w.authority("another")
 			r.issuer = s.Cert
-			r.signer(s.Cert, s.Key())
+			r.signWith(s.Cert, s.Key())
 			w.Write("certs/web", values{"ocsp_ca_certificates": s.PEM()})
 		}, fsm.Unavailable, "something other than the status", false},
 		"down": {func(w *testMount, _ *responder) {
@@ -104,34 +106,34 @@ func TestOCSP(t *testing.T) {
 		}, fsm.Unavailable, "refuses connections", false},
 		"busy at first": {set: func(_ *testMount, r *responder) { r.fails = 1 }},
 		"busy":          {func(_ *testMount, r *responder) { r.fails = 9 }, fsm.Unavailable, "answers with status 503", false},
-		"by a deputy": {set: func(w *testMount, r *responder) {
+		"by a delegate": {set: func(w *testMount, r *responder) {
 			d := w.ca.Issue("ocsp", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageOCSPSigning} })
-			r.signer(d.Leaf, d.PrivateKey.(crypto.Signer))
+			r.signWith(d.Leaf, d.PrivateKey.(crypto.Signer))
 		}},
-		"by an expired deputy": {func(w *testMount, r *responder) {
+		"by an expired delegate": {func(w *testMount, r *responder) {
 			d := w.ca.Issue("ocsp", func(c *x509.Certificate) {
 				c.ExtKeyUsage, c.NotAfter = []x509.ExtKeyUsage{x509.ExtKeyUsageOCSPSigning}, w.Now.Time().Add(-time.Second)
 			})
-			r.signer(d.Leaf, d.PrivateKey.(crypto.Signer))
+			r.signWith(d.Leaf, d.PrivateKey.(crypto.Signer))
 		}, fsm.Unavailable, "an unauthorized signer", false},
 		"by the client itself": {func(w *testMount, r *responder) {
 			d := w.ca.Issue("bob")
-			r.signer(d.Leaf, d.PrivateKey.(crypto.Signer))
+			r.signWith(d.Leaf, d.PrivateKey.(crypto.Signer))
 		}, fsm.Unavailable, "an unauthorized signer", false},
-		"by a stranger": {func(w *testMount, r *responder) {
-			s := w.authority("root") // of the same name
-			r.signer(s.Cert, s.Key())
+		"by an unknown CA": {func(w *testMount, r *responder) {
+			s := w.authority("root") // same name, different key
+			r.signWith(s.Cert, s.Key())
 		}, fsm.Unavailable, "an unauthorized signer", false},
-		"by who the entry names": {set: func(w *testMount, r *responder) {
+		"by a configured signer": {set: func(w *testMount, r *responder) {
 			s := w.authority("another")
-			r.signer(s.Cert, s.Key())
+			r.signWith(s.Cert, s.Key())
 			w.Write("certs/web", values{"ocsp_ca_certificates": base64.StdEncoding.EncodeToString([]byte(s.PEM()))})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestMount(t, values{"ocsp_enabled": true, "ocsp_this_update_max_age": 2 * hour, "ocsp_max_retries": int64(1)})
 			r := w.responder()
-			w.show(w.ca.Issue("bob", func(c *x509.Certificate) { c.OCSPServer = []string{r.URL} }))
+			w.presentCert(w.ca.Issue("bob", func(c *x509.Certificate) { c.OCSPServer = []string{r.URL} }))
 			c.set(w, r)
 			rs, err := w.Do(engine.Write, "login", nil)
 			if c.text == "" {
@@ -153,21 +155,21 @@ func TestOCSP(t *testing.T) {
 	}
 }
 
-// TestOCSPServers: which responders are asked, and how many must agree.
+// TestOCSPServers checks which responders are queried and how many must agree.
 func TestOCSPServers(t *testing.T) {
 	w := newTestMount(t, values{"ocsp_enabled": true, "ocsp_max_retries": int64(0)})
 	good, bad, down := w.responder(), w.responder(), "http://"+enginetest.ClosedPort(t)
 	bad.status = ocsp.Revoked
 	bob := w.ca.Issue("bob")
-	w.by("", "it names no OCSP responder", bob, nil)
+	w.wantLogin("", "it names no OCSP responder", bob, nil)
 	named := w.ca.Issue("bob", func(c *x509.Certificate) { c.OCSPServer = []string{bad.URL} })
-	w.by("", unfit, named, nil)
+	w.wantLogin("", noMatch, named, nil)
 	w.Write("certs/web", values{"ocsp_servers_override": []string{down, good.URL, bad.URL}})
-	w.by("web", "", named, nil) // the first that answers
+	w.wantLogin("web", "", named, nil) // the first response decides
 	w.Write("certs/web", values{"ocsp_query_all_servers": true})
-	w.by("", unfit, named, nil)
+	w.wantLogin("", noMatch, named, nil)
 	w.Write("certs/web", values{"ocsp_servers_override": []string{good.URL, down}})
-	w.show(named)
+	w.presentCert(named)
 	_, err := w.Do(engine.Write, "login", nil)
 	w.Fails(fsm.Unavailable, "refuses connections", err)
 
@@ -175,24 +177,23 @@ func TestOCSPServers(t *testing.T) {
 	l := w.Login(nil)
 	good.status = ocsp.Revoked
 	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, unfit, err)
+	w.Fails(fsm.Invalid, noMatch, err)
 	w.Write("certs/web", values{"ocsp_enabled": false})
 	if _, err := w.Renew(l); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestOCSPOfPinned: the issuer is not trusted, and must be shown to be asked: by the client, or in
-// the entry.
-func TestOCSPOfPinned(t *testing.T) {
+// An OCSP query for a pinned certificate needs its issuer, from the client or from the entry.
+func TestOCSPWithPinnedCertificate(t *testing.T) {
 	w := newTestMount(t, nil)
 	w.Must(engine.Delete, "certs/web", nil)
 	r := w.responder()
 	bob := w.ca.Issue("bob", func(c *x509.Certificate) { c.OCSPServer = []string{r.URL} })
 	w.Write("certs/pin", values{"certificate": testservices.PEM(bob.Leaf), "ocsp_enabled": true})
-	w.by("", "send the issuer's certificate", bob, nil)
+	w.wantLogin("", "send the issuer's certificate", bob, nil)
 	w.Write("certs/pin", values{"certificate": testservices.PEM(bob.Leaf, w.ca.Cert)})
-	w.by("pin", "", bob, nil)
+	w.wantLogin("pin", "", bob, nil)
 	r.status = ocsp.Revoked
-	w.by("", unfit, bob, nil)
+	w.wantLogin("", noMatch, bob, nil)
 }

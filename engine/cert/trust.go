@@ -134,9 +134,9 @@ func (t *trustStore) chains(sent []*x509.Certificate, now time.Time) ([][]*x509.
 		// Use a separate pool, so that a pinned certificate verifies only itself.
 		opts.Roots = x509.NewCertPool()
 		opts.Roots.AddCert(sent[0])
-		var itself [][]*x509.Certificate
-		itself, err = sent[0].Verify(opts)
-		chains = append(chains, itself...)
+		var pinnedChains [][]*x509.Certificate
+		pinnedChains, err = sent[0].Verify(opts)
+		chains = append(chains, pinnedChains...)
 	}
 	if len(chains) > 0 {
 		return chains, nil

@@ -10,10 +10,11 @@ import (
 // config is the stored configuration of a mount: the organization and the token parameters.
 type config struct {
 	engine.TokenParams
-	Deprecated     engine.DeprecatedParams `json:"old,omitzero"`
-	Organization   string                  `json:"organization"`
-	OrganizationID int64                   `json:"organization_id"` // unlike the name, never reassigned
-	BaseURL        string                  `json:"base_url,omitempty"`
+	Deprecated   engine.DeprecatedParams `json:"old,omitzero"`
+	Organization string                  `json:"organization"`
+	// OrganizationID decides membership, because a name can pass to another organization.
+	OrganizationID int64  `json:"organization_id"`
+	BaseURL        string `json:"base_url,omitempty"`
 }
 
 const (

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -39,9 +40,7 @@ func newTestMount(t *testing.T, config values) *testMount {
 	m.ca, m.servers.Timeout = hub.CA, time.Minute // for a busy machine
 	w := &testMount{enginetest.New(t, m), hub}
 	v := values{"organization": "acme", "base_url": hub.URL}
-	for name, x := range config {
-		v[name] = x
-	}
+	maps.Copy(v, config)
 	w.Write("config", v)
 	w.Write("map/teams/Site-Reliability", values{"value": []string{"sre", "ops"}})
 	w.Write("map/teams/admins", values{"value": []string{"never"}})
@@ -65,43 +64,41 @@ func TestLogin(t *testing.T) {
 		t.Errorf("policies %v, want %v", l.Policies, want)
 	}
 	if strings.Contains(l.Data, pat) {
-		t.Error("the GitHub token is kept in clear")
+		t.Error("the GitHub token is stored unsealed")
 	}
 	w.Write("map/teams/default", values{"value": []string{"everybody"}})
 	w.Write("map/users/default", values{"value": []string{"everyone"}})
 	if l := w.Login(values{"token": pat}); !slices.Contains(l.Policies, "everybody") || !slices.Contains(l.Policies, "everyone") {
-		t.Errorf("policies %v have not those of everybody", l.Policies)
+		t.Errorf("policies %v lack those of the default entries", l.Policies)
 	}
 	w.Refused(fsm.Invalid, "missing token", engine.Write, "login", values{"token": " "})
 	w.Write("config", values{"token_bound_cidrs": []string{"198.51.100.0/24"}})
-	w.forbidden(pat)
+	w.wantForbidden(pat)
 	w.Sealer, w.From = nil, "198.51.100.7:1"
 	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "login", values{"token": pat})
 }
 
-func (w *testMount) forbidden(token string) {
+func (w *testMount) wantForbidden(token string) {
 	w.Helper()
 	if _, err := w.Do(engine.Write, "login", values{"token": token}); !errors.Is(err, engine.ErrForbidden) {
 		w.Errorf("got %v, want %v", err, engine.ErrForbidden)
 	}
 }
 
-// TestWrongTokens: a token that is no good, and one of somebody who is no member, are answered
-// alike.
+// An invalid token and the token of a non-member get the same response.
 func TestWrongTokens(t *testing.T) {
 	w := newTestMount(t, nil)
 	w.hub.Put("eves", testservices.User{Login: "eve", Orgs: []string{"other"}})
 	w.hub.Put("nobodys", testservices.User{Login: "nobody"})
 	for _, token := range []string{"ghp_none", "eves", "nobodys", "a b", "a\r\nb", "ä", strings.Repeat("x", maxToken+1)} {
-		w.forbidden(token)
+		w.wantForbidden(token)
 	}
 	w.hub.Put("amys", testservices.User{Login: "Amy", Orgs: []string{"acme"}, NoOrgs: true})
 	w.Refused(fsm.Invalid, "needs the scope read:org", engine.Write, "login", values{"token": "amys"})
 }
 
-// TestPages: an organization and a team on a later page are found, and a list that does not end is
-// given up.
-func TestPages(t *testing.T) {
+// Organizations and teams on later pages are found. A list with too many pages is an error.
+func TestPagination(t *testing.T) {
 	w := newTestMount(t, nil)
 	bob := testservices.User{Login: "bob"}
 	for i := range 250 {
@@ -130,8 +127,8 @@ func TestRenew(t *testing.T) {
 	l := w.Login(values{"token": pat})
 	w.Write("config", values{"token_ttl": time.Minute, "token_max_ttl": time.Hour})
 	w.From = "203.0.113.1:1"
-	if terms, err := w.Renew(l); err != nil || terms.TTL != time.Minute || terms.MaxTTL != time.Hour {
-		t.Errorf("renewed by %+v %v", terms, err)
+	if ttls, err := w.Renew(l); err != nil || ttls.TTL != time.Minute || ttls.MaxTTL != time.Hour {
+		t.Errorf("renewal: got %+v %v", ttls, err)
 	}
 	w.Write("map/users/amy", values{"value": []string{"another"}})
 	_, err := w.Renew(l)
@@ -152,7 +149,7 @@ func TestRenew(t *testing.T) {
 	}
 }
 
-// TestRenamedOrganization: the number counts. A new organization under the old name is another one.
+// The organization is identified by its ID, not by its name.
 func TestRenamedOrganization(t *testing.T) {
 	w := newTestMount(t, nil)
 	w.hub.Rename("acme", "emca")
@@ -163,9 +160,9 @@ func TestRenamedOrganization(t *testing.T) {
 	if err != nil || len(rs.Warnings) != 1 || !strings.Contains(rs.Warnings[0], `has changed to "emca"`) || rs.Login.Metadata["org"] != "emca" {
 		t.Errorf("got %+v %v, want a warning", rs, err)
 	}
-	w.Write("config", values{"organization": "other"}) // asks for the number
+	w.Write("config", values{"organization": "other"}) // fetches the ID
 	w.Is(w.Must(engine.Read, "config", nil), "organization_id", int64(1002))
-	w.forbidden(pat)
+	w.wantForbidden(pat)
 }
 
 func TestGitHubFails(t *testing.T) {
@@ -197,7 +194,7 @@ func TestGitHubFails(t *testing.T) {
 			cancel()
 			w.Fails(fsm.Unavailable, f.Text, err)
 			if err != nil && (strings.Contains(err.Error(), "s3cret") || strings.Contains(err.Error(), pat)) {
-				t.Errorf("%s: %v tells too much", name, err)
+				t.Errorf("%s: %v leaks internal details", name, err)
 			}
 		}
 	}
@@ -210,11 +207,11 @@ func TestConfig(t *testing.T) {
 		w.Is(data, name, want)
 	}
 	before := w.hub.Calls()
-	w.Write("config", values{"max_ttl": time.Hour}) // what is not sent stays
+	w.Write("config", values{"max_ttl": time.Hour}) // omitted fields keep their values
 	w.Is(w.Must(engine.Read, "config", nil), "organization_id", int64(1001))
 	w.Write("config", values{"organization": "nobody", "organization_id": int64(7)})
 	if w.hub.Calls() != before {
-		t.Error("GitHub was asked for a number that is known")
+		t.Error("a known organization ID was fetched again")
 	}
 	w.Refused(fsm.Invalid, "organization_id not found for none", engine.Write, "config", values{"organization": "none"})
 	w.Refused(fsm.Invalid, "error parsing given base_url", engine.Write, "config", values{"base_url": "ftp://x"})

@@ -14,9 +14,8 @@ import (
 	"time"
 )
 
-// TestOneFetchForMany: while one request fetches, others wait for it, and no longer than they want
-// to.
-func TestOneFetchForMany(t *testing.T) {
+// Concurrent requests share one fetch. Each waits only until its own context ends.
+func TestConcurrentRequestsShareFetch(t *testing.T) {
 	t.Parallel()
 	var fetches atomic.Int32
 	open := make(chan struct{})
@@ -24,7 +23,7 @@ func TestOneFetchForMany(t *testing.T) {
 		<-open
 		return int(fetches.Add(1)), nil
 	})
-	first, leave := context.WithCancel(t.Context())
+	first, cancelFirst := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	get := func(ctx context.Context) {
 		if v, _, err := f.get(ctx); err != nil || v != 1 {
@@ -41,27 +40,27 @@ func TestOneFetchForMany(t *testing.T) {
 		all.Go(func() { get(t.Context()) })
 	}
 	for len(f.waiting) < 8 {
-		runtime.Gosched() // until all are there: what follows fills the line
+		runtime.Gosched() // all must be waiting before the semaphore is filled below
 	}
-	leave() // whoever began it: others need it
+	cancelFirst() // canceling the first request must not cancel the fetch
 	late, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	if _, _, err := f.get(late); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, want %v", err, context.DeadlineExceeded)
 	}
-	crowd := 0
+	acquired := 0
 	for f.waiting.Acquire(serverLabel) == nil {
-		crowd++
+		acquired++
 	}
 	_, _, err := f.get(t.Context())
 	wantError(t, err, "32 requests wait for it already")
-	for range crowd {
+	for range acquired {
 		f.waiting.Release()
 	}
 	close(open)
 	all.Wait()
 	if n := len(f.waiting); n != 0 {
-		t.Errorf("%d wait for nothing", n)
+		t.Errorf("%d semaphore slots are still held, want 0", n)
 	}
 	if n := fetches.Load(); n != 1 {
 		t.Errorf("%d fetches, want 1", n)
@@ -73,7 +72,7 @@ func TestClientBounds(t *testing.T) {
 	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "in clear") }))
 	t.Cleanup(plain.Close)
 	i := newIssuer(t)
-	i.answer = func(w http.ResponseWriter, r *http.Request) bool {
+	i.override = func(w http.ResponseWriter, r *http.Request) bool {
 		switch r.URL.Path {
 		case "/long":
 			io.WriteString(w, strings.Repeat("x", maxResponseSize+1))
@@ -84,7 +83,7 @@ func TestClientBounds(t *testing.T) {
 		case "/post":
 			http.Redirect(w, r, "/there", http.StatusTemporaryRedirect)
 		case "/there":
-			t.Error("what was posted went on")
+			t.Error("a POST followed a redirect")
 		case "/circle":
 			http.Redirect(w, r, "/circle", http.StatusFound)
 		default:
@@ -111,9 +110,9 @@ func TestClientBounds(t *testing.T) {
 	if other, err := newClient("", time.Minute); err != nil {
 		t.Error(err)
 	} else if _, err := fetch(t.Context(), other, i.url); err == nil || !strings.Contains(err.Error(), "certificate") {
-		t.Errorf("an authority that is not known: %v", err)
+		t.Errorf("unknown CA: %v", err)
 	}
 	if _, err := newClient("no PEM", time.Minute); err == nil {
-		t.Error("a client with authorities that are none")
+		t.Error("newClient accepted invalid PEM")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func parsed(t *testing.T, text string) claims {
+func mustParseClaims(t *testing.T, text string) claims {
 	t.Helper()
 	c, err := parseClaims([]byte(text))
 	if err != nil {
@@ -18,13 +18,13 @@ func parsed(t *testing.T, text string) claims {
 
 func TestFindClaim(t *testing.T) {
 	t.Parallel()
-	c := parsed(t, `{"a":{"b":["x",{"c":true}],"d/e":1,"f~g":2,"":3},"n":null,"/slash":"s"}`)
+	c := mustParseClaims(t, `{"a":{"b":["x",{"c":true}],"d/e":1,"f~g":2,"":3},"n":null,"/slash":"s"}`)
 	for name, want := range map[string]any{
 		"/a/b/0": "x", "/a/b/1/c": true, "/a/d~1e": json.Number("1"), "/a/f~0g": json.Number("2"), "/a/": json.Number("3"), "/~1slash": "s",
 		"/a/b/2": nil, "/a/b/-1": nil, "/a/b/x": nil, "/a/b/0/x": nil, "/none": nil, "none": nil, "n": nil, "a/b": nil, "": nil,
 	} {
 		if got := c.lookup(name); !reflect.DeepEqual(got, want) {
-			t.Errorf("find(%q): %v, want %v", name, got, want)
+			t.Errorf("lookup(%q): %v, want %v", name, got, want)
 		}
 	}
 }
@@ -35,7 +35,7 @@ func TestBoundClaims(t *testing.T) {
 	for _, c := range []struct {
 		bound string
 		globs bool
-		want  string // of the error; "": it is bound
+		want  string // part of the error; empty if the claims match
 	}{
 		{`{}`, false, ""},
 		{`{"team":"ops"}`, false, ""},
@@ -66,17 +66,17 @@ func TestBoundClaims(t *testing.T) {
 		{`{"team":{}}`, false, "bound claim is not"},
 		{`{"Team":"ops"}`, false, "is missing"},
 	} {
-		err := parsed(t, token).checkBound(parsed(t, c.bound), c.globs)
+		err := mustParseClaims(t, token).checkBound(mustParseClaims(t, c.bound), c.globs)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s, globs %v: %v, want %q", c.bound, c.globs, err, c.want)
 		}
 	}
 }
 
-// TestNumbersSurviveStorage: a number is bound as it was written, however large.
+// Large numbers in bound claims keep their precision in storage.
 func TestNumbersSurviveStorage(t *testing.T) {
 	t.Parallel()
-	b, err := json.Marshal(bounds{Claims: parsed(t, `{"n":9007199254740993,"l":[1,2.5]}`)})
+	b, err := json.Marshal(bounds{Claims: mustParseClaims(t, `{"n":9007199254740993,"l":[1,2.5]}`)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestNumbersSurviveStorage(t *testing.T) {
 
 func TestMappedClaims(t *testing.T) {
 	t.Parallel()
-	c := parsed(t, `{"email":"b@x","o":{"unit":"u"},"n":1,"l":["x"]}`)
+	c := mustParseClaims(t, `{"email":"b@x","o":{"unit":"u"},"n":1,"l":["x"]}`)
 	got, err := c.toMetadata(map[string]string{"email": "mail", "/o/unit": "unit", "none": "none"})
 	if want := (map[string]string{"mail": "b@x", "unit": "u"}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v %v, want %v", got, err, want)
@@ -127,6 +127,6 @@ func FuzzClaims(f *testing.F) {
 			}
 		}
 		_ = c.checkBound(claims{name: glob}, true)
-		_ = leeways{}.validate(c, parsedTime)
+		_ = leeways{}.validate(c, testNow)
 	})
 }

@@ -87,12 +87,8 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	}}, nil
 }
 
-func nonNil(s []string) []string {
-	if s == nil {
-		return []string{}
-	}
-	return s
-}
+// nonNil returns a copy of s that JSON encodes as [] instead of null when it is empty.
+func nonNil(s []string) []string { return append([]string{}, s...) }
 
 // writeConfig replaces the configuration, so omitted fields are cleared. A JWKS or discovery URL is
 // accepted only if keys can be fetched from it.

@@ -19,12 +19,12 @@ import (
 func TestConfig(t *testing.T) {
 	w := newTestMount(t)
 	if _, err := w.Do(engine.Read, "config", values{}); err != engine.ErrNotFound {
-		t.Errorf("without one: %v", err)
+		t.Errorf("read before the first write: %v", err)
 	}
-	w.oidc(values{"oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"}, "namespace_in_state": false}, nil)
+	w.withOIDC(values{"oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"}, "namespace_in_state": false}, nil)
 	data := w.Must(engine.Read, "config", values{})
 	for name, want := range map[string]any{
-		"oidc_discovery_url": w.i.url, "oidc_discovery_ca_pem": w.i.ca, "oidc_client_id": "grove", "oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"},
+		"oidc_discovery_url": w.issuer.url, "oidc_discovery_ca_pem": w.issuer.ca, "oidc_client_id": "grove", "oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"},
 		"default_role": "web", "jwt_validation_pubkeys": []string{}, "jwt_supported_algs": []string{}, "jwks_url": "", "jwks_ca_pem": "", "bound_issuer": "",
 		"provider_config": map[string]any{}, "namespace_in_state": false, "jwks_pairs": []string{}, "unsupported_critical_cert_extensions": []string{},
 	} {
@@ -39,13 +39,13 @@ func TestConfig(t *testing.T) {
 		}
 		return true
 	})
-	w.oidc(nil, nil)
+	w.withOIDC(nil, nil)
 	data = w.Must(engine.Read, "config", values{})
-	w.Is(data, "oidc_response_mode", "")    // a write replaces everything,
-	w.Is(data, "namespace_in_state", false) // but for this
+	w.Is(data, "oidc_response_mode", "")    // a write resets omitted fields,
+	w.Is(data, "namespace_in_state", false) // except this one
 	w.Sealer = nil
 	w.Refused(fsm.Unavailable, "no key to seal secrets with", engine.Write, "config", values{
-		"oidc_discovery_url": w.i.url, "oidc_discovery_ca_pem": w.i.ca, "oidc_client_id": "grove", "oidc_client_secret": "s3cret",
+		"oidc_discovery_url": w.issuer.url, "oidc_discovery_ca_pem": w.issuer.ca, "oidc_client_id": "grove", "oidc_client_secret": "s3cret",
 	})
 	w.Refused(fsm.Unavailable, "no key to seal secrets with", engine.Write, "oidc/auth_url", values{"redirect_uri": redirect})
 }
@@ -53,7 +53,7 @@ func TestConfig(t *testing.T) {
 func TestRefusedConfigs(t *testing.T) {
 	w := newTestMount(t)
 	keys := values{"jwt_validation_pubkeys": []string{publicPEM(ecKey())}}
-	found := values{"oidc_discovery_url": w.i.url, "oidc_discovery_ca_pem": w.i.ca}
+	found := values{"oidc_discovery_url": w.issuer.url, "oidc_discovery_ca_pem": w.issuer.ca}
 	client := values{"oidc_client_id": "grove", "oidc_client_secret": "s3cret"}
 	for _, c := range []struct {
 		fields []values
@@ -77,13 +77,13 @@ func TestRefusedConfigs(t *testing.T) {
 		{[]values{{"jwks_url": "x"}}, "jwks_url is not a URL of the form https://host/path"},
 		{[]values{{"jwks_url": "file:///etc/passwd"}}, "jwks_url is not a URL"},
 		{[]values{{"jwks_url": "https://u:p@host/"}}, "jwks_url is not a URL"},
-		{[]values{{"jwks_url": w.i.url + "/keys", "jwks_ca_pem": "x"}}, "error checking jwks_ca_pem"},
-		{[]values{{"jwks_url": w.i.url + "/keys"}}, "error checking jwks URL " + w.i.url + "/keys"},
-		{[]values{{"jwks_url": w.i.url + "/none", "jwks_ca_pem": w.i.ca}}, "404"},
-		{[]values{{"jwks_url": w.i.url + "/.well-known/openid-configuration", "jwks_ca_pem": w.i.ca}}, "no public key"},
+		{[]values{{"jwks_url": w.issuer.url + "/keys", "jwks_ca_pem": "x"}}, "error checking jwks_ca_pem"},
+		{[]values{{"jwks_url": w.issuer.url + "/keys"}}, "error checking jwks URL " + w.issuer.url + "/keys"},
+		{[]values{{"jwks_url": w.issuer.url + "/none", "jwks_ca_pem": w.issuer.ca}}, "404"},
+		{[]values{{"jwks_url": w.issuer.url + "/.well-known/openid-configuration", "jwks_ca_pem": w.issuer.ca}}, "no public key"},
 		{[]values{{"jwks_url": "https://" + enginetest.ClosedPort(t)}}, "refused"},
-		{[]values{{"oidc_discovery_url": w.i.url}}, "error checking oidc discovery URL"},
-		{[]values{found, {"oidc_discovery_url": w.i.url + "/"}}, "did not match the issuer"},
+		{[]values{{"oidc_discovery_url": w.issuer.url}}, "error checking oidc discovery URL"},
+		{[]values{found, {"oidc_discovery_url": w.issuer.url + "/"}}, "did not match the issuer"},
 		{[]values{found, {"oidc_discovery_ca_pem": "x"}}, "error checking oidc discovery URL: oidc_discovery_ca_pem"},
 	} {
 		v := values{}
@@ -93,30 +93,30 @@ func TestRefusedConfigs(t *testing.T) {
 		w.Refused(fsm.Invalid, c.want, engine.Write, "config", v)
 	}
 	if w.Keys("") != 0 {
-		t.Error("something is stored")
+		t.Error("a rejected write changed the storage")
 	}
 }
 
-// TestDiscoveryNoWeaker: what was found over HTTPS sends nobody elsewhere.
-func TestDiscoveryNoWeaker(t *testing.T) {
+// A discovery document fetched over HTTPS may only name HTTPS endpoints.
+func TestDiscoveryRequiresHTTPSEndpoints(t *testing.T) {
 	w := newTestMount(t)
 	for field, bad := range map[string]string{"jwks_uri": "http://x/keys", "token_endpoint": "http://x/token", "authorization_endpoint": "javascript:alert(1)", "userinfo_endpoint": "ftp://x"} {
-		w.i.mu.Lock()
-		w.i.answer = func(rw http.ResponseWriter, r *http.Request) bool {
-			doc := map[string]any{"issuer": w.i.url, "authorization_endpoint": w.i.url, "token_endpoint": w.i.url, "jwks_uri": w.i.url + "/keys"}
+		w.issuer.mu.Lock()
+		w.issuer.override = func(rw http.ResponseWriter, r *http.Request) bool {
+			doc := map[string]any{"issuer": w.issuer.url, "authorization_endpoint": w.issuer.url, "token_endpoint": w.issuer.url, "jwks_uri": w.issuer.url + "/keys"}
 			doc[field] = bad
 			json.NewEncoder(rw).Encode(doc)
 			return true
 		}
-		w.i.mu.Unlock()
-		w.i.advance(failureBackoff)
-		w.Refused(fsm.Invalid, "refers to "+bad+", which is not https://", engine.Write, "config", values{"oidc_discovery_url": w.i.url, "oidc_discovery_ca_pem": w.i.ca})
+		w.issuer.mu.Unlock()
+		w.issuer.advance(failureBackoff)
+		w.Refused(fsm.Invalid, "refers to "+bad+", which is not https://", engine.Write, "config", values{"oidc_discovery_url": w.issuer.url, "oidc_discovery_ca_pem": w.issuer.ca})
 	}
 }
 
-func TestPlainHTTPIsWarnedOf(t *testing.T) {
+func TestPlainHTTPWarning(t *testing.T) {
 	w := newTestMount(t)
-	plain := httptest.NewServer(http.HandlerFunc(w.i.serve))
+	plain := httptest.NewServer(http.HandlerFunc(w.issuer.serve))
 	t.Cleanup(plain.Close)
 	rs, err := w.Do(engine.Write, "config", values{"jwks_url": plain.URL + "/keys"})
 	if err != nil || len(rs.Warnings) != 1 || !strings.Contains(rs.Warnings[0], "can forge logins") {
@@ -127,7 +127,7 @@ func TestPlainHTTPIsWarnedOf(t *testing.T) {
 func TestRole(t *testing.T) {
 	w := newTestMount(t)
 	if _, err := w.Do(engine.Read, "role/r", values{}); err != engine.ErrNotFound {
-		t.Errorf("without one: %v", err)
+		t.Errorf("read before the first write: %v", err)
 	}
 	w.Write("role/R", values{
 		"role_type": "jwt", "user_claim": "sub", "bound_subject": "s", "bound_claims": map[string]any{"a": "b"}, "clock_skew_leeway": -time.Second,
@@ -152,7 +152,7 @@ func TestRole(t *testing.T) {
 	if err != nil || len(rs.Warnings) != 2 {
 		t.Errorf("%+v %v, want two warnings", rs, err)
 	}
-	// as the reference: not kept
+	// As in Vault, an omitted bound_claims_type reverts to its default.
 	w.Is(w.Must(engine.Read, "role/r", values{}), "bound_claims_type", "string")
 	w.Write("role/o", values{"user_claim": "sub", "allowed_redirect_uris": []string{"https://x"}})
 	w.Is(w.Must(engine.Read, "role/o", values{}), "role_type", "oidc")
@@ -192,6 +192,6 @@ func TestRefusedRoles(t *testing.T) {
 		w.Refused(fsm.Invalid, c.want, engine.Write, "role/r", v)
 	}
 	if w.Keys("") != 0 {
-		t.Error("something is stored")
+		t.Error("a rejected write changed the storage")
 	}
 }

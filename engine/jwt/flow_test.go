@@ -3,6 +3,7 @@ package jwt
 import (
 	"bytes"
 	"context"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -17,19 +18,17 @@ import (
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
-// begin asks for the URL to log in at.
-func (w *testMount) begin(more values) string {
+// authURL starts a browser login and returns the provider's URL.
+func (w *testMount) authURL(more values) string {
 	w.Helper()
 	v := values{"redirect_uri": redirect}
-	for k, x := range more {
-		v[k] = x
-	}
+	maps.Copy(v, more)
 	u, _ := w.Write("oidc/auth_url", v)["auth_url"].(string)
 	return u
 }
 
-// back is the browser that comes back.
-func (w *testMount) back(v values) (*engine.Login, error) {
+// callback sends the request of a browser that returns from the provider.
+func (w *testMount) callback(v values) (*engine.Login, error) {
 	w.Helper()
 	rs, err := w.Do(engine.Read, "oidc/callback", v)
 	if err != nil {
@@ -39,13 +38,13 @@ func (w *testMount) back(v values) (*engine.Login, error) {
 }
 
 func TestBrowserLogin(t *testing.T) {
-	w := newTestMount(t).oidc(nil, values{"claim_mappings": map[string]string{"phone": "phone"}, "oidc_scopes": []string{"email"}, "max_age": time.Hour, "groups_claim": "groups",
-		"bound_claims": map[string]any{"aud": "grove"}}) // whatever userinfo says
-	w.i.info = claims{"sub": "u1", "phone": "123", "iss": "https://evil", "aud": "evil"}
-	w.i.idToken = func(c claims) string {
-		return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"auth_time": c["iat"], "at_hash": half("access")}))
+	w := newTestMount(t).withOIDC(nil, values{"claim_mappings": map[string]string{"phone": "phone"}, "oidc_scopes": []string{"email"}, "max_age": time.Hour, "groups_claim": "groups",
+		"bound_claims": map[string]any{"aud": "grove"}}) // userinfo must not replace aud
+	w.issuer.info = claims{"sub": "u1", "phone": "123", "iss": "https://evil", "aud": "evil"}
+	w.issuer.idToken = func(c claims) string {
+		return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"auth_time": c["iat"], "at_hash": atHash("access")}))
 	}
-	at := w.begin(nil)
+	at := w.authURL(nil)
 	u := must(url.Parse(at))
 	q := u.Query()
 	for name, want := range map[string]string{
@@ -56,10 +55,10 @@ func TestBrowserLogin(t *testing.T) {
 		}
 	}
 	if w.Keys("done/")+w.Keys("posted/") != 0 {
-		t.Error("a login that has only begun is stored")
+		t.Error("auth_url wrote to the storage")
 	}
-	code, state := w.i.login(at)
-	l, err := w.back(values{"code": code, "state": state})
+	code, state := w.issuer.login(at)
+	l, err := w.callback(values{"code": code, "state": state})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,48 +69,48 @@ func TestBrowserLogin(t *testing.T) {
 		t.Error("the state is not marked")
 	}
 	for _, c := range []string{code, "another"} {
-		_, err = w.back(values{"code": c, "state": state})
+		_, err = w.callback(values{"code": c, "state": state})
 		w.Fails(fsm.Invalid, "Vault login failed. Expired or missing OAuth state.", err)
 	}
 }
 
-// half is what an at_hash says of an access token.
-func half(s string) string { return leftHalfHash(jose.RS256, s) }
+// atHash returns the at_hash claim for an access token.
+func atHash(s string) string { return leftHalfHash(jose.RS256, s) }
 
-// TestAnyNodeFinishes: another node, which has never heard of the login, finishes it, once.
+// A different node than the one that started a login can complete it, but only once.
 func TestAnyNodeFinishes(t *testing.T) {
-	w := newTestMount(t).oidc(nil, nil)
-	code, state := w.i.login(w.begin(nil))
-	w.Method = w.i.node()
-	if _, err := w.back(values{"code": code, "state": state}); err != nil {
+	w := newTestMount(t).withOIDC(nil, nil)
+	code, state := w.issuer.login(w.authURL(nil))
+	w.Method = w.issuer.newNode()
+	if _, err := w.callback(values{"code": code, "state": state}); err != nil {
 		t.Fatal(err)
 	}
-	w.Method = w.i.node()
-	_, err := w.back(values{"code": code, "state": state})
+	w.Method = w.issuer.newNode()
+	_, err := w.callback(values{"code": code, "state": state})
 	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
 }
 
-// TestCallbackRunsAgain: a handler may run twice for one request; a provider takes a code once.
+// A handler may run twice for one request, but must exchange the code only once.
 func TestCallbackRunsAgain(t *testing.T) {
-	w := newTestMount(t).oidc(nil, nil)
-	code, state := w.i.login(w.begin(nil))
+	w := newTestMount(t).withOIDC(nil, nil)
+	code, state := w.issuer.login(w.authURL(nil))
 	v := values{"code": code, "state": state}
-	for range 2 { // what the first has decided is not applied
-		rs, err := w.m.callback(t.Context(), w.Request(engine.Read, "oidc/callback", v))
+	for range 2 { // the writes are not committed
+		rs, err := w.method.callback(t.Context(), w.Request(engine.Read, "oidc/callback", v))
 		if err != nil || rs.Login == nil {
 			t.Fatalf("%+v %v", rs, err)
 		}
 	}
-	if n := w.i.count("/token"); n != 1 {
+	if n := w.issuer.count("/token"); n != 1 {
 		t.Errorf("the code was exchanged %d times, want once", n)
 	}
-	rs, err := w.m.callback(t.Context(), w.Request(engine.Read, "oidc/callback", values{"code": "another", "state": state}))
+	rs, err := w.method.callback(t.Context(), w.Request(engine.Read, "oidc/callback", values{"code": "another", "state": state}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, err = rs.Then(t.Context(), nil)
 	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
-	if _, err := w.back(v); err != nil {
+	if _, err := w.callback(v); err != nil {
 		t.Error(err)
 	}
 }
@@ -119,119 +118,117 @@ func TestCallbackRunsAgain(t *testing.T) {
 func TestRefusedCallbacks(t *testing.T) {
 	w := newTestMount(t)
 	w.Refused(fsm.Invalid, "Could not load configuration", engine.Read, "oidc/callback", values{"state": "x", "code": "x"})
-	w.oidc(nil, nil)
-	fresh := func() string { return second(w.i.login(w.begin(nil))) }
+	w.withOIDC(nil, nil)
+	fresh := func() string { return stateOf(w.issuer.login(w.authURL(nil))) }
 	good := fresh()
 	other := good[:20] + string("AB"[strings.Count(good[20:21], "A")]) + good[21:]
 	for name, c := range map[string]struct {
 		v    values
 		want string
 	}{
-		"no state":      {values{"code": "x"}, "Expired or missing OAuth state"},
-		"no base64":     {values{"code": "x", "state": "!"}, "Expired or missing OAuth state"},
-		"with more":     {values{"code": "x", "state": good + "AAAA"}, "Expired or missing OAuth state"},
-		"forged":        {values{"code": "x", "state": other}, "Expired or missing OAuth state"},
-		"nothing":       {values{"state": fresh()}, "No code or id_token received."},
-		"nothing saved": {values{"state": fresh(), "code": "no_code"}, "No code or id_token received."},
-		"an error":      {values{"state": fresh(), "error": "access_denied", "error_description": "no"}, "The provider answers: access_denied no"},
-		"a bad code":    {values{"state": fresh(), "code": "x"}, `Error exchanging oidc code: "invalid_grant no such code".`},
+		"no state":       {values{"code": "x"}, "Expired or missing OAuth state"},
+		"no base64":      {values{"code": "x", "state": "!"}, "Expired or missing OAuth state"},
+		"trailing bytes": {values{"code": "x", "state": good + "AAAA"}, "Expired or missing OAuth state"},
+		"forged":         {values{"code": "x", "state": other}, "Expired or missing OAuth state"},
+		"nothing":        {values{"state": fresh()}, "No code or id_token received."},
+		"nothing saved":  {values{"state": fresh(), "code": "no_code"}, "No code or id_token received."},
+		"an error":       {values{"state": fresh(), "error": "access_denied", "error_description": "no"}, "The provider answers: access_denied no"},
+		"a bad code":     {values{"state": fresh(), "code": "x"}, `Error exchanging oidc code: "invalid_grant no such code".`},
 	} {
-		_, err := w.back(c.v)
+		_, err := w.callback(c.v)
 		if err == nil {
-			t.Errorf("%s: a login", name)
+			t.Errorf("%s: login succeeded, want an error", name)
 			continue
 		}
 		w.Fails(fsm.Invalid, c.want, err)
 	}
-	code, state := w.i.login(w.begin(nil))
+	code, state := w.issuer.login(w.authURL(nil))
 	w.Now = w.Now.Add(attemptTTL)
-	_, err := w.back(values{"code": code, "state": state})
+	_, err := w.callback(values{"code": code, "state": state})
 	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
-	code, state = w.i.login(w.begin(nil))
+	code, state = w.issuer.login(w.authURL(nil))
 	w.Write("role/web", values{"token_bound_cidrs": []string{"10.0.0.0/8"}})
-	if _, err = w.back(values{"code": code, "state": state}); err != engine.ErrForbidden {
-		t.Errorf("from elsewhere: %v", err)
+	if _, err = w.callback(values{"code": code, "state": state}); err != engine.ErrForbidden {
+		t.Errorf("login from outside the bound CIDRs: %v", err)
 	}
 	w.Must(engine.Delete, "role/web", values{})
-	_, err = w.back(values{"code": code, "state": state})
+	_, err = w.callback(values{"code": code, "state": state})
 	w.Fails(fsm.Invalid, "Role could not be found", err)
 	w.Write("config", values{"jwt_validation_pubkeys": []string{publicPEM(ecKey())}})
-	_, err = w.back(values{"code": code, "state": state})
+	_, err = w.callback(values{"code": code, "state": state})
 	w.Fails(fsm.Invalid, "OIDC login is not configured for this mount", err)
 }
 
-// TestClientNonce: who began with a nonce of its own must name it in the end; a wrong one spends
-// nothing.
+// The callback must repeat the client_nonce of auth_url. A wrong nonce does not consume the
+// attempt.
 func TestClientNonce(t *testing.T) {
-	w := newTestMount(t).oidc(nil, nil)
-	code, state := w.i.login(w.begin(values{"client_nonce": "mine"}))
+	w := newTestMount(t).withOIDC(nil, nil)
+	code, state := w.issuer.login(w.authURL(values{"client_nonce": "mine"}))
 	for _, n := range []string{"", "yours"} {
-		_, err := w.back(values{"code": code, "state": state, "client_nonce": n})
+		_, err := w.callback(values{"code": code, "state": state, "client_nonce": n})
 		w.Fails(fsm.Invalid, "invalid client_nonce", err)
 	}
-	if w.i.count("/token") != 0 {
+	if w.issuer.count("/token") != 0 {
 		t.Error("the code was spent")
 	}
-	if _, err := w.back(values{"code": code, "state": state, "client_nonce": "mine"}); err != nil {
+	if _, err := w.callback(values{"code": code, "state": state, "client_nonce": "mine"}); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestStatesDoNotMix: a state of another mount, or with the code of another login, is worth
-// nothing.
+// A state is rejected on another mount, and with the code of another login.
 func TestStatesDoNotMix(t *testing.T) {
-	w := newTestMount(t).oidc(nil, nil)
-	code, state := w.i.login(w.begin(nil))
+	w := newTestMount(t).withOIDC(nil, nil)
+	code, state := w.issuer.login(w.authURL(nil))
 	v := values{"code": code, "state": state}
 	rq := w.Request(engine.Read, "oidc/callback", v)
 	rq.Mount.UUID = "mount-2"
-	_, err := w.m.callback(t.Context(), rq)
+	_, err := w.method.callback(t.Context(), rq)
 	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
-	stolen, _ := w.i.login(w.begin(nil))
-	_, err = w.back(values{"code": stolen, "state": state})
+	stolen, _ := w.issuer.login(w.authURL(nil))
+	_, err = w.callback(values{"code": stolen, "state": state})
 	w.Fails(fsm.Invalid, "wrong verifier", err)
 }
 
 func TestBadIDTokens(t *testing.T) {
-	otherRSA() // here, and not while the method waits for the provider
+	otherRSA() // generate the key now, outside the request timeout
 	for name, c := range map[string]struct {
 		token func(c claims) string
 		want  string
 	}{
 		"HS256 with the client secret":         {func(c claims) string { return sign(jose.HS256, []byte("s3cret-of-32-bytes-s3cret-of-32b"), "", c) }, "error parsing token"},
-		"none":                                 {func(c claims) string { return raw(`{"alg":"none"}`, c, nil) }, "error parsing token"},
+		"none":                                 {func(c claims) string { return rawToken(`{"alg":"none"}`, c, nil) }, "error parsing token"},
 		"an algorithm that is not the default": {func(c claims) string { return sign(jose.PS256, rsaKey(), "k1", c) }, "signed with one of RS256"},
 		"another key":                          {func(c claims) string { return sign(jose.RS256, otherRSA(), "k1", c) }, "failed to verify id token signature"},
 		"another nonce":                        {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"nonce": "x"})) }, "another nonce"},
 		"another audience":                     {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"aud": "x"})) }, "not for the client"},
 		"another issuer":                       {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"iss": "https://x"})) }, "issued by"},
 		"expired":                              {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"exp": 1_700_000_000})) }, "expired"},
-		"another access token":                 {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"at_hash": half("x")})) }, "at_hash claim of the ID token does not match"},
+		"another access token":                 {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"at_hash": atHash("x")})) }, "at_hash claim of the ID token does not match"},
 		"unbound subject":                      {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"sub": "u2"})) }, "sub claim does not match bound subject"},
 		"no user":                              {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"email": nil})) }, `claim "email" not found`},
 		"unbound claim":                        {func(c claims) string { return sign(jose.RS256, rsaKey(), "k1", c.with(claims{"groups": "x"})) }, "error validating claims"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newTestMount(t).oidc(nil, values{"bound_subject": "u1", "bound_claims": map[string]any{"groups": "ops"}})
-			w.i.idToken = c.token
-			code, state := w.i.login(w.begin(nil))
-			_, err := w.back(values{"code": code, "state": state})
+			w := newTestMount(t).withOIDC(nil, values{"bound_subject": "u1", "bound_claims": map[string]any{"groups": "ops"}})
+			w.issuer.idToken = c.token
+			code, state := w.issuer.login(w.authURL(nil))
+			_, err := w.callback(values{"code": code, "state": state})
 			w.Fails(fsm.Invalid, c.want, err)
-			w.Method = w.i.node() // another node, which has seen nothing of it
-			_, err = w.back(values{"code": code, "state": state})
+			w.Method = w.issuer.newNode() // a node with empty caches
+			_, err = w.callback(values{"code": code, "state": state})
 			w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
 		})
 	}
 }
 
-// TestUserInfoOfSomebodyElse: what the provider tells of another user, or not at all, does not
-// count.
-func TestUserInfoOfSomebodyElse(t *testing.T) {
-	w := newTestMount(t).oidc(nil, values{"claim_mappings": map[string]string{"phone": "phone"}})
+// Userinfo about another subject is ignored, and so is a failure of the endpoint.
+func TestUserInfoOfOtherSubjectIsIgnored(t *testing.T) {
+	w := newTestMount(t).withOIDC(nil, values{"claim_mappings": map[string]string{"phone": "phone"}})
 	for _, info := range []claims{{"sub": "u2", "phone": "1"}, {"SUB": "u1", "phone": "1"}, nil} {
-		w.i.info = info
-		code, state := w.i.login(w.begin(nil))
-		l, err := w.back(values{"code": code, "state": state})
+		w.issuer.info = info
+		code, state := w.issuer.login(w.authURL(nil))
+		l, err := w.callback(values{"code": code, "state": state})
 		if err != nil || l.Metadata["phone"] != "" {
 			t.Errorf("%v: %+v %v", info, l, err)
 		}
@@ -241,28 +238,28 @@ func TestUserInfoOfSomebodyElse(t *testing.T) {
 func TestAuthURL(t *testing.T) {
 	w := newTestMount(t)
 	w.Refused(fsm.Invalid, "could not load configuration", engine.Write, "oidc/auth_url", values{})
-	w.jwks(nil)
+	w.withJWKS(nil)
 	w.Refused(fsm.Invalid, "OIDC login is not configured for this mount", engine.Write, "oidc/auth_url", values{})
-	w.oidc(values{"default_role": ""}, nil).role(nil)
+	w.withOIDC(values{"default_role": ""}, nil).withRole(nil)
 	w.Refused(fsm.Invalid, "missing role", engine.Write, "oidc/auth_url", values{"redirect_uri": redirect})
 	w.Refused(fsm.Invalid, `role "x" could not be found`, engine.Write, "oidc/auth_url", values{"role": "X", "redirect_uri": redirect})
 	w.Refused(fsm.Invalid, "missing redirect_uri", engine.Write, "oidc/auth_url", values{"role": "web"})
 	for _, v := range []values{{"role": "web", "redirect_uri": "https://evil"}, {"role": "r"}, {"role": "web", "redirect_uri": "http://localhost:1/other"}} {
-		if u := w.begin(v); u != "" {
+		if u := w.authURL(v); u != "" {
 			t.Errorf("%v: %s, want none", v, u)
 		}
 	}
 	for _, v := range []string{redirect, "http://localhost:1234/oidc/callback"} {
-		if u := w.begin(values{"role": "WEB", "redirect_uri": v}); must(url.Parse(u)).Query().Get("redirect_uri") != v {
+		if u := w.authURL(values{"role": "WEB", "redirect_uri": v}); must(url.Parse(u)).Query().Get("redirect_uri") != v {
 			t.Errorf("%s: %q", v, u)
 		}
 	}
-	at := w.begin(values{"role": "web", "redirect_uri": redirect + "?namespace=ns1"})
-	code, state := w.i.login(at)
+	at := w.authURL(values{"role": "web", "redirect_uri": redirect + "?namespace=ns1"})
+	code, state := w.issuer.login(at)
 	if !strings.HasSuffix(state, ",ns=ns1") || must(url.Parse(at)).Query().Get("redirect_uri") != redirect {
 		t.Errorf("a namespace: %s", at)
 	}
-	if _, err := w.back(values{"code": code, "state": state}); err != nil {
+	if _, err := w.callback(values{"code": code, "state": state}); err != nil {
 		t.Errorf("with the namespace in the state: %v", err)
 	}
 }
@@ -281,20 +278,19 @@ func TestValidRedirect(t *testing.T) {
 	}
 }
 
-// TestFormPost: what the provider has the browser post goes on with the page, or is kept until the
-// browser has gone on.
+// With form_post, the callback responds with a page that passes the posted code on.
 func TestFormPost(t *testing.T) {
-	w := newTestMount(t).oidc(nil, nil)
+	w := newTestMount(t).withOIDC(nil, nil)
 	rs, err := w.Do(engine.Write, "oidc/callback", values{"state": "x"})
 	if err != nil || rs.Status != http.StatusMethodNotAllowed {
 		t.Errorf("without form_post: %+v %v", rs, err)
 	}
-	w.oidc(values{"oidc_response_mode": "form_post"}, nil)
-	at := w.begin(nil)
+	w.withOIDC(values{"oidc_response_mode": "form_post"}, nil)
+	at := w.authURL(nil)
 	if got := must(url.Parse(at)).Query().Get("response_mode"); got != "form_post" {
 		t.Errorf("response_mode is %q", got)
 	}
-	code, state := w.i.login(at)
+	code, state := w.issuer.login(at)
 	rs, err = w.Do(engine.Write, "oidc/callback", values{"state": state, "code": code})
 	if err != nil || rs.Status != 200 || !strings.HasPrefix(rs.Raw.ContentType, "text/html") || !bytes.Contains(rs.Raw.Body, []byte(code)) || !bytes.Contains(rs.Raw.Body, []byte("postMessage")) {
 		t.Fatalf("%+v %v", rs, err)
@@ -302,10 +298,10 @@ func TestFormPost(t *testing.T) {
 	if csp := rs.Raw.Headers["Content-Security-Policy"]; !strings.Contains(csp, "default-src 'none'") || !strings.Contains(csp, "script-src 'nonce-") {
 		t.Errorf("policy %q", csp)
 	}
-	if _, err := w.back(values{"state": state, "code": code}); err != nil {
+	if _, err := w.callback(values{"state": state, "code": code}); err != nil {
 		t.Error(err)
 	}
-	for name, v := range map[string]values{"used": {"state": state, "code": code}, "nothing": {"state": second(w.i.login(w.begin(nil)))}, "forged": {"state": "<script>", "code": "x"}} {
+	for name, v := range map[string]values{"used": {"state": state, "code": code}, "nothing": {"state": stateOf(w.issuer.login(w.authURL(nil)))}, "forged": {"state": "<script>", "code": "x"}} {
 		rs, err := w.Do(engine.Write, "oidc/callback", v)
 		if err != nil || rs.Status != 400 || !bytes.Contains(rs.Raw.Body, []byte("Login failed")) || bytes.Contains(rs.Raw.Body, []byte("<script")) {
 			t.Errorf("%s: %+v %v", name, rs, err)
@@ -313,21 +309,21 @@ func TestFormPost(t *testing.T) {
 	}
 }
 
-func second(_, b string) string { return b }
+func stateOf(_, state string) string { return state }
 
 func TestPostedIDToken(t *testing.T) {
-	w := newTestMount(t).oidc(values{"oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"}}, nil)
-	at := w.begin(values{"client_nonce": "mine"})
+	w := newTestMount(t).withOIDC(values{"oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"}}, nil)
+	at := w.authURL(values{"client_nonce": "mine"})
 	q := must(url.Parse(at)).Query()
 	if q.Get("response_type") != "id_token" || q.Get("response_mode") != "form_post" || q.Get("code_challenge") != "" {
 		t.Errorf("auth_url %s", at)
 	}
 	state := q.Get("state")
-	good := sign(jose.RS256, rsaKey(), "k1", w.i.claims(q.Get("nonce")))
-	bad := sign(jose.RS256, rsaKey(), "k1", w.i.claims("another"))
+	good := sign(jose.RS256, rsaKey(), "k1", w.issuer.claims(q.Get("nonce")))
+	bad := sign(jose.RS256, rsaKey(), "k1", w.issuer.claims("another"))
 	rs, err := w.Do(engine.Write, "oidc/callback", values{"state": state, "id_token": bad})
 	if err != nil || rs.Status != 400 || w.Keys("posted/") != 0 {
-		t.Fatalf("a bad one: %+v %v, %d are kept", rs, err, w.Keys("posted/"))
+		t.Fatalf("invalid ID token: %+v %v, %d are kept", rs, err, w.Keys("posted/"))
 	}
 	rs, err = w.Do(engine.Write, "oidc/callback", values{"state": state, "id_token": good})
 	if err != nil || rs.Status != 200 || !bytes.Contains(rs.Raw.Body, []byte("no_code")) || w.Keys("posted/") != 1 {
@@ -335,91 +331,90 @@ func TestPostedIDToken(t *testing.T) {
 	}
 	w.Store.Walk("posted/", func(_ string, e storage.Entry) bool {
 		if bytes.Contains(e.Value, []byte(good)) {
-			t.Error("the ID token is kept in clear")
+			t.Error("the ID token is stored unsealed")
 		}
 		return true
 	})
-	_, err = w.back(values{"state": state, "code": "no_code"})
+	_, err = w.callback(values{"state": state, "code": "no_code"})
 	w.Fails(fsm.Invalid, "invalid client_nonce", err)
-	l, err := w.back(values{"state": state, "code": "no_code", "client_nonce": "mine"})
+	l, err := w.callback(values{"state": state, "code": "no_code", "client_nonce": "mine"})
 	if err != nil || l.Alias != "bob@example.com" || w.Keys("posted/") != 0 || w.Keys("done/") != 1 {
 		t.Errorf("%+v %v", l, err)
 	}
-	_, err = w.back(values{"state": state, "client_nonce": "mine"})
+	_, err = w.callback(values{"state": state, "client_nonce": "mine"})
 	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
-	_, err = w.back(values{"state": must(url.Parse(w.begin(nil))).Query().Get("state"), "code": "a-code"})
+	_, err = w.callback(values{"state": must(url.Parse(w.authURL(nil))).Query().Get("state"), "code": "a-code"})
 	w.Fails(fsm.Invalid, "oidc_response_types is id_token", err)
 }
 
-// TestMarksAreTidied: what logins leave behind goes away with later ones.
+// Later logins delete the marks of expired attempts.
 func TestMarksAreTidied(t *testing.T) {
-	w := newTestMount(t).oidc(nil, nil)
-	in := func() {
+	w := newTestMount(t).withOIDC(nil, nil)
+	login := func() {
 		t.Helper()
-		code, state := w.i.login(w.begin(nil))
-		if _, err := w.back(values{"code": code, "state": state}); err != nil {
+		code, state := w.issuer.login(w.authURL(nil))
+		if _, err := w.callback(values{"code": code, "state": state}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for range 3 * tidyBatch {
-		in()
+		login()
 	}
 	if n := w.Keys("done/"); n != 3*tidyBatch {
 		t.Fatalf("%d marks, want %d", n, 3*tidyBatch)
 	}
 	w.Now = w.Now.Add(attemptTTL + time.Second)
-	w.i.advance(attemptTTL + time.Second)
+	w.issuer.advance(attemptTTL + time.Second)
 	for range 4 {
-		in()
+		login()
 	}
 	if n := w.Keys("done/"); n != 4 {
-		t.Errorf("%d marks, want the 4 that may still matter", n)
+		t.Errorf("%d marks, want the 4 that have not expired", n)
 	}
 }
 
-// TestCrowdedProvider: one dead provider takes a bounded part of the node.
-func TestCrowdedProvider(t *testing.T) {
-	w := newTestMount(t).oidc(nil, nil)
-	code, state := w.i.login(w.begin(nil))
-	s := must(w.m.keySource(must(loadConfig(w.Request(engine.Read, "config", values{})))))
+// The number of concurrent code exchanges with one provider is limited.
+func TestExchangeConcurrencyLimit(t *testing.T) {
+	w := newTestMount(t).withOIDC(nil, nil)
+	code, state := w.issuer.login(w.authURL(nil))
+	s := must(w.method.keySource(must(loadConfig(w.Request(engine.Read, "config", values{})))))
 	for range remote.MaxConcurrent {
 		if err := s.inFlight.Acquire(serverLabel); err != nil {
 			t.Fatal(err)
 		}
 	}
-	_, err := w.back(values{"code": code, "state": state})
+	_, err := w.callback(values{"code": code, "state": state})
 	w.Fails(fsm.Unavailable, "32 requests wait for it already", err)
 	s.inFlight.Release()
-	if _, err := w.back(values{"code": code, "state": state}); err != nil {
-		t.Errorf("with room again: %v", err)
+	if _, err := w.callback(values{"code": code, "state": state}); err != nil {
+		t.Errorf("after a slot was released: %v", err)
 	}
 }
 
-// TestSilentProvider: who waits for a host that is silent waits as long as one question may take;
-// all others are told at once.
-func TestSilentProvider(t *testing.T) {
+// Logins time out if the provider does not respond. Later logins get the cached failure.
+func TestUnresponsiveProvider(t *testing.T) {
 	w := newTestMount(t)
-	w.m.timeout = requestTimeout
-	w.oidc(nil, nil)
-	_, state := w.i.login(w.begin(nil))
+	w.method.timeout = requestTimeout
+	w.withOIDC(nil, nil)
+	_, state := w.issuer.login(w.authURL(nil))
 	closed := make(chan struct{})
 	t.Cleanup(func() { close(closed) })
-	w.i.mu.Lock()
-	w.i.silent = closed
-	w.i.mu.Unlock()
-	w.i.advance(maxStaleAge)
+	w.issuer.mu.Lock()
+	w.issuer.silent = closed
+	w.issuer.mu.Unlock()
+	w.issuer.advance(maxStaleAge)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	done := make(chan error, 1)
 	asking, waiting := w.Request(engine.Read, "oidc/callback", values{"state": state, "code": "x"}), w.Request(engine.Read, "oidc/callback", values{"state": state, "code": "x"})
-	go func() { // fetches for all
-		_, err := w.m.callback(t.Context(), asking)
+	go func() { // this request starts the fetch
+		_, err := w.method.callback(t.Context(), asking)
 		done <- err
 	}()
-	for w.i.count("/.well-known/openid-configuration") < 2 {
-		time.Sleep(time.Millisecond) // until it has asked
+	for w.issuer.count("/.well-known/openid-configuration") < 2 {
+		time.Sleep(time.Millisecond) // wait for the fetch to start
 	}
-	_, err := w.m.callback(ctx, waiting)
+	_, err := w.method.callback(ctx, waiting)
 	w.Fails(fsm.Unavailable, "the OpenID provider is unavailable: the server did not answer in time", err)
 	select {
 	case err := <-done:
@@ -427,6 +422,6 @@ func TestSilentProvider(t *testing.T) {
 	case <-time.After(4 * requestTimeout):
 		t.Fatal("a login hangs at a provider that is silent")
 	}
-	_, err = w.m.callback(t.Context(), w.Request(engine.Read, "oidc/callback", values{"state": state, "code": "x"}))
+	_, err = w.method.callback(t.Context(), w.Request(engine.Read, "oidc/callback", values{"state": state, "code": "x"}))
 	w.Fails(fsm.Unavailable, "the OpenID provider is unavailable", err)
 }

@@ -32,7 +32,7 @@ import (
 
 type values = engine.Values
 
-// Keys of all tests: to make them takes long.
+// All tests share these keys, because generating keys is slow.
 var (
 	rsaKey   = sync.OnceValue(func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 2048)) })
 	otherRSA = sync.OnceValue(func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 2048)) })
@@ -47,7 +47,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// sign makes a token.
+// sign returns a signed JWT.
 func sign(alg jose.SignatureAlgorithm, key any, kid string, c claims) string {
 	o := (&jose.SignerOptions{}).WithType("JWT")
 	if kid != "" {
@@ -57,31 +57,31 @@ func sign(alg jose.SignatureAlgorithm, key any, kid string, c claims) string {
 	return must(must(s.Sign(must(json.Marshal(c)))).CompactSerialize())
 }
 
-// publicPEM is the public half of a key.
+// publicPEM returns the public key in PEM.
 func publicPEM(key crypto.Signer) string {
 	der := must(x509.MarshalPKIXPublicKey(key.Public()))
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 }
 
-// issuer is an OpenID provider over HTTPS that does whatever a test wants of it.
+// issuer is a configurable fake OpenID provider that serves HTTPS.
 type issuer struct {
 	*testing.T
 	url, ca string
-	clock   atomic.Pointer[time.Time] // of the method's caches
+	clock   atomic.Pointer[time.Time] // the time for the method's caches
 
-	mu      sync.Mutex
-	keys    []jose.JSONWebKey
-	asked   map[string]int // by path
-	codes   map[string]url.Values
-	silent  chan struct{} // not nil: no answer until it is closed
-	idToken func(c claims) string
-	info    claims
-	answer  func(w http.ResponseWriter, r *http.Request) bool // instead, if it says so
+	mu       sync.Mutex
+	keys     []jose.JSONWebKey
+	requests map[string]int // by path
+	codes    map[string]url.Values
+	silent   chan struct{} // if set, requests block until it is closed
+	idToken  func(c claims) string
+	info     claims
+	override func(w http.ResponseWriter, r *http.Request) bool // returns true if it handled r
 }
 
 func newIssuer(t *testing.T) *issuer {
 	t.Helper()
-	i := &issuer{T: t, asked: map[string]int{}, codes: map[string]url.Values{}}
+	i := &issuer{T: t, requests: map[string]int{}, codes: map[string]url.Values{}}
 	s := httptest.NewUnstartedServer(http.HandlerFunc(i.serve))
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.StartTLS()
@@ -93,14 +93,14 @@ func newIssuer(t *testing.T) *issuer {
 	return i
 }
 
-// publish replaces the keys by one.
+// publish replaces the JWK set with a single key.
 func (i *issuer) publish(kid string, key any) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.keys = []jose.JSONWebKey{{Key: key, KeyID: kid, Use: "sig"}}
 }
 
-// advance moves the clock of caches.
+// advance moves the clock of the method's caches forward.
 func (i *issuer) advance(d time.Duration) {
 	now := time.Unix(1_800_000_000, 0)
 	if p := i.clock.Load(); p != nil {
@@ -110,25 +110,24 @@ func (i *issuer) advance(d time.Duration) {
 	i.clock.Store(&now)
 }
 
-// node is the method as a node has it that has heard of nothing yet, and that waits as long as a
-// busy machine may need.
-func (i *issuer) node() *method {
+// newNode returns a method with empty caches and a timeout that is long enough for a busy machine.
+func (i *issuer) newNode() *method {
 	m := newMethod(func() time.Time { return *i.clock.Load() })
 	m.timeout = time.Minute
 	return m
 }
 
-// count is how often a path was asked for.
+// count returns the number of requests for a path.
 func (i *issuer) count(path string) int {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return i.asked[path]
+	return i.requests[path]
 }
 
 func (i *issuer) serve(w http.ResponseWriter, r *http.Request) {
 	i.mu.Lock()
-	i.asked[r.URL.Path]++
-	silent, answer := i.silent, i.answer
+	i.requests[r.URL.Path]++
+	silent, override := i.silent, i.override
 	i.mu.Unlock()
 	if silent != nil {
 		select {
@@ -137,7 +136,7 @@ func (i *issuer) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		return
 	}
-	if answer != nil && answer(w, r) {
+	if override != nil && override(w, r) {
 		return
 	}
 	switch r.URL.Path {
@@ -165,7 +164,7 @@ func (i *issuer) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// login is what the user does at the provider: it turns the URL into a code.
+// login simulates the user's login at the provider and returns the parameters of the callback.
 func (i *issuer) login(authURL string) (code, state string) {
 	i.Helper()
 	u, err := url.Parse(authURL)
@@ -180,7 +179,8 @@ func (i *issuer) login(authURL string) (code, state string) {
 	return code, q.Get("state")
 }
 
-// token takes a code once, with the client's secret and the PKCE verifier.
+// token serves the token endpoint. It accepts each code once, and checks the client secret and the
+// PKCE verifier.
 func (i *issuer) token(w http.ResponseWriter, r *http.Request) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -211,13 +211,13 @@ func (i *issuer) token(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// claims are those of a good ID token.
+// claims returns the claims of a valid ID token.
 func (i *issuer) claims(nonce string) claims {
 	now := i.clock.Load().Unix()
 	return claims{"iss": i.url, "sub": "u1", "aud": "grove", "exp": now + 300, "iat": now, "nonce": nonce, "email": "bob@example.com", "groups": []string{"dev", "ops"}}
 }
 
-// with returns claims with some changed; nil takes one away.
+// with returns a copy of c with changes applied. A nil value removes a claim.
 func (c claims) with(changes claims) claims {
 	out := maps.Clone(c)
 	for k, v := range changes {
@@ -230,33 +230,33 @@ func (c claims) with(changes claims) claims {
 	return out
 }
 
-// testMount is a mount of the method that knows the issuer.
+// testMount is a mount together with its fake provider.
 type testMount struct {
 	*enginetest.TestMount
-	i *issuer
-	m *method
+	issuer *issuer
+	method *method
 }
 
 func newTestMount(t *testing.T) *testMount {
 	t.Helper()
 	i := newIssuer(t)
-	m := i.node()
+	m := i.newNode()
 	return &testMount{enginetest.New(t, m), i, m}
 }
 
-// jwks configures the issuer's JWKS URL.
-func (w *testMount) jwks(more values) *testMount {
+// withJWKS configures the issuer's JWKS URL.
+func (w *testMount) withJWKS(more values) *testMount {
 	w.Helper()
-	v := values{"jwks_url": w.i.url + "/keys", "jwks_ca_pem": w.i.ca}
+	v := values{"jwks_url": w.issuer.url + "/keys", "jwks_ca_pem": w.issuer.ca}
 	maps.Copy(v, more)
 	w.Write("config", v)
 	return w
 }
 
-// oidc configures the issuer as the provider, and a role "web".
-func (w *testMount) oidc(config, role values) *testMount {
+// withOIDC configures the issuer as the provider and creates the role "web".
+func (w *testMount) withOIDC(config, role values) *testMount {
 	w.Helper()
-	c := values{"oidc_discovery_url": w.i.url, "oidc_discovery_ca_pem": w.i.ca, "oidc_client_id": "grove", "oidc_client_secret": "s3cret", "default_role": "Web"}
+	c := values{"oidc_discovery_url": w.issuer.url, "oidc_discovery_ca_pem": w.issuer.ca, "oidc_client_id": "grove", "oidc_client_secret": "s3cret", "default_role": "Web"}
 	maps.Copy(c, config)
 	w.Write("config", c)
 	r := values{"user_claim": "email", "allowed_redirect_uris": []string{redirect, "http://localhost:8250/oidc/callback"}, "token_policies": []string{"p"}}
@@ -267,8 +267,8 @@ func (w *testMount) oidc(config, role values) *testMount {
 
 const redirect = "https://grove.example/v1/auth/ci/oidc/callback"
 
-// role makes a role "r" for JWTs.
-func (w *testMount) role(more values) *testMount {
+// withRole creates the JWT role "r".
+func (w *testMount) withRole(more values) *testMount {
 	w.Helper()
 	v := values{"role_type": "jwt", "user_claim": "sub", "bound_audiences": []string{"grove"}}
 	maps.Copy(v, more)
@@ -276,19 +276,19 @@ func (w *testMount) role(more values) *testMount {
 	return w
 }
 
-// claims are those of a good JWT.
+// claims returns the claims of a valid JWT, with changes applied.
 func (w *testMount) claims(changes claims) claims {
 	now := w.Now.Time().Unix()
-	return claims{"iss": w.i.url, "sub": "bob", "aud": "grove", "exp": now + 300, "iat": now}.with(changes)
+	return claims{"iss": w.issuer.url, "sub": "bob", "aud": "grove", "exp": now + 300, "iat": now}.with(changes)
 }
 
-// jwt is a good token with some claims changed.
+// jwt returns a correctly signed token, with changes applied to its claims.
 func (w *testMount) jwt(changes claims) string {
 	return sign(jose.RS256, rsaKey(), "k1", w.claims(changes))
 }
 
-// come logs in with a token.
-func (w *testMount) come(text string) (*engine.Login, error) {
+// login logs in to the role "r" with a JWT.
+func (w *testMount) login(text string) (*engine.Login, error) {
 	w.Helper()
 	rs, err := w.Do(engine.Write, "login", values{"role": "r", "jwt": text})
 	if err != nil {

@@ -13,14 +13,13 @@ import (
 
 func jsonOf(v any) ([]byte, error) { return json.Marshal(v) }
 
-// raw makes a token by hand, as an attacker does.
-func raw(header string, c claims, signature []byte) string {
+// rawToken assembles a token with an arbitrary header and signature.
+func rawToken(header string, c claims, signature []byte) string {
 	e := base64.RawURLEncoding
 	return e.EncodeToString([]byte(header)) + "." + e.EncodeToString(must(jsonOf(c))) + "." + e.EncodeToString(signature)
 }
 
-// TestAlgorithmConfusion: nothing that a token says about itself makes a public key a secret, or a
-// signature unnecessary.
+// No token header can turn a public key into an HMAC secret or disable signature verification.
 func TestAlgorithmConfusion(t *testing.T) {
 	t.Parallel()
 	c := claims{"sub": "admin"}
@@ -35,10 +34,10 @@ func TestAlgorithmConfusion(t *testing.T) {
 		want        string
 	}{
 		{"good", good, allAlgorithms, ""},
-		{"none", raw(`{"alg":"none"}`, c, nil), allAlgorithms, parse},
-		{"None", raw(`{"alg":"None"}`, c, nil), allAlgorithms, parse},
-		{"no algorithm", raw(`{}`, c, nil), allAlgorithms, parse},
-		{"good signature under none", raw(`{"alg":"none"}`, c, []byte(parts[2])), allAlgorithms, parse},
+		{"none", rawToken(`{"alg":"none"}`, c, nil), allAlgorithms, parse},
+		{"None", rawToken(`{"alg":"None"}`, c, nil), allAlgorithms, parse},
+		{"no algorithm", rawToken(`{}`, c, nil), allAlgorithms, parse},
+		{"good signature under none", rawToken(`{"alg":"none"}`, c, []byte(parts[2])), allAlgorithms, parse},
 		{"HS256 with the public key as its secret", sign(jose.HS256, asSecret, "", c), allAlgorithms, parse},
 		{"HS512 likewise", sign(jose.HS512, asSecret, "", c), allAlgorithms, parse},
 		{"RS256 called PS256", strings.Join([]string{base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"PS256"}`)), parts[1], parts[2]}, "."), allAlgorithms, wrong},
@@ -50,7 +49,7 @@ func TestAlgorithmConfusion(t *testing.T) {
 		{"no signature", parts[0] + "." + parts[1] + ".", allAlgorithms, wrong},
 		{"two parts", parts[0] + "." + parts[1], allAlgorithms, parse},
 		{"JSON serialization", `{"payload":"` + parts[1] + `","protected":"` + parts[0] + `","signature":"` + parts[2] + `"}`, allAlgorithms, parse},
-		{"a critical header that nobody knows", raw(`{"alg":"RS256","crit":["x"],"x":1}`, c, []byte("s")), allAlgorithms, ""},
+		{"a critical header that is unknown", rawToken(`{"alg":"RS256","crit":["x"],"x":1}`, c, []byte("s")), allAlgorithms, ""},
 		{"ECDSA", sign(jose.ES256, ecKey(), "", c), allAlgorithms, ""},
 		{"Ed25519", sign(jose.EdDSA, edKey(), "", c), allAlgorithms, ""},
 		{"PS512", sign(jose.PS512, rsaKey(), "", c), allAlgorithms, ""},
@@ -61,7 +60,7 @@ func TestAlgorithmConfusion(t *testing.T) {
 			got, err := verify(t.Context(), keys, tt.token, tt.allowed)
 			if strings.HasPrefix(tt.name, "a critical header") {
 				if err == nil {
-					t.Fatal("a token with an unknown critical header is taken")
+					t.Fatal("a token with an unknown critical header was accepted")
 				}
 				return
 			}
@@ -73,14 +72,13 @@ func TestAlgorithmConfusion(t *testing.T) {
 	}
 }
 
-// withOwnKey is a token that brings the key it is signed with.
+// withOwnKey returns a token that embeds its verification key in the header.
 func withOwnKey(c claims) string {
 	s := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: otherRSA()}, &jose.SignerOptions{EmbedJWK: true}))
 	return must(must(s.Sign(must(jsonOf(c)))).CompactSerialize())
 }
 
-// TestKeySet: of a JWK set only public keys for signatures count, with their own algorithm and
-// name.
+// Only the public signature keys of a JWK set are used, each with its own algorithm and key ID.
 func TestKeySet(t *testing.T) {
 	t.Parallel()
 	set := func(keys ...jose.JSONWebKey) []byte { return must(jsonOf(jose.JSONWebKeySet{Keys: keys})) }
@@ -108,7 +106,7 @@ func TestKeySet(t *testing.T) {
 			t.Errorf("%s of key %q: verified %v, want %v", jws.UnsafePayloadWithoutVerification(), jws.Signatures[0].Header.KeyID, ok, want)
 		}
 	}
-	keys[0].Algorithm = "ES384" // a key says for which algorithm it is
+	keys[0].Algorithm = "ES384" // restrict the key to another algorithm
 	if _, ok := verifyWithKeys(keys, must(jose.ParseSignedCompact(sign(jose.ES256, ecKey(), "ec", claims{}), allAlgorithms))); ok {
 		t.Error("a key is used with another algorithm than its own")
 	}
@@ -135,7 +133,7 @@ func FuzzToken(f *testing.F) {
 	f.Add("a.b.c")
 	f.Fuzz(func(t *testing.T, text string) {
 		if _, err := verify(t.Context(), staticKeys{otherRSA().Public()}, text, allAlgorithms); err == nil {
-			t.Errorf("%q is taken without the key", text)
+			t.Errorf("%q was accepted without the key", text)
 		} else if errors.Is(err, errSignature) && len(text) > maxToken {
 			t.Errorf("a token of %d bytes was verified", len(text))
 		}

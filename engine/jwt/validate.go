@@ -149,7 +149,8 @@ func (t *idTokenValidator) validate(c claims, now time.Time) error {
 	const skew = defaultSkew
 	switch issuer := c.text("iss"); {
 	case issuer == t.issuer:
-	case t.issuer == "https://accounts.google.com" && "https://"+issuer == t.issuer: // Google omits the scheme
+	// Google may omit the scheme.
+	case t.issuer == "https://accounts.google.com" && "https://"+issuer == t.issuer:
 	default:
 		return fmt.Errorf("the ID token was issued by %q, not by %q", issuer, t.issuer)
 	}

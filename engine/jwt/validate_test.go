@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-var parsedTime = time.Unix(1_000_000, 0)
+var testNow = time.Unix(1_000_000, 0)
 
 func wantError(t *testing.T, err error, want string) {
 	t.Helper()
@@ -15,9 +15,9 @@ func wantError(t *testing.T, err error, want string) {
 	}
 }
 
-// TestTimes: at second 1,000,000. The leeways of expiration and not-before only stand in for a time
-// that a token does not name.
-func TestTimes(t *testing.T) {
+// The current time is 1,000,000. The expiration and not-before leeways apply only if the token
+// lacks the corresponding claim.
+func TestTimeClaims(t *testing.T) {
 	t.Parallel()
 	const (
 		expired = "token is expired"
@@ -36,7 +36,7 @@ func TestTimes(t *testing.T) {
 		{"expired, no skew", `{"iat":999000,"exp":999999}`, leeways{Skew: -time.Second}, expired},
 		{"expires now, no skew", `{"iat":999000,"exp":1000000}`, leeways{Skew: -time.Second}, ""},
 		{"expired, long skew", `{"iat":999000,"exp":999800}`, leeways{Skew: 200 * time.Second}, ""},
-		{"expiration leeway is none of a token that says when", `{"iat":999000,"exp":999800}`, leeways{Expiration: time.Hour}, expired},
+		{"expiration leeway does not apply with exp", `{"iat":999000,"exp":999800}`, leeways{Expiration: time.Hour}, expired},
 		{"early within the skew", `{"nbf":1000060,"exp":1000100}`, leeways{}, ""},
 		{"early beyond the skew", `{"nbf":1000061,"exp":1000100}`, leeways{}, early},
 		{"early, no skew", `{"nbf":1000001,"exp":1000100}`, leeways{Skew: -1}, early},
@@ -57,15 +57,15 @@ func TestTimes(t *testing.T) {
 		{"no number", `{"exp":"1000100"}`, leeways{}, "the exp claim is not a number"},
 		{"null", `{"exp":null}`, leeways{}, "the exp claim is not a number"},
 		{"negative", `{"exp":-1}`, leeways{}, "is not a valid time"},
-		{"beyond all times", `{"exp":1e300,"iat":999990}`, leeways{}, "is not a valid time"},
-		{"beyond all numbers", `{"nbf":1e999}`, leeways{}, "is not a valid time"},
-		{"another spelling is none", `{"EXP":1000100,"Iat":1000000}`, leeways{}, "no issued at"},
+		{"after the year 9999", `{"exp":1e300,"iat":999990}`, leeways{}, "is not a valid time"},
+		{"float overflow", `{"nbf":1e999}`, leeways{}, "is not a valid time"},
+		{"names are case-sensitive", `{"EXP":1000100,"Iat":1000000}`, leeways{}, "no issued at"},
 	} {
-		t.Run(c.name, func(t *testing.T) { wantError(t, c.l.validate(parsed(t, c.claims), parsedTime), c.want) })
+		t.Run(c.name, func(t *testing.T) { wantError(t, c.l.validate(mustParseClaims(t, c.claims), testNow), c.want) })
 	}
 }
 
-func TestExpectJWT(t *testing.T) {
+func TestValidateJWT(t *testing.T) {
 	t.Parallel()
 	const times = `"iat":1000000,"exp":1000100`
 	for _, c := range []struct {
@@ -88,11 +88,11 @@ func TestExpectJWT(t *testing.T) {
 		{`{"aud":["a",7],` + times + `}`, "", bounds{Audiences: []string{"a"}}, "not a string or list of strings"},
 	} {
 		r := role{Bounds: c.bounds}
-		wantError(t, r.validateJWT(parsed(t, c.claims), c.issuer, parsedTime), c.want)
+		wantError(t, r.validateJWT(mustParseClaims(t, c.claims), c.issuer, testNow), c.want)
 	}
 }
 
-func TestExpectIDToken(t *testing.T) {
+func TestValidateIDToken(t *testing.T) {
 	t.Parallel()
 	good := claims{"iss": "https://i", "sub": "s", "aud": "c", "nonce": "n"}
 	for _, c := range []struct {
@@ -114,7 +114,7 @@ func TestExpectIDToken(t *testing.T) {
 		{"other audience", claims{"aud": "d"}, idTokenValidator{}, "is not for the client"},
 		{"other audience, for the client", claims{"aud": "d", "azp": "c"}, idTokenValidator{}, ""},
 		{"other party", claims{"azp": "d"}, idTokenValidator{}, "another party"},
-		{"a party that is no text", claims{"azp": 7}, idTokenValidator{}, "another party"},
+		{"azp is not a string", claims{"azp": 7}, idTokenValidator{}, "another party"},
 		{"several audiences", claims{"aud": []any{"c", "d"}, "azp": "c"}, idTokenValidator{}, ""},
 		{"several audiences, no party", claims{"aud": []any{"c", "d"}}, idTokenValidator{}, "needs an azp"},
 		{"several others", claims{"aud": []any{"d", "e"}, "azp": "c"}, idTokenValidator{}, "not among the"},
@@ -124,7 +124,7 @@ func TestExpectIDToken(t *testing.T) {
 		{"never expires", claims{"exp": nil}, idTokenValidator{}, "no exp claim"},
 		{"recent", claims{"auth_time": 999900}, idTokenValidator{maxAge: 100 * time.Second}, ""},
 		{"long ago", claims{"auth_time": 999800}, idTokenValidator{maxAge: 100 * time.Second}, "more than 1m40s ago"},
-		{"nobody knows when", nil, idTokenValidator{maxAge: 100 * time.Second}, "no auth_time"},
+		{"missing auth_time", nil, idTokenValidator{maxAge: 100 * time.Second}, "no auth_time"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			all := good.with(claims{"iat": 1000000, "exp": 1000100}).with(c.changes)
@@ -133,7 +133,7 @@ func TestExpectIDToken(t *testing.T) {
 			if want.issuer == "" {
 				want.issuer = "https://i"
 			}
-			wantError(t, want.validate(parsed(t, string(must(jsonOf(all)))), parsedTime), c.err)
+			wantError(t, want.validate(mustParseClaims(t, string(must(jsonOf(all)))), testNow), c.err)
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -21,7 +22,7 @@ import (
 
 type values = engine.Values
 
-// testMount is a mount for a cluster.
+// testMount is a mount together with a fake Kubernetes API.
 type testMount struct {
 	*enginetest.TestMount
 	cluster *testservices.Kubernetes
@@ -34,9 +35,7 @@ func newTestMount(t *testing.T, config values) *testMount {
 	m.accountDir, m.servers.Timeout = t.TempDir(), time.Minute // for a busy machine
 	w := &testMount{enginetest.New(t, m), testservices.NewKubernetes(t)}
 	v := values{"kubernetes_host": w.cluster.URL, "kubernetes_ca_cert": w.cluster.CA, "token_reviewer_jwt": testservices.Reviewer}
-	for name, x := range config {
-		v[name] = x
-	}
+	maps.Copy(v, config)
 	w.Write("config", v)
 	w.Write("role/web", values{
 		"bound_service_account_names": []string{"web-*", "ops"}, "bound_service_account_namespaces": []string{"prod", "stage-*"}, "audience": "grove",
@@ -49,8 +48,8 @@ var web = testservices.Account{Namespace: "prod", Name: "web-1", UID: "u-1", Aud
 
 func (w *testMount) issue(a testservices.Account) string { return w.cluster.Issue(a, w.Now.Time()) }
 
-// forbidden wants the one answer to all that is wrong.
-func (w *testMount) forbidden(role, jwt string) {
+// wantForbidden asserts that a login fails with the generic 403.
+func (w *testMount) wantForbidden(role, jwt string) {
 	w.Helper()
 	if _, err := w.Do(engine.Write, "login", values{"role": role, "jwt": jwt}); !errors.Is(err, engine.ErrForbidden) {
 		w.Errorf("role %q: got %v, want %v", role, err, engine.ErrForbidden)
@@ -79,9 +78,8 @@ func TestLogin(t *testing.T) {
 	w.Refused(fsm.Invalid, "missing jwt", engine.Write, "login", values{"role": "web"})
 }
 
-// TestWhateverIsWrongIsForbidden: and a token of a known role costs the cluster as many questions
-// as one of a role that is not there.
-func TestWhateverIsWrongIsForbidden(t *testing.T) {
+// Every invalid login gets the same 403. Known and unknown roles cause the same number of reviews.
+func TestInvalidLoginsAreForbidden(t *testing.T) {
 	w := newTestMount(t, nil)
 	now := w.Now.Time()
 	good := w.issue(web)
@@ -92,75 +90,74 @@ func TestWhateverIsWrongIsForbidden(t *testing.T) {
 	}
 	expired := testservices.Claims(web, now.Add(-2*time.Hour))
 	for name, tt := range map[string]struct{ role, jwt string }{
-		"no such role":     {"none", good},
-		"a role's path":    {"web/../web", good},
-		"never issued":     {"web", w.cluster.Sign(testservices.Claims(web, now))},
-		"wrong name":       {"web", with(func(a *testservices.Account) { a.Name = "db" })},
-		"wrong namespace":  {"web", with(func(a *testservices.Account) { a.Namespace = "dev" })},
-		"wrong audience":   {"web", with(func(a *testservices.Account) { a.Audience = "other" })},
-		"audience of none": {"none", with(func(a *testservices.Account) { a.Audience = "other" })},
+		"no such role":                    {"none", good},
+		"a role's path":                   {"web/../web", good},
+		"never issued":                    {"web", w.cluster.Sign(testservices.Claims(web, now))},
+		"wrong name":                      {"web", with(func(a *testservices.Account) { a.Name = "db" })},
+		"wrong namespace":                 {"web", with(func(a *testservices.Account) { a.Namespace = "dev" })},
+		"wrong audience":                  {"web", with(func(a *testservices.Account) { a.Audience = "other" })},
+		"wrong audience and unknown role": {"none", with(func(a *testservices.Account) { a.Audience = "other" })},
 	} {
 		before := w.cluster.Calls()
-		w.forbidden(tt.role, tt.jwt)
+		w.wantForbidden(tt.role, tt.jwt)
 		if n := w.cluster.Calls() - before; n != 1 {
 			t.Errorf("%s: the cluster was asked %d times, want once", name, n)
 		}
 	}
 	asked := w.cluster.Calls()
 	for _, jwt := range []string{"no token", "a.b.c", strings.Repeat("x", maxToken+1), w.cluster.Sign(expired), w.cluster.Sign(map[string]any{"sub": "me"})} {
-		w.forbidden("web", jwt)
-		w.forbidden("none", jwt)
+		w.wantForbidden("web", jwt)
+		w.wantForbidden("none", jwt)
 	}
 	if w.cluster.Calls() != asked {
-		t.Error("the cluster was asked about what is no token of a service account")
+		t.Error("a malformed or expired token was sent for review")
 	}
 	w.Write("role/web", values{"token_bound_cidrs": []string{"198.51.100.0/24"}})
-	w.forbidden("web", good)
+	w.wantForbidden("web", good)
 	w.From = "198.51.100.3:1"
 	w.Login(values{"role": "web", "jwt": good})
 	w.cluster.Delete(web)
-	w.forbidden("web", good)
+	w.wantForbidden("web", good)
 }
 
-// TestUnsignedClaimsProveNothing: who says to be another account than the one that the cluster
-// names is refused.
-func TestUnsignedClaimsProveNothing(t *testing.T) {
+// A token is rejected if its claims do not match the result of the review.
+func TestClaimsMustMatchReview(t *testing.T) {
 	w := newTestMount(t, nil)
 	text := w.issue(web)
 	grove := []string{"grove"}
-	for _, of := range []string{"system:serviceaccount:prod:web-2", "system:node:web-1", "web-1", "system:serviceaccount:stage-1:web-1"} {
-		w.cluster.Break(reviewed(of, "u-1", grove))
-		w.forbidden("web", text)
+	for _, username := range []string{"system:serviceaccount:prod:web-2", "system:node:web-1", "web-1", "system:serviceaccount:stage-1:web-1"} {
+		w.cluster.Break(reviewAs(username, "u-1", grove))
+		w.wantForbidden("web", text)
 	}
-	w.cluster.Break(reviewed("system:serviceaccount:prod:web-1", "u-2", grove))
-	w.forbidden("web", text)
-	w.cluster.Break(reviewed("system:serviceaccount:prod:web-1", "u-1", []string{"another audience"}))
-	w.forbidden("web", text)
-	w.cluster.Break(answered(false, "system:serviceaccount:prod:web-1", "u-1", grove))
-	w.forbidden("web", text)
-	// nobody says that it is for Grove
-	w.cluster.Break(reviewed("system:serviceaccount:prod:web-1", "u-1", nil))
-	w.forbidden("web", text)
-	w.cluster.Break(reviewed("system:serviceaccount:prod:web-1", "u-1", grove))
+	w.cluster.Break(reviewAs("system:serviceaccount:prod:web-1", "u-2", grove))
+	w.wantForbidden("web", text)
+	w.cluster.Break(reviewAs("system:serviceaccount:prod:web-1", "u-1", []string{"another audience"}))
+	w.wantForbidden("web", text)
+	w.cluster.Break(reviewHandler(false, "system:serviceaccount:prod:web-1", "u-1", grove))
+	w.wantForbidden("web", text)
+	// The review confirms no audience.
+	w.cluster.Break(reviewAs("system:serviceaccount:prod:web-1", "u-1", nil))
+	w.wantForbidden("web", text)
+	w.cluster.Break(reviewAs("system:serviceaccount:prod:web-1", "u-1", grove))
 	w.Login(values{"role": "web", "jwt": text})
-	abroad := web
-	abroad.Audience = "other"
-	w.forbidden("web", w.issue(abroad))
+	otherAudience := web
+	otherAudience.Audience = "other"
+	w.wantForbidden("web", w.issue(otherAudience))
 }
 
-// reviewed answers every review with the same user.
-func reviewed(username, uid string, audiences []string) http.HandlerFunc {
-	return answered(true, username, uid, audiences)
+// reviewAs returns a handler that authenticates every token as the given user.
+func reviewAs(username, uid string, audiences []string) http.HandlerFunc {
+	return reviewHandler(true, username, uid, audiences)
 }
 
-func answered(authenticated bool, username, uid string, audiences []string) http.HandlerFunc {
+func reviewHandler(authenticated bool, username, uid string, audiences []string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		status := map[string]any{"authenticated": authenticated, "user": map[string]string{"username": username, "uid": uid}, "audiences": audiences}
 		json.NewEncoder(w).Encode(map[string]any{"kind": "TokenReview", "status": status})
 	}
 }
 
-func TestKeysOfTheCluster(t *testing.T) {
+func TestPEMKeys(t *testing.T) {
 	other := testservices.NewKubernetes(t)
 	w := newTestMount(t, nil)
 	configure := func(keys ...string) {
@@ -171,8 +168,8 @@ func TestKeysOfTheCluster(t *testing.T) {
 	w.Login(values{"role": "web", "jwt": good})
 	configure(other.PublicKey())
 	asked := w.cluster.Calls()
-	w.forbidden("web", good)
-	w.forbidden("none", good)
+	w.wantForbidden("web", good)
+	w.wantForbidden("none", good)
 	if w.cluster.Calls() != asked {
 		t.Error("the cluster was asked about a token that none of the keys has signed")
 	}
@@ -180,7 +177,7 @@ func TestKeysOfTheCluster(t *testing.T) {
 
 func TestIssuer(t *testing.T) {
 	w := newTestMount(t, values{"disable_iss_validation": false})
-	w.forbidden("web", w.issue(web))
+	w.wantForbidden("web", w.issue(web))
 	w.Write("role/any", values{"bound_service_account_names": []string{"*"}, "bound_service_account_namespaces": []string{"*"}})
 	old := web
 	old.Audience = ""
@@ -194,12 +191,13 @@ func TestIssuer(t *testing.T) {
 	w.Login(values{"role": "web", "jwt": w.issue(web)})
 }
 
-// TestWhoReviews: the configured token, else that of the pod, else the token itself.
-func TestWhoReviews(t *testing.T) {
+// A review is authorized by token_reviewer_jwt, else by the pod's token, else by the client's
+// token.
+func TestReviewerPrecedence(t *testing.T) {
 	w := newTestMount(t, values{"token_reviewer_jwt": ""})
 	text := w.issue(web)
 	w.Login(values{"role": "web", "jwt": text})
-	w.forbidden("web", w.cluster.Sign(testservices.Claims(web, w.Now.Time())))
+	w.wantForbidden("web", w.cluster.Sign(testservices.Claims(web, w.Now.Time())))
 	accountDir := w.Method.(*method).accountDir
 	put := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(accountDir, name), []byte(text), 0o600); err != nil {
@@ -216,11 +214,11 @@ func TestWhoReviews(t *testing.T) {
 		return got
 	}
 	if got := bearer(); got != "Bearer "+text {
-		t.Errorf("without a reviewer, %q asks", got)
+		t.Errorf("without a reviewer: got Authorization %q", got)
 	}
 	w.Write("config", values{"kubernetes_host": w.cluster.URL, "kubernetes_ca_cert": w.cluster.CA, "token_reviewer_jwt": testservices.Reviewer})
 	if got := bearer(); got != "Bearer "+testservices.Reviewer {
-		t.Errorf("with a reviewer, %q asks", got)
+		t.Errorf("with a reviewer: got Authorization %q", got)
 	}
 	w.Write("config", values{"kubernetes_host": w.cluster.URL, "kubernetes_ca_cert": w.cluster.CA})
 	put("token", "not.the.reviewers\n")
@@ -236,8 +234,8 @@ func TestWhoReviews(t *testing.T) {
 	w.Refused(fsm.Unavailable, "no certificate in PEM form", engine.Write, "login", values{"role": "web", "jwt": text})
 }
 
-// TestClusterFails: a cluster that does not work is a 503 that says how, for every role, and tells
-// no secret.
+// A failure of the Kubernetes API yields a 503 for any role. The error names the kind of failure
+// and leaks no secret.
 func TestClusterFails(t *testing.T) {
 	w := newTestMount(t, nil)
 	text := w.issue(web)
@@ -255,7 +253,7 @@ func TestClusterFails(t *testing.T) {
 			cancel()
 			w.Fails(fsm.Unavailable, f.Text, err)
 			if err != nil && (strings.Contains(err.Error(), "s3cret") || strings.Contains(err.Error(), text) || strings.Contains(err.Error(), testservices.Reviewer)) {
-				t.Errorf("%s: %v tells too much", name, err)
+				t.Errorf("%s: %v leaks internal details", name, err)
 			}
 		}
 	}
@@ -290,7 +288,7 @@ func TestConfig(t *testing.T) {
 		w.Refused(fsm.Invalid, text, engine.Write, "config", v)
 	}
 	w.Write("config", values{"kubernetes_host": "10.0.0.1:6443"})
-	w.Is(w.Must(engine.Read, "config", nil), "token_reviewer_jwt_set", false) // a write replaces
+	w.Is(w.Must(engine.Read, "config", nil), "token_reviewer_jwt_set", false) // omitted, so cleared
 	w.Sealer = nil
 	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "config", values{"kubernetes_host": "x", "token_reviewer_jwt": "t"})
 
@@ -337,11 +335,11 @@ func TestRoles(t *testing.T) {
 		w.Refused(fsm.Invalid, tt.text, engine.Write, "role/"+tt.role, tt.v)
 	}
 	if !roleExists(w.Request(engine.Write, "", values{"name": "WEB"})) || roleExists(w.Request(engine.Write, "", values{"name": "new"})) {
-		t.Error("a role is not there that should be, or the other way round")
+		t.Error("roleExists: want true for WEB and false for new")
 	}
 	l := w.Login(values{"role": "web", "jwt": w.issue(web)})
-	if terms, err := w.Renew(l); err != nil || terms.TTL != time.Minute {
-		t.Errorf("renewed by %+v %v", terms, err)
+	if ttls, err := w.Renew(l); err != nil || ttls.TTL != time.Minute {
+		t.Errorf("renewal: got %+v %v", ttls, err)
 	}
 	w.Must(engine.Delete, "role/web", nil)
 	w.Refused(fsm.NotFound, "", engine.Read, "role/web", nil)

@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// TestNamespaceSelector: the labels that a namespace has now decide, besides the names that the
-// role lists.
+// A role allows the namespaces that it lists, and those with current labels that match its
+// selector.
 func TestNamespaceSelector(t *testing.T) {
 	w := newTestMount(t, nil)
 	const selector = `{"matchLabels": {"env": "dev", "team": "a"}}`
@@ -23,28 +23,28 @@ func TestNamespaceSelector(t *testing.T) {
 		w.Login(values{"role": "web", "jwt": w.issue(account)})
 	}
 
-	w.forbidden("web", jwt) // there is no such namespace
+	w.wantForbidden("web", jwt) // there is no such namespace
 	w.cluster.Label("dev", map[string]string{"env": "dev"})
-	w.forbidden("web", jwt)
+	w.wantForbidden("web", jwt)
 	w.cluster.Label("dev", nil)
-	w.forbidden("web", jwt)
+	w.wantForbidden("web", jwt)
 	w.cluster.Label("dev", map[string]string{"env": "dev", "team": "a", "more": "x"})
 	login(dev)
 	login(web) // by the name of the namespace
 
 	w.Write("role/web", values{"bound_service_account_namespaces": []string{}, "bound_service_account_namespace_selector": "matchLabels:\n  env: dev\n"})
 	login(dev)
-	w.forbidden("web", w.issue(web))
-	// all that exist, as in Kubernetes
+	w.wantForbidden("web", w.issue(web))
+	// As in Kubernetes, an empty selector matches every existing namespace.
 	w.Write("role/web", values{"bound_service_account_namespace_selector": "{}"})
 	login(dev)
-	w.forbidden("web", w.issue(web))
+	w.wantForbidden("web", w.issue(web))
 
-	// Only an account that fits otherwise costs the cluster a second question.
+	// Labels are fetched only for an account that passes all other checks.
 	other := dev
 	other.Name = "db"
 	text, before := w.issue(other), w.cluster.Calls()
-	w.forbidden("web", text)
+	w.wantForbidden("web", text)
 	if n := w.cluster.Calls() - before; n != 1 {
 		t.Errorf("the cluster was asked %d times, want once", n)
 	}

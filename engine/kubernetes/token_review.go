@@ -25,9 +25,10 @@ type reviewSpec struct {
 }
 
 type reviewStatus struct {
-	Authenticated bool     `json:"authenticated"`
-	Audiences     []string `json:"audiences,omitempty"` // a subset of the request's, or the API's default
-	User          struct {
+	Authenticated bool `json:"authenticated"`
+	// Audiences is a subset of the requested audiences, or the API's own if none were requested.
+	Audiences []string `json:"audiences,omitempty"`
+	User      struct {
 		Username string `json:"username"`
 		UID      string `json:"uid"`
 	} `json:"user,omitzero"`

@@ -14,7 +14,7 @@ import (
 
 func TestConfig(t *testing.T) {
 	w := enginetest.New(t, New())
-	data := w.Must(engine.Read, "config", nil) // of a mount that says nothing
+	data := w.Must(engine.Read, "config", nil) // the defaults
 	for name, want := range map[string]any{
 		"url": "ldap://127.0.0.1", "userattr": "cn", "userfilter": defaultUserFilter, "groupfilter": defaultGroupFilter, "groupattr": "cn", "tls_min_version": "tls12", "tls_max_version": "tls12",
 		"deny_null_bind": true, "use_token_groups": false, "request_timeout": int64(90), "connection_timeout": int64(30), "dereference_aliases": "never", "max_page_size": int64(0),
@@ -23,7 +23,7 @@ func TestConfig(t *testing.T) {
 		w.Is(data, name, want)
 	}
 	w.Write("config", values{"url": "LDAPS://A.org,ldap://b.org:1389", "binddn": "cn=X", "bindpass": "s3cret", "userattr": "sAMAccountName", "request_timeout": time.Minute})
-	w.Write("config", values{"starttls": true, "token_ttl": time.Minute}) // what is not sent stays
+	w.Write("config", values{"starttls": true, "token_ttl": time.Minute}) // omitted fields are kept
 	data = w.Must(engine.Read, "config", nil)
 	for name, want := range map[string]any{
 		"url": "ldaps://a.org,ldap://b.org:1389", "binddn": "cn=X", "userattr": "samaccountname", "request_timeout": int64(60), "starttls": true, "token_ttl": int64(60),
@@ -77,7 +77,7 @@ func TestConfigWarns(t *testing.T) {
 	w := enginetest.New(t, New())
 	for _, tt := range []struct {
 		config values
-		want   []string // a part of each
+		want   []string // a substring of each warning
 	}{
 		{nil, []string{"in clear text"}},
 		{values{"starttls": true}, nil},

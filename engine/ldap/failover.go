@@ -87,16 +87,16 @@ func (m *method) serverAt(a address) *server {
 
 // failoverOrder returns the servers in the order to try them: recently failed servers come last.
 func (m *method) failoverOrder(all []address) []*server {
-	var good, bad []*server
+	var healthy, failed []*server
 	now := time.Now().UnixNano()
 	for _, a := range all {
 		if s := m.serverAt(a); s.recentlyFailed(now) {
-			bad = append(bad, s)
+			failed = append(failed, s)
 		} else {
-			good = append(good, s)
+			healthy = append(healthy, s)
 		}
 	}
-	return append(good, bad...)
+	return append(healthy, failed...)
 }
 
 // recentlyFailed reports whether the server is in backoff. When the backoff ends, one caller gets
@@ -115,20 +115,20 @@ func (m *method) withFailover(ctx context.Context, d *directory, f func(*session
 	}
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	var bad *serverError
+	var serverErr *serverError
 	for i, s := range m.failoverOrder(all) {
 		err := s.withSession(ctx, d, len(all)-i, f)
-		if !errors.As(err, &bad) {
+		if !errors.As(err, &serverErr) {
 			return err
 		}
-		if !bad.failover || ctx.Err() != nil {
+		if !serverErr.failover || ctx.Err() != nil {
 			break
 		}
 	}
-	if len(all) > 1 && bad.failover {
-		return engine.Unreachable("none of the %d LDAP servers is available: the last one %s", len(all), bad.text)
+	if len(all) > 1 && serverErr.failover {
+		return engine.Unreachable("none of the %d LDAP servers is available: the last one %s", len(all), serverErr.text)
 	}
-	return engine.Unreachable("the LDAP server %s", bad.text)
+	return engine.Unreachable("the LDAP server %s", serverErr.text)
 }
 
 // withSession connects to the server and runs f. The timeout is the remaining time divided by
@@ -152,8 +152,8 @@ func (s *server) withSession(ctx context.Context, d *directory, servers int, f f
 		err = f(session)
 		session.conn.Close() // an error cannot change the result
 	}
-	var bad *serverError
-	if errors.As(err, &bad) && bad.failover {
+	var serverErr *serverError
+	if errors.As(err, &serverErr) && serverErr.failover {
 		s.backoffUntil.Store(time.Now().Add(failureBackoff).UnixNano())
 	} else {
 		s.backoffUntil.Store(0)

@@ -2,6 +2,7 @@ package ldap
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ import (
 
 type values = engine.Values
 
-// testMount is a mount for a directory that knows amy, who is a developer.
+// testMount is a mount with a fake directory that contains the user amy in the group Devs.
 type testMount struct {
 	*enginetest.TestMount
 	dir *testservices.LDAP
@@ -40,9 +41,7 @@ func newTestMount(t *testing.T, config values) *testMount {
 	w.dir.Find("(uid=Amy)", person(amy, "amy"))
 	w.dir.Find("(|(memberUid=amy)(member="+amy+")(uniqueMember="+amy+"))", group("Devs"), group("Site/Reliability"), group("unheard of"))
 	v := values{"url": w.dir.URL, "userdn": "ou=people,dc=x", "userattr": "UID", "groupdn": "ou=groups,dc=x", "binddn": account, "bindpass": "readers"}
-	for name, x := range config {
-		v[name] = x
-	}
+	maps.Copy(v, config)
 	w.Write("config", v)
 	w.Write("groups/devs", values{"policies": []string{"Dev", "all"}})
 	w.Write("groups/site/reliability", values{"policies": []string{"sre"}})
@@ -65,18 +64,18 @@ func (w *testMount) login(name, password string) (*engine.Response, error) {
 	return w.Do(engine.Write, "login/"+name, values{"password": password})
 }
 
-// in is a login that succeeds.
-func (w *testMount) in(name, password string) *engine.Login {
+// mustLogin fails the test unless the login succeeds.
+func (w *testMount) mustLogin(name, password string) *engine.Login {
 	w.Helper()
 	rs, err := w.login(name, password)
 	if err != nil {
-		w.Fatalf("%s does not get in: %v", name, err)
+		w.Fatalf("login of %s failed: %v", name, err)
 	}
 	return rs.Login
 }
 
-// denied wants the one answer to all that is not right, counted by a name.
-func (w *testMount) denied(name, password, lockoutName string) {
+// wantDenied asserts that a login gets the generic error and counts against lockoutName.
+func (w *testMount) wantDenied(name, password, lockoutName string) {
 	w.Helper()
 	_, err := w.login(name, password)
 	var d *engine.Denied
@@ -85,7 +84,7 @@ func (w *testMount) denied(name, password, lockoutName string) {
 	}
 }
 
-func (w *testMount) asked(want ...string) {
+func (w *testMount) wantOperations(want ...string) {
 	w.Helper()
 	if got := w.dir.Asked(); !slices.Equal(got, want) {
 		w.Errorf("the directory was asked\n%q, want\n%q", got, want)
@@ -94,7 +93,7 @@ func (w *testMount) asked(want ...string) {
 
 func TestLogin(t *testing.T) {
 	w := newTestMount(t, values{"token_policies": []string{"everybody"}, "token_ttl": time.Minute})
-	l := w.in("Amy", "amys")
+	l := w.mustLogin("Amy", "amys")
 	if l.Alias != "amy" || l.CountedAs != "amy" || l.DisplayName != "Amy" || l.TTL != time.Minute || l.Metadata["username"] != "Amy" || l.NotRenewable {
 		t.Errorf("logged in as %+v", l)
 	}
@@ -102,39 +101,39 @@ func TestLogin(t *testing.T) {
 		t.Error("the password is kept")
 	}
 	search := "search ou=groups,dc=x (|(memberUid=Amy)(member=" + amy + ")(uniqueMember=" + amy + "))"
-	w.asked("bind "+account, "search ou=people,dc=x (uid=Amy)", "bind "+amy, "bind "+account, search)
-	// memberUid minds the case
+	w.wantOperations("bind "+account, "search ou=people,dc=x (uid=Amy)", "bind "+amy, "bind "+account, search)
+	// memberUid is case-sensitive, so "Amy" has no groups.
 	if want := []string{"amy", "everybody"}; !slices.Equal(l.Policies, want) {
 		t.Errorf("policies %v, want %v", l.Policies, want)
 	}
 	w.Write("users/AMY", values{"policies": []string{"amy"}, "groups": []string{"Admins"}})
-	if l, want := w.in("amy", "amys"), []string{"admin", "all", "amy", "dev", "everybody", "sre"}; !slices.Equal(l.Policies, want) {
+	if l, want := w.mustLogin("amy", "amys"), []string{"admin", "all", "amy", "dev", "everybody", "sre"}; !slices.Equal(l.Policies, want) {
 		t.Errorf("policies %v, want %v", l.Policies, want)
 	}
 	w.Write("config", values{"username_as_alias": true, "token_bound_cidrs": []string{"198.51.100.0/24"}})
 	if _, err := w.login("amy", "amys"); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("from somewhere else: %v", err)
+		t.Errorf("login from outside the bound CIDRs: %v", err)
 	}
 	w.From = "198.51.100.7:1"
-	if l := w.in("Amy", "amys"); l.Alias != "amy" {
+	if l := w.mustLogin("Amy", "amys"); l.Alias != "amy" {
 		t.Errorf("the alias is %q", l.Alias)
 	}
 }
 
-// TestWaysToFind: who is asked for what, in each way to find a user.
-func TestWaysToFind(t *testing.T) {
+// TestUserLookupModes checks the LDAP operations of each way to find a user.
+func TestUserLookupModes(t *testing.T) {
 	for name, tt := range map[string]struct {
-		config    values
-		dn        string
-		alias     string
-		renewable bool
-		asked     []string
+		config     values
+		dn         string
+		alias      string
+		renewable  bool
+		operations []string
 	}{
 		"DN": {values{"binddn": "", "bindpass": ""}, amy, amy, false, []string{"bind " + amy, "search ou=groups,dc=x (cn=*)"}},
-		"searched by nobody": {values{"binddn": "", "bindpass": "", "discoverdn": true}, amy, "amy", false, []string{
+		"anonymous user search": {values{"binddn": "", "bindpass": "", "discoverdn": true}, amy, "amy", false, []string{
 			"search ou=people,dc=x (uid=amy)", "bind " + amy, "search ou=groups,dc=x (cn=*)",
 		}},
-		"all searched by nobody": {values{"binddn": "", "bindpass": "", "discoverdn": true, "anonymous_group_search": true}, amy, "amy", true, []string{
+		"anonymous user and group search": {values{"binddn": "", "bindpass": "", "discoverdn": true, "anonymous_group_search": true}, amy, "amy", true, []string{
 			"search ou=people,dc=x (uid=amy)", "bind " + amy, "bind ", "search ou=groups,dc=x (cn=*)",
 		}},
 		"name with a domain": {values{"binddn": "", "bindpass": "", "upndomain": "x.org"}, "amy@x.org", "amy@x.org", false, []string{
@@ -150,20 +149,20 @@ func TestWaysToFind(t *testing.T) {
 			w := newTestMount(t, tt.config)
 			w.dir.Find("(userPrincipalName=amy@x.org)", person(amy, "amy"))
 			w.dir.Put(tt.dn, "amys")
-			if l := w.in("amy", "amys"); l.Alias != tt.alias || l.NotRenewable == tt.renewable {
+			if l := w.mustLogin("amy", "amys"); l.Alias != tt.alias || l.NotRenewable == tt.renewable {
 				t.Errorf("logged in as %+v", l)
 			}
-			w.asked(tt.asked...)
-			w.denied("amy", "no", "amy")
+			w.wantOperations(tt.operations...)
+			w.wantDenied("amy", "no", "amy")
 		})
 	}
 	w := newTestMount(t, values{"binddn": "", "userdn": ""})
 	w.Refused(fsm.Invalid, "does not say how to find users", engine.Write, "login/amy", values{"password": "amys"})
-	w.asked()
+	w.wantOperations()
 }
 
-// TestRefusalsAreAlike: in answer, questions and time, whether the directory knows a user or not.
-func TestRefusalsAreAlike(t *testing.T) {
+// Failed logins of known and unknown users have the same response, LDAP operations and delay.
+func TestFailedLoginsAreIndistinguishable(t *testing.T) {
 	w := newTestMount(t, nil)
 	const slow = 60 * time.Millisecond
 	w.dir.Slow(slow)
@@ -171,33 +170,33 @@ func TestRefusalsAreAlike(t *testing.T) {
 	for _, tt := range []struct{ name, filter, bind string }{{"eve", "eve", dummyDN}, {"amy", "amy", amy}, {"eve", "eve", dummyDN}, {"twin", "twin", dummyDN}, {"a*)(b", `a\2a\29\28b`, dummyDN}} {
 		w.dir.Asked()
 		start := time.Now()
-		w.denied(tt.name, "no", tt.name)
-		if took := time.Since(start); took < 2*slow { // the account, and the user
+		w.wantDenied(tt.name, "no", tt.name)
+		if took := time.Since(start); took < 2*slow { // two binds: search account and user
 			t.Errorf("%s: refused after %s, want at least %s", tt.name, took, 2*slow)
 		}
-		w.asked("bind "+account, "search ou=people,dc=x (uid="+tt.filter+")", "bind "+tt.bind)
+		w.wantOperations("bind "+account, "search ou=people,dc=x (uid="+tt.filter+")", "bind "+tt.bind)
 	}
 	w.dir.Asked()
 	for _, password := range []string{"", "\x00amys"} {
 		w.Refused(fsm.Invalid, "password cannot be of zero length", engine.Write, "login/amy", values{"password": password})
 	}
-	w.denied(strings.Repeat("x", maxName+1), "amys", "")
-	w.denied("\u00ad", "amys", "")
+	w.wantDenied(strings.Repeat("x", maxName+1), "amys", "")
+	w.wantDenied("\u00ad", "amys", "")
 	w.Locked["amy"] = true
 	if _, err := w.login("A\u00admy ", "amys"); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("who is locked out gets %v", err)
+		t.Errorf("locked-out user: got %v, want permission denied", err)
 	}
-	w.asked()
+	w.wantOperations()
 }
 
-func TestFold(t *testing.T) {
+func TestFoldName(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{
 		"Bob": "bob", " bob\t ": "bob", "b\u00adob": "bob", "ｂｏｂ": "bob", "Zoë": "zoe", "zoe\u0308": "zoe", "STRASSE": "strasse", "Straße": "strasse", "a  b": "a b", "a\u00a0b": "a b",
 		"\u200b": "", "bob@x.org": "bob@x.org", `X\bob`: `x\bob`, "İ": "i", "b\x00ob": "bob",
 	} {
 		if got := foldName(name); got != want {
-			t.Errorf("fold(%q): %q, want %q", name, got, want)
+			t.Errorf("foldName(%q): %q, want %q", name, got, want)
 		}
 	}
 	if n := len(foldName(strings.Repeat("\ufdfa", maxName/3))); n > lockout.MaxAlias || n < lockout.MaxAlias-4 {
@@ -207,11 +206,11 @@ func TestFold(t *testing.T) {
 
 func TestRenew(t *testing.T) {
 	w := newTestMount(t, nil)
-	l := w.in("amy", "amys")
-	w.dir.Put(amy, "another") // the password is not kept
+	l := w.mustLogin("amy", "amys")
+	w.dir.Put(amy, "another") // a renewal does not use the password
 	w.Write("config", values{"token_ttl": time.Minute, "token_max_ttl": time.Hour})
-	if terms, err := w.Renew(l); err != nil || terms.TTL != time.Minute || terms.MaxTTL != time.Hour {
-		t.Errorf("renewed by %+v %v", terms, err)
+	if ttls, err := w.Renew(l); err != nil || ttls.TTL != time.Minute || ttls.MaxTTL != time.Hour {
+		t.Errorf("renewal: got %+v %v", ttls, err)
 	}
 	w.dir.Find("(|(memberUid=amy)(member=" + amy + ")(uniqueMember=" + amy + "))")
 	_, err := w.Renew(l)
@@ -250,7 +249,7 @@ func TestMaps(t *testing.T) {
 	w.Refused(fsm.Invalid, "characters other than spaces", engine.Write, "users/ ", nil)
 	w.Write("config", values{"case_sensitive_names": true})
 	w.Write("groups/Devs", values{"policies": []string{"upper"}})
-	if l := w.in("amy", "amys"); !slices.Equal(l.Policies, []string{"amy", "upper"}) {
+	if l := w.mustLogin("amy", "amys"); !slices.Equal(l.Policies, []string{"amy", "upper"}) {
 		t.Errorf("policies %v, want those of the group in its own case", l.Policies)
 	}
 }

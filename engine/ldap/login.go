@@ -37,7 +37,8 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	name, password := rq.Text("username"), rq.Text("password")
 	lockoutName := foldName(name[:min(len(name), maxName)])
 	switch {
-	case password == "" || strings.Contains(password, "\x00"): // some servers stop at NUL and accept an empty password
+	// Some servers cut the password at a NUL byte, and accept a bind with an empty password.
+	case password == "" || strings.Contains(password, "\x00"):
 		return nil, engine.Invalid("password cannot be of zero length when passwordless binds are being denied")
 	case lockoutName == "" || len(name) > maxName:
 		return nil, &engine.Denied{Text: bindFailed}

@@ -1,6 +1,7 @@
 package ldap
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -13,17 +14,15 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// atSlapd is a mount for a real directory, with a policy for each group and user.
-func atSlapd(t *testing.T, s *testservices.Slapd, config values) *testMount {
+// newSlapdMount returns a mount for a real OpenLDAP server, with policies for its groups and users.
+func newSlapdMount(t *testing.T, s *testservices.Slapd, config values) *testMount {
 	t.Helper()
 	w := &testMount{TestMount: enginetest.New(t, New())}
 	v := values{
 		"url": s.SecureURL, "certificate": s.Certificate, "userdn": "ou=people,dc=example,dc=org", "userattr": "uid", "groupdn": "ou=groups,dc=example,dc=org",
 		"binddn": s.Reader, "bindpass": s.Password,
 	}
-	for name, x := range config {
-		v[name] = x
-	}
+	maps.Copy(v, config)
 	w.Write("config", v)
 	for path, policy := range map[string]string{"groups/devs": "dev", "groups/site reliability": "sre", "groups/unix": "unix", "groups/odd": "odd", "users/" + testservices.Strange: "strange"} {
 		w.Write(path, values{"policies": []string{policy}})
@@ -31,8 +30,7 @@ func atSlapd(t *testing.T, s *testservices.Slapd, config values) *testMount {
 	return w
 }
 
-// TestRealDirectory logs everybody in at a slapd, in each way to find users and over each kind of
-// connection.
+// TestRealDirectory logs users in against slapd, with each lookup mode and connection type.
 func TestRealDirectory(t *testing.T) {
 	s := testservices.NewSlapd(t)
 	direct := values{"binddn": "", "bindpass": ""}
@@ -41,38 +39,37 @@ func TestRealDirectory(t *testing.T) {
 		"without account": direct, "pages": {"max_page_size": int64(1)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := atSlapd(t, s, config)
+			w := newSlapdMount(t, s, config)
 			for user, want := range map[string][]string{"amy": {"dev", "sre"}, "AMY": {"dev", "sre"}, "bob": {"unix"}, testservices.Strange: {"odd", "strange"}} {
-				if l := w.in(user, strings.ToLower(user)+"-pw"); !slices.Equal(l.Policies, want) {
+				if l := w.mustLogin(user, strings.ToLower(user)+"-pw"); !slices.Equal(l.Policies, want) {
 					t.Errorf("%s has the policies %v, want %v", user, l.Policies, want)
 				}
 			}
 			for user, password := range map[string]string{"amy": "bob-pw", "nobody": "x", "a*": "amy-pw", "amy)(uid=bob": "amy-pw", "bob,ou=people,dc=example,dc=org": "bob-pw"} {
-				w.denied(user, password, user)
+				w.wantDenied(user, password, user)
 			}
 			w.Refused(fsm.Invalid, "zero length", engine.Write, "login/amy", values{"password": ""})
 		})
 	}
 }
 
-// TestRealCertificates: a server that shows another certificate than the configuration trusts gets
-// no password.
+// No password is sent to a server with an untrusted certificate.
 func TestRealCertificates(t *testing.T) {
 	s, other := testservices.NewSlapd(t, "TLSVerifyClient demand"), testservices.NewSlapd(t)
 	for name, tt := range map[string]struct {
 		config values
-		text   string // "": it works
+		text   string // empty if the login succeeds
 	}{
-		"another authority":            {values{"certificate": other.Certificate}, "certificate that is not trusted"},
-		"another authority, StartTLS":  {values{"certificate": other.Certificate, "url": s.URL, "starttls": true}, "certificate that is not trusted"},
-		"the system's":                 {values{"certificate": ""}, "certificate that is not trusted"},
-		"another name":                 {values{"url": strings.Replace(s.SecureURL, "127.0.0.1", "localhost", 1)}, "certificate that is not trusted"},
-		"no certificate of the client": {nil, "broke off"},
-		"with one":                     {values{"client_tls_cert": s.Certificate, "client_tls_key": s.Key}, ""},
-		"not verified":                 {values{"certificate": "", "insecure_tls": true, "client_tls_cert": s.Certificate, "client_tls_key": s.Key}, ""},
+		"another authority":           {values{"certificate": other.Certificate}, "certificate that is not trusted"},
+		"another authority, StartTLS": {values{"certificate": other.Certificate, "url": s.URL, "starttls": true}, "certificate that is not trusted"},
+		"system roots":                {values{"certificate": ""}, "certificate that is not trusted"},
+		"another name":                {values{"url": strings.Replace(s.SecureURL, "127.0.0.1", "localhost", 1)}, "certificate that is not trusted"},
+		"no client certificate":       {nil, "broke off"},
+		"client certificate":          {values{"client_tls_cert": s.Certificate, "client_tls_key": s.Key}, ""},
+		"not verified":                {values{"certificate": "", "insecure_tls": true, "client_tls_cert": s.Certificate, "client_tls_key": s.Key}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := atSlapd(t, s, tt.config)
+			w := newSlapdMount(t, s, tt.config)
 			_, err := w.login("amy", "amy-pw")
 			if tt.text != "" {
 				w.Fails(fsm.Unavailable, tt.text, err)
@@ -83,11 +80,11 @@ func TestRealCertificates(t *testing.T) {
 	}
 }
 
-// TestRealRenewal: who leaves a group renews nothing more, and neither does who is gone.
+// A renewal fails after the user has left a group or has been deleted.
 func TestRealRenewal(t *testing.T) {
 	s := testservices.NewSlapd(t)
-	w := atSlapd(t, s, nil)
-	l := w.in("amy", "amy-pw")
+	w := newSlapdMount(t, s, nil)
+	l := w.mustLogin("amy", "amy-pw")
 	if _, err := w.Renew(l); err != nil {
 		t.Error(err)
 	}
@@ -102,5 +99,5 @@ func TestRealRenewal(t *testing.T) {
 	s.Change(t, func(c *ldap.Conn) error { return c.Del(ldap.NewDelRequest(amy, nil)) })
 	_, err = w.Renew(l)
 	w.Fails(fsm.Invalid, "not in the directory any more", err)
-	w.denied("amy", "amy-pw", "amy")
+	w.wantDenied("amy", "amy-pw", "amy")
 }

@@ -49,7 +49,7 @@ func TestGenerate(t *testing.T) {
 					t.Fatal(err)
 				}
 				if utf8.RuneCountInString(s) != 20 || count(s, "abcdefghij") != 1 || count(s, "0123456789") != 17 || count(s, "!é") != 2 || seen[s] {
-					t.Fatalf("got %q, want 20 characters by the rules that were not there before", s)
+					t.Fatalf("got %q, want a new password of 20 characters that satisfies the rules", s)
 				}
 				seen[s] = true
 			}
@@ -57,8 +57,7 @@ func TestGenerate(t *testing.T) {
 	}
 }
 
-// TestUniform: every character is as likely as another, at every place, also one that a set
-// repeats.
+// Characters are drawn uniformly and shuffled. Repeating a character in a set adds no weight.
 func TestUniform(t *testing.T) {
 	t.Parallel()
 	p, err := Parse(`length = 4 rule "charset" { charset = "aaab" min-chars = 2 } rule "charset" { charset = "bcd" }`)
@@ -106,7 +105,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// FuzzParse: no text makes the parser panic, and what it accepts can be generated.
+// FuzzParse checks that Parse never panics and that every accepted policy can generate a password.
 func FuzzParse(f *testing.F) {
 	f.Add(strong)
 	f.Add(`{"length": 20, "rule": {"charset": {"charset": "a"}}}`)

@@ -11,25 +11,24 @@ import (
 	"time"
 )
 
-// tooLate answers when the deadline has passed.
-type tooLate struct{}
+// lateTransport responds only after the request's deadline.
+type lateTransport struct{}
 
 // RoundTrip implements http.RoundTripper.
-func (tooLate) RoundTrip(r *http.Request) (*http.Response, error) {
+func (lateTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	<-r.Context().Done()
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Request: r}, nil
 }
 
-// TestNoAnswerAfterTheDeadline: an answer that comes in while the connection is given up is none.
-// Taken for one, it was "something else than the JSON that was asked for" when the server had just
-// been too slow.
-func TestNoAnswerAfterTheDeadline(t *testing.T) {
+// A response that arrives after the deadline is discarded. Otherwise a timeout could be reported as
+// malformed JSON.
+func TestLateResponseIsDiscarded(t *testing.T) {
 	t.Parallel()
 	c, err := NewClient("", Bounds{Timeout: time.Minute, MaxBody: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Transport.(limitedTransport).RegisterProtocol("late", tooLate{})
+	c.Transport.(limitedTransport).RegisterProtocol("late", lateTransport{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "late://x/", nil)
@@ -41,7 +40,7 @@ func TestNoAnswerAfterTheDeadline(t *testing.T) {
 	}
 }
 
-// TestAlsoSystem: authorities that are given come to those of the system, or take their place.
+// The given CAs replace the system roots, unless AlsoSystem is set.
 func TestAlsoSystem(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewTLSServer(http.NotFoundHandler())
@@ -60,7 +59,7 @@ func TestAlsoSystem(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !c.Transport.(limitedTransport).TLSClientConfig.RootCAs.Equal(want) {
-			t.Errorf("besides the system's %v: the authorities are others", also)
+			t.Errorf("AlsoSystem=%v: wrong set of trusted CAs", also)
 		}
 	}
 }

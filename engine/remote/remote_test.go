@@ -24,14 +24,14 @@ import (
 func serve(t *testing.T, h http.HandlerFunc) (base, ca string) {
 	t.Helper()
 	s := httptest.NewUnstartedServer(h)
-	s.Config.ErrorLog = log.New(io.Discard, "", 0) // of clients that do not trust it
+	s.Config.ErrorLog = log.New(io.Discard, "", 0) // hide the expected handshake errors
 	s.StartTLS()
 	t.Cleanup(s.Close)
 	return s.URL, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
 }
 
-// at is a server that is waited for as long as a busy machine may need.
-func at(t *testing.T, base, ca string) *Server {
+// newTestServer returns a Server with a timeout that is long enough for a busy machine.
+func newTestServer(t *testing.T, base, ca string) *Server {
 	t.Helper()
 	all := NewPool("the oracle")
 	all.Timeout = time.Minute
@@ -42,8 +42,8 @@ func at(t *testing.T, base, ca string) *Server {
 	return s
 }
 
-// refused wants an error that is Unavailable, with a text, and without what must not be told.
-func refused(t *testing.T, err error, text string) {
+// wantUnavailable asserts an Unavailable error that contains text and leaks no address or secret.
+func wantUnavailable(t *testing.T, err error, text string) {
 	t.Helper()
 	var e *fsm.Error
 	if !errors.As(err, &e) || e.Code != fsm.Unavailable || !strings.HasPrefix(e.Message, "the oracle ") || !strings.Contains(e.Message, text) {
@@ -51,7 +51,7 @@ func refused(t *testing.T, err error, text string) {
 	}
 	for _, secret := range []string{"127.0.0.1", "s3cret", "invalid.example"} {
 		if strings.Contains(e.Message, secret) {
-			t.Errorf("%q tells %q", e.Message, secret)
+			t.Errorf("%q leaks %q", e.Message, secret)
 		}
 	}
 }
@@ -61,11 +61,11 @@ func TestCall(t *testing.T) {
 	base, ca := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		if _, sent := r.Header["Idempotency-Key"]; sent {
-			t.Error("the mark for the client's own use was sent")
+			t.Error("the Idempotency-Key header was sent")
 		}
 		fmt.Fprintf(w, `{"got":"%s %s %s %s %s %s"}`, r.Method, r.URL, r.Header.Get("Authorization"), r.Header.Get("Accept"), r.Header.Get("Content-Type"), strings.ReplaceAll(string(b), `"`, "'"))
 	})
-	s := at(t, base, ca)
+	s := newTestServer(t, base, ca)
 	for _, tt := range []struct {
 		call Call
 		want string
@@ -84,7 +84,7 @@ func TestCall(t *testing.T) {
 	}
 }
 
-// TestFailures: each kind of failure is told, and nothing besides.
+// An error names the kind of failure and reveals nothing else.
 func TestFailures(t *testing.T) {
 	t.Parallel()
 	other, _ := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the credential went to another server") })
@@ -108,7 +108,7 @@ func TestFailures(t *testing.T) {
 		case "/there":
 			io.WriteString(w, `{}`)
 		case "/slow":
-			io.Copy(io.Discard, r.Body) // until then nobody notices that the client goes
+			io.Copy(io.Discard, r.Body) // net/http detects a disconnect only after this
 			<-r.Context().Done()
 		}
 	})
@@ -119,11 +119,11 @@ func TestFailures(t *testing.T) {
 		{"no JSON", base, ca, "/text", "something else than the JSON"},
 		{"oversized", base, ca, "/long", "more than 2097152 bytes"},
 		{"cut off", base, ca, "/cut", "broke off"},
-		{"redirect abroad", base, ca, "/abroad", "redirects to another server"},
-		{"redirect in a circle", base, ca, "/circle", "redirects to another server"},
-		{"redirect at home", base, ca, "/around", ""},
+		{"redirect to another server", base, ca, "/abroad", "redirects to another server"},
+		{"redirect loop", base, ca, "/circle", "redirects to another server"},
+		{"redirect within the server", base, ca, "/around", ""},
 		{"slow", base, ca, "/slow", "did not answer in time"},
-		{"nobody listens", "https://" + enginetest.ClosedPort(t), ca, "/", "refuses connections"},
+		{"closed port", "https://" + enginetest.ClosedPort(t), ca, "/", "refuses connections"},
 		{"not trusted", base, "", "/", "certificate that is not trusted"},
 		{"no TLS", "https://" + plain.Listener.Addr().String(), ca, "/", "does not speak TLS"},
 		{"no such name", "https://s3cret.invalid.example.", ca, "/", ""},
@@ -135,28 +135,27 @@ func TestFailures(t *testing.T) {
 			case "slow":
 				wait = 50 * time.Millisecond
 			case "no such name":
-				wait = 5 * time.Second // nobody may answer where there is no network
+				wait = 5 * time.Second // DNS may hang without a network
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), wait)
 			defer cancel()
-			a, err := at(t, tt.base, tt.ca).Do(ctx, Call{Method: "POST", Path: tt.path, Bearer: "s3cret", Body: "s3cret"})
+			a, err := newTestServer(t, tt.base, tt.ca).Do(ctx, Call{Method: "POST", Path: tt.path, Bearer: "s3cret", Body: "s3cret"})
 			if err == nil {
 				err = a.Decode(new(any))
 			}
-			if tt.name == "redirect at home" {
+			if tt.name == "redirect within the server" {
 				if err != nil {
 					t.Error(err)
 				}
 				return
 			}
-			refused(t, err, tt.text)
+			wantUnavailable(t, err, tt.text)
 		})
 	}
 }
 
-// TestSlowServerKeepsFewWaiting: one call more than the bound is refused at once, and there is room
-// again afterwards.
-func TestSlowServerKeepsFewWaiting(t *testing.T) {
+// A call beyond MaxConcurrent fails immediately. Finished calls free their slots.
+func TestConcurrencyLimit(t *testing.T) {
 	t.Parallel()
 	var in atomic.Int32
 	open := make(chan struct{})
@@ -165,7 +164,7 @@ func TestSlowServerKeepsFewWaiting(t *testing.T) {
 		<-open
 		io.WriteString(w, `{}`)
 	})
-	s := at(t, base, ca)
+	s := newTestServer(t, base, ca)
 	call := Call{Method: "GET", Path: "/"}
 	var all sync.WaitGroup
 	for range MaxConcurrent {
@@ -176,10 +175,10 @@ func TestSlowServerKeepsFewWaiting(t *testing.T) {
 		})
 	}
 	for in.Load() < MaxConcurrent {
-		time.Sleep(time.Millisecond) // until all are there
+		time.Sleep(time.Millisecond) // wait for all calls to arrive
 	}
 	_, err := s.Do(t.Context(), call)
-	refused(t, err, "32 requests wait for it already")
+	wantUnavailable(t, err, "32 requests wait for it already")
 	close(open)
 	all.Wait()
 	if _, err := s.Do(t.Context(), call); err != nil {
@@ -187,9 +186,8 @@ func TestSlowServerKeepsFewWaiting(t *testing.T) {
 	}
 }
 
-// TestServersAreRemembered: a server is made once, one with another authority is another one, and
-// the oldest goes.
-func TestServersAreRemembered(t *testing.T) {
+// A Pool keeps one Server per URL and CA, and evicts the least recently used.
+func TestPoolCachesServers(t *testing.T) {
 	t.Parallel()
 	_, ca := serve(t, nil)
 	s := NewPool("x")
@@ -202,13 +200,13 @@ func TestServersAreRemembered(t *testing.T) {
 	}
 	first, second := get(0, ""), get(1, "")
 	if get(0, "") != first || get(0, ca) == first {
-		t.Error("a server is not the one that it was, or one with another authority is")
+		t.Error("want the same Server for the same CA, and a new one for another CA")
 	}
 	for i := 2; i < maxServers; i++ { // the second is the oldest now
 		get(i, "")
 	}
 	if len(s.recent) != maxServers || get(0, "") != first || get(1, "") == second {
-		t.Errorf("%d servers are remembered, want %d, and not the oldest", len(s.recent), maxServers)
+		t.Errorf("%d servers are cached, want %d with the oldest evicted", len(s.recent), maxServers)
 	}
 	if _, err := s.Get("https://x", "no certificate"); err == nil || !strings.Contains(err.Error(), "PEM") {
 		t.Errorf("got %v, want a complaint about PEM", err)

@@ -17,17 +17,17 @@ import (
 
 type values = engine.Values
 
-// in is a login that succeeds.
-func in(w *enginetest.TestMount, name, password string) *engine.Login {
+// mustLogin fails the test unless the login succeeds.
+func mustLogin(w *enginetest.TestMount, name, password string) *engine.Login {
 	w.Helper()
 	rs, err := w.Do(engine.Write, "login/"+name, values{"password": password})
 	if err != nil {
-		w.Fatalf("%s does not get in: %v", name, err)
+		w.Fatalf("login of %s failed: %v", name, err)
 	}
 	return rs.Login
 }
 
-func denied(w *enginetest.TestMount, name, password string) {
+func wantDenied(w *enginetest.TestMount, name, password string) {
 	w.Helper()
 	_, err := w.Do(engine.Write, "login/"+name, values{"password": password})
 	var d *engine.Denied
@@ -44,37 +44,37 @@ func TestUsers(t *testing.T) {
 	for name, want := range map[string]any{"ttl": int64(60), "token_ttl": int64(60), "policies": []string{"a", "b"}, "token_policies": []string{"a", "b"}, "token_type": "default"} {
 		w.Is(data, name, want)
 	}
-	if l := in(w, "BOB", "pw"); l.Alias != "bob" || l.Metadata["username"] != "bob" || l.TTL != time.Minute || !slices.Equal(l.Policies, []string{"a", "b"}) {
+	if l := mustLogin(w, "BOB", "pw"); l.Alias != "bob" || l.Metadata["username"] != "bob" || l.TTL != time.Minute || !slices.Equal(l.Policies, []string{"a", "b"}) {
 		t.Errorf("logged in as %+v", l)
 	}
-	denied(w, "bob", "no")
-	denied(w, "Eve", "pw")
+	wantDenied(w, "bob", "no")
+	wantDenied(w, "Eve", "pw")
 	w.Refused(fsm.Invalid, "supplied", engine.Write, "users/bob/password", values{"password": ""})
 	w.Write("users/bob", values{"password": "", "token_max_ttl": time.Hour}) // the password stays
-	in(w, "bob", "pw")
-	// by their old names nobody compares them, as in the reference
+	mustLogin(w, "bob", "pw")
+	// As in Vault, the deprecated TTL fields are not checked against each other.
 	w.Write("users/bob", values{"ttl": 2 * time.Hour, "max_ttl": time.Hour})
 	w.Refused(fsm.Invalid, "'token_ttl' cannot be greater than 'token_max_ttl'", engine.Write, "users/bob", nil)
 	w.Write("users/bob", values{"token_ttl": time.Minute})
 	w.Write("users/bob", values{"token_bound_cidrs": []string{"198.51.100.0/24"}})
 	if _, err := w.Do(engine.Write, "login/bob", values{"password": "pw"}); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("from somewhere else: %v", err)
+		t.Errorf("login from outside the bound CIDRs: %v", err)
 	}
 	w.Must(engine.Delete, "users/BOB", nil)
 	w.Refused(fsm.NotFound, "", engine.Read, "users/bob", nil)
-	denied(w, "bob", "pw")
+	wantDenied(w, "bob", "pw")
 }
 
-// TestPolicies: those that are written by themselves are tidied, as in the reference.
+// As in Vault, policies are normalized only when they are written to the policies path.
 func TestPolicies(t *testing.T) {
 	w := enginetest.New(t, New())
 	w.Write("users/bob", values{"password": "pw", "token_policies": []string{"B", "a", "B"}})
 	w.Is(w.Must(engine.Read, "users/bob", nil), "token_policies", []string{"B", "a", "B"})
-	l := in(w, "bob", "pw")
+	l := mustLogin(w, "bob", "pw")
 	w.Write("users/bob/policies", values{"token_policies": []string{"B", "a", "B"}})
 	w.Is(w.Must(engine.Read, "users/bob", nil), "token_policies", []string{"a", "b"})
 	if _, err := w.Renew(l); err != nil {
-		t.Errorf("the same policies, and not renewed: %v", err)
+		t.Errorf("renewal with unchanged policies: %v", err)
 	}
 	w.Write("users/bob/policies", values{"policies": []string{"x"}})
 	w.Is(w.Must(engine.Read, "users/bob", nil), "policies", []string{"x"})
@@ -93,12 +93,12 @@ func TestPasswords(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Write("users/bob", values{"password_hash": string(hash)})
-	in(w, "bob", "hashed")
+	mustLogin(w, "bob", "hashed")
 	w.Write("users/bob/password", values{"password_hash": base64.StdEncoding.EncodeToString(hash)})
-	in(w, "bob", "hashed")
+	mustLogin(w, "bob", "hashed")
 	w.Write("users/bob/password", values{"password": "new"})
-	denied(w, "bob", "hashed")
-	in(w, "bob", "new")
+	wantDenied(w, "bob", "hashed")
+	mustLogin(w, "bob", "new")
 	for text, v := range map[string]values{
 		"must be supplied":          {},
 		"cannot be supplied togeth": {"password": "x", "password_hash": string(hash)},
@@ -112,6 +112,6 @@ func TestPasswords(t *testing.T) {
 	w.Refused(fsm.Invalid, "invalid credentials", engine.Write, "login/bob", values{"password": ""})
 	w.Locked["bob"] = true
 	if _, err := w.Do(engine.Write, "login/Bob", values{"password": "new"}); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("who is locked out gets %v", err)
+		t.Errorf("locked-out user: got %v, want permission denied", err)
 	}
 }
