@@ -49,16 +49,16 @@ func (c *Chart) draw(dc draw.Canvas) error {
 		p.Legend.Top, p.Legend.Left = true, true
 	}
 	for i, r := range c.results {
-		if err := line(over, i, r.Workload, throughput(r.Timeline)); err != nil {
+		if err := addLine(over, i, r.Workload, throughput(r.Timeline)); err != nil {
 			return err
 		}
-		if err := line(by, i, r.Workload, percentiles(r.Latency)); err != nil {
+		if err := addLine(by, i, r.Workload, percentiles(r.Latency)); err != nil {
 			return err
 		}
 	}
 	over.X.Min, over.Y.Min, by.X.Min = 0, 0, 0
 	for _, a := range []*plot.Axis{&over.X, &over.Y, &by.X, &by.Y} {
-		spread(a)
+		widenEmptyAxis(a)
 	}
 	over.Y.Max *= 1.3 // room for the legends
 	by.Y.Max *= 4
@@ -70,8 +70,8 @@ func (c *Chart) draw(dc draw.Canvas) error {
 	return nil
 }
 
-// spread gives an axis on which there is nothing, or all at one place, some length.
-func spread(a *plot.Axis) {
+// widenEmptyAxis gives an axis on which there is nothing, or all at one place, some length.
+func widenEmptyAxis(a *plot.Axis) {
 	if !(a.Min < a.Max) || math.IsInf(a.Min, 0) || math.IsInf(a.Max, 0) {
 		if math.IsInf(a.Min, 0) {
 			a.Min = 0
@@ -80,7 +80,7 @@ func spread(a *plot.Axis) {
 	}
 }
 
-func line(p *plot.Plot, i int, name string, points plotter.XYs) error {
+func addLine(p *plot.Plot, i int, name string, points plotter.XYs) error {
 	if len(points) == 0 {
 		return nil
 	}

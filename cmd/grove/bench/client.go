@@ -24,21 +24,21 @@ func (f *failure) Error() string { return f.class + ": " + f.text }
 const (
 	classTimeout    = "timeout"
 	classConnection = "connection"
-	classAnswer     = "answer"
+	classMalformed  = "answer"
 )
 
 // client is one of the clients of a load, for one goroutine.
 type client struct {
 	id      int
-	at      int     // its node
+	node    int     // its node
 	conns   []*conn // by node
 	timeout time.Duration
 	random  *rand.Rand // the same in every run
-	made    []string   // by mixed, for its revocations
+	created []string   // by mixed, for its revocations
 }
 
 func newClient(id int, nodes []*node, timeout time.Duration) *client {
-	c := &client{id: id, at: id % len(nodes), timeout: timeout, random: rand.New(rand.NewPCG(uint64(id), 0))}
+	c := &client{id: id, node: id % len(nodes), timeout: timeout, random: rand.New(rand.NewPCG(uint64(id), 0))}
 	for _, n := range nodes {
 		c.conns = append(c.conns, newConn(n))
 	}
@@ -51,33 +51,33 @@ func (c *client) close() {
 	}
 }
 
-// move makes the client go to the next node.
-func (c *client) move() { c.at = (c.at + 1) % len(c.conns) }
+// nextNode makes the client go to the next node.
+func (c *client) nextNode() { c.node = (c.node + 1) % len(c.conns) }
 
-// ask sends a request to the client's node. The body is valid until the next request there; the
+// send sends a request to the client's node. The body is valid until the next request there; the
 // error is a *failure.
-func (c *client) ask(ctx context.Context, q *request) ([]byte, error) {
-	return c.askAt(ctx, c.at, q)
+func (c *client) send(ctx context.Context, q *request) ([]byte, error) {
+	return c.sendTo(ctx, c.node, q)
 }
 
-func (c *client) askAt(ctx context.Context, node int, q *request) ([]byte, error) {
+func (c *client) sendTo(ctx context.Context, node int, q *request) ([]byte, error) {
 	status, body, err := c.conns[node].do(ctx, c.timeout, q)
 	switch {
 	case err != nil:
-		return nil, failed(err)
+		return nil, classifyError(err)
 	case status < 200 || status > 299:
-		return nil, &failure{class: strconv.Itoa(status), text: reason(body)}
+		return nil, &failure{class: strconv.Itoa(status), text: errorMessage(body)}
 	}
 	return body, nil
 }
 
-func failed(err error) *failure {
+func classifyError(err error) *failure {
 	var network net.Error
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), errors.As(err, &network) && network.Timeout():
 		return &failure{class: classTimeout, text: err.Error()}
 	case errors.Is(err, errMalformed):
-		return &failure{class: classAnswer, text: err.Error()}
+		return &failure{class: classMalformed, text: err.Error()}
 	}
 	return &failure{class: classConnection, text: err.Error()}
 }
@@ -88,7 +88,7 @@ func classOf(err error) string {
 	if errors.As(err, &f) {
 		return f.class
 	}
-	return classAnswer
+	return classMalformed
 }
 
 // isRefusal reports whether a server has looked at the token and does not let it pass.
@@ -108,35 +108,35 @@ const (
 
 // create makes a token with a prepared body. The ID is valid until the next request.
 func (c *client) create(ctx context.Context, parent string, body []byte) ([]byte, error) {
-	got, err := c.ask(ctx, &request{method: "POST", path: pathCreate, token: parent, body: body})
+	got, err := c.send(ctx, &request{method: "POST", path: pathCreate, token: parent, body: body})
 	if err != nil {
 		return nil, err
 	}
-	id, ok := textOf(got, []byte(`"client_token"`))
+	id, ok := findStringField(got, []byte(`"client_token"`))
 	if !ok {
-		return nil, &failure{class: classAnswer, text: "no client_token in the answer"}
+		return nil, &failure{class: classMalformed, text: "no client_token in the answer"}
 	}
 	return id, nil
 }
 
 func (c *client) lookupSelf(ctx context.Context, id string) error {
-	_, err := c.ask(ctx, &request{method: "GET", path: pathLookupSelf, token: id})
+	_, err := c.send(ctx, &request{method: "GET", path: pathLookupSelf, token: id})
 	return err
 }
 
 func (c *client) renewSelf(ctx context.Context, id string) error {
-	_, err := c.ask(ctx, &request{method: "POST", path: pathRenewSelf, token: id, body: emptyBody})
+	_, err := c.send(ctx, &request{method: "POST", path: pathRenewSelf, token: id, body: emptyBody})
 	return err
 }
 
 func (c *client) revokeSelf(ctx context.Context, id string) error {
-	_, err := c.ask(ctx, &request{method: "POST", path: pathRevokeSelf, token: id})
+	_, err := c.send(ctx, &request{method: "POST", path: pathRevokeSelf, token: id})
 	return err
 }
 
 // revoke revokes a token and its tree with the right of another.
 func (c *client) revoke(ctx context.Context, by, id string) error {
-	_, err := c.ask(ctx, &request{method: "POST", path: pathRevoke, token: by, body: revokeBody(id)})
+	_, err := c.send(ctx, &request{method: "POST", path: pathRevoke, token: by, body: revokeBody(id)})
 	return err
 }
 

@@ -24,9 +24,9 @@ type Config struct {
 	Failover Failover
 
 	Keep bool // do not revoke the tokens of the run at the end
-	// Null, if set, starts a null server for each workload that can be compared with one. Run
+	// StartBaseline, if set, starts a null server for each workload that can be compared with one. Run
 	// calls stop when the workload has been measured there.
-	Null func(ctx context.Context) (address string, stop func() error, err error)
+	StartBaseline func(ctx context.Context) (address string, stop func() error, err error)
 	// Progress, if set, is a terminal: it shows a line that changes once a second.
 	Progress io.Writer
 }
@@ -44,8 +44,8 @@ type Load struct {
 
 // Tokens says what the tokens of a run are.
 type Tokens struct {
-	Stock int           // made before lookup, use, renew, mixed (1000) and revoke (10000)
-	TTL   time.Duration // 1 h
+	PoolSize int           // made before lookup, use, renew, mixed (1000) and revoke (10000)
+	TTL      time.Duration // 1 h
 }
 
 // Tree is the shape of the workload tree: below one parent a chain of Depth tokens, and the
@@ -73,8 +73,8 @@ const (
 	defaultDuration = 10 * time.Second
 	defaultTimeout  = 10 * time.Second
 	defaultTTL      = time.Hour
-	defaultStock    = 1000
-	revokeStock     = 10000 // one request uses one up
+	defaultPoolSize = 1000
+	revokePoolSize  = 10000 // one request uses one up
 	fillCount       = 10000 // where nothing else bounds it
 )
 
@@ -98,14 +98,14 @@ func (c *Config) Validate() error {
 	if c.Token == "" {
 		return errors.New("no token: set VAULT_TOKEN, or log in")
 	}
-	if !plainText([]byte(c.Token)) {
+	if !needsNoEscaping([]byte(c.Token)) {
 		return errors.New("the token has characters that no header may carry")
 	}
 	if len(c.Workloads) == 0 {
 		return fmt.Errorf("name at least one workload: %s", strings.Join(Workloads(), ", "))
 	}
 	for _, name := range c.Workloads {
-		if find(name) == nil {
+		if findWorkload(name) == nil {
 			return fmt.Errorf("workload %q: %s are allowed", name, strings.Join(Workloads(), ", "))
 		}
 	}
@@ -132,8 +132,8 @@ func (l *Load) validate() error {
 
 func (c *Config) validateShape() error {
 	switch {
-	case c.Tokens.Stock < 0:
-		return fmt.Errorf("-tokens=%d: must not be negative", c.Tokens.Stock)
+	case c.Tokens.PoolSize < 0:
+		return fmt.Errorf("-tokens=%d: must not be negative", c.Tokens.PoolSize)
 	case c.Tokens.TTL < 0 || c.Tokens.TTL > 0 && c.Tokens.TTL < time.Second:
 		return fmt.Errorf("-ttl=%s: at least 1s", c.Tokens.TTL)
 	case c.Tree.Children < 0 || c.Tree.Depth < 0:
@@ -162,7 +162,7 @@ func (c Config) withDefaults() Config {
 	or(&c.Load.Timeout, defaultTimeout)
 	or(&c.Tokens.TTL, defaultTTL)
 	if c.Tree.Children == 0 && c.Tree.Depth == 0 {
-		c.Tree.Children = defaultStock
+		c.Tree.Children = defaultPoolSize
 	}
 	return c
 }
@@ -175,10 +175,10 @@ func (l Load) bounded() Load {
 	return l
 }
 
-// stock is how many tokens to make beforehand.
-func (c *Config) stock() int {
-	if c.Tokens.Stock > 0 {
-		return c.Tokens.Stock
+// poolSize is how many tokens to make beforehand.
+func (c *Config) poolSize() int {
+	if c.Tokens.PoolSize > 0 {
+		return c.Tokens.PoolSize
 	}
-	return defaultStock
+	return defaultPoolSize
 }

@@ -36,7 +36,7 @@ func TestValidate(t *testing.T) {
 		"-rate=+Inf":                     func(c *Config) { c.Load.Rate = math.Inf(1) },
 		"-warmup=-1ns":                   func(c *Config) { c.Load.Warmup = -1 },
 		"-timeout=11m0s: at most 10m0s":  func(c *Config) { c.Load.Timeout = 11 * time.Minute },
-		"-tokens=-1":                     func(c *Config) { c.Tokens.Stock = -1 },
+		"-tokens=-1":                     func(c *Config) { c.Tokens.PoolSize = -1 },
 		"-ttl=1ms: at least 1s":          func(c *Config) { c.Tokens.TTL = time.Millisecond },
 		"-children and -depth":           func(c *Config) { c.Tree.Depth = -1 },
 		"-kill-pid and":                  func(c *Config) { c.Failover.KillPID = -1 },
@@ -57,7 +57,7 @@ func TestValidate(t *testing.T) {
 func TestDefaults(t *testing.T) {
 	t.Parallel()
 	c := Config{}.withDefaults()
-	if c.Load.Clients != 32 || c.Load.Timeout != 10*time.Second || c.Tokens.TTL != time.Hour || c.Tree.Children != 1000 || c.stock() != 1000 {
+	if c.Load.Clients != 32 || c.Load.Timeout != 10*time.Second || c.Tokens.TTL != time.Hour || c.Tree.Children != 1000 || c.poolSize() != 1000 {
 		t.Errorf("%+v", c)
 	}
 	if got := (Load{}).bounded().Duration; got != 10*time.Second {
@@ -80,7 +80,7 @@ func TestDefaults(t *testing.T) {
 		{Load{Count: 7}, 0, 7},
 		{Load{Rate: 100, Duration: 2 * time.Second}, 0, 201},
 	} {
-		r.cfg.Tokens.Stock = c.stock
+		r.cfg.Tokens.PoolSize = c.stock
 		if got := r.revocable(c.load); got != c.want {
 			t.Errorf("%+v with %d tokens: %d, want %d", c.load, c.stock, got, c.want)
 		}

@@ -6,13 +6,15 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/url"
 	"strconv"
+	"strings"
 	"time"
 )
 
-// longestIdle is how long a connection may rest before it is made anew: servers close idle ones,
+// maxIdle is how long a connection may rest before it is made anew: servers close idle ones,
 // and a request that meets the end of its connection would count as failed.
-const longestIdle = 20 * time.Second
+const maxIdle = 20 * time.Second
 
 // request is one call of the API. Its body is never written to.
 type request struct {
@@ -29,7 +31,7 @@ type conn struct {
 	raw       net.Conn // nil: not connected
 	in        *bufio.Reader
 	out, body []byte // kept for the next request
-	used      time.Time
+	lastUsed  time.Time
 	unhook    func() bool
 }
 
@@ -41,7 +43,7 @@ func newConn(n *node) *conn { return &conn{node: n} }
 func (c *conn) do(ctx context.Context, timeout time.Duration, q *request) (int, []byte, error) {
 	now := time.Now()
 	deadline := now.Add(timeout)
-	if c.raw != nil && now.Sub(c.used) > longestIdle {
+	if c.raw != nil && now.Sub(c.lastUsed) > maxIdle {
 		c.close()
 	}
 	if c.raw == nil {
@@ -53,7 +55,7 @@ func (c *conn) do(ctx context.Context, timeout time.Duration, q *request) (int, 
 	if err != nil || !keep {
 		c.close()
 	}
-	c.used = now
+	c.lastUsed = now
 	return status, body, err
 }
 
@@ -68,10 +70,10 @@ func (c *conn) exchange(ctx context.Context, deadline time.Time, q *request) (in
 	if _, err := c.raw.Write(c.out); err != nil {
 		return 0, nil, false, fmt.Errorf("sending: %w", err)
 	}
-	a := answer{in: c.in, body: c.body[:0]}
+	a := response{in: c.in, body: c.body[:0]}
 	err := a.read()
 	c.body = a.body
-	return a.status, a.body, a.keep, err
+	return a.status, a.body, a.keepAlive, err
 }
 
 func (c *conn) connect(ctx context.Context, deadline time.Time) error {
@@ -128,4 +130,37 @@ func (q *request) appendTo(b []byte, n *node) []byte {
 	}
 	b = append(b, "\r\n\r\n"...)
 	return append(b, q.body...)
+}
+
+// node is one server under load.
+type node struct {
+	url  string
+	dial string      // host:port
+	host string      // of the Host header
+	base string      // path before /v1/
+	tls  *tls.Config // nil: plain HTTP
+}
+
+func newNode(address string, t *tls.Config) (*node, error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, fmt.Errorf("address %q: want http://host:port or https://host:port", address)
+	}
+	n := &node{url: address, host: u.Host, base: strings.TrimRight(u.EscapedPath(), "/")}
+	port := u.Port()
+	if u.Scheme == "https" {
+		n.tls = &tls.Config{MinVersion: tls.VersionTLS12}
+		if t != nil {
+			n.tls = t.Clone()
+		}
+		if n.tls.ServerName == "" {
+			n.tls.ServerName = u.Hostname()
+		}
+		n.tls.NextProtos = []string{"http/1.1"}
+	}
+	if port == "" {
+		port = map[string]string{"http": "80", "https": "443"}[u.Scheme]
+	}
+	n.dial = net.JoinHostPort(u.Hostname(), port)
+	return n, nil
 }

@@ -45,36 +45,36 @@ type failoverRun struct {
 	fig  FailoverFigures
 }
 
-// failover makes tokens all the time and looks some of them up on every node. It does not try a
+// runFailover makes tokens all the time and looks some of them up on every node. It does not try a
 // request again, but goes to the next node when nobody answers, as clients behind a load balancer
 // do.
-func failover(ctx context.Context, r *run) (Result, error) {
+func runFailover(ctx context.Context, r *run) (Result, error) {
 	g := &failoverRun{r: r, body: tokenBody(r.cfg.Tokens.TTL, 0)}
 	if pid := r.cfg.Failover.KillPID; pid > 0 {
 		var err error
-		if g.process, err = running(pid); err != nil {
+		if g.process, err = findProcess(pid); err != nil {
 			return Result{}, fmt.Errorf("-kill-pid=%d: %w", pid, err)
 		}
 	}
 	var err error
-	if g.parent, err = r.root(ctx); err != nil {
+	if g.parent, err = r.parentToken(ctx); err != nil {
 		return Result{}, err
 	}
 	l := r.cfg.Load.bounded()
 	l.Warmup = 0 // a write of the warm-up can be lost like any other
 	g.start = time.Now()
-	res := r.load(ctx, "failover", l, plan{op: g.create, beside: g.beside})
-	g.acknowledge("", time.Duration(res.Seconds*float64(time.Second)))
+	res := r.runLoad(ctx, "failover", l, plan{op: g.create, background: g.checkAndKill})
+	g.acknowledge("", time.Duration(res.Figures.Seconds*float64(time.Second)))
 
-	later, cancel := afterwards(ctx)
+	later, cancel := cleanupContext(ctx)
 	defer cancel()
 	g.verify(later)
 	res.Failover = &g.fig
 	return res, nil
 }
 
-// running finds a process that could be killed.
-func running(pid int) (*os.Process, error) {
+// findProcess finds a process that could be killed.
+func findProcess(pid int) (*os.Process, error) {
 	p, err := os.FindProcess(pid)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (g *failoverRun) create(ctx context.Context, c *client) error {
 	id, err := c.create(ctx, g.parent, g.body)
 	if err != nil {
 		if class := classOf(err); class == classConnection || class == classTimeout {
-			c.move()
+			c.nextNode()
 		}
 		return err
 	}
@@ -110,13 +110,13 @@ func (g *failoverRun) acknowledge(id string, at time.Duration) {
 
 func millisOf(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// beside checks on every node, and kills when it is time.
-func (g *failoverRun) beside(ctx context.Context, _ *schedule) {
+// checkAndKill checks on every node, and kills when it is time.
+func (g *failoverRun) checkAndKill(ctx context.Context, _ *schedule) {
 	var wg sync.WaitGroup
 	for i := range g.r.nodes {
 		wg.Go(func() { g.check(ctx, i) })
 	}
-	if g.process != nil && pause(ctx, g.r.cfg.Failover.KillAfter) {
+	if g.process != nil && sleep(ctx, g.r.cfg.Failover.KillAfter) {
 		err := g.process.Kill()
 		g.mu.Lock()
 		g.fig.KilledAt, g.fig.killErr = time.Since(g.start).Seconds(), err
@@ -129,7 +129,7 @@ func (g *failoverRun) beside(ctx context.Context, _ *schedule) {
 func (g *failoverRun) check(ctx context.Context, node int) {
 	c := newClient(node, g.r.nodes, g.r.cfg.Load.Timeout)
 	defer c.close()
-	for pause(ctx, checkPause) {
+	for sleep(ctx, checkPause) {
 		g.mu.Lock()
 		id := ""
 		if n := len(g.ids); n > 0 {
@@ -158,14 +158,14 @@ func (g *failoverRun) check(ctx context.Context, node int) {
 
 // verify looks up everything that was acknowledged.
 func (g *failoverRun) verify(ctx context.Context) {
-	g.r.show.line(fmt.Sprintf("failover: looking for %d tokens", len(g.ids)))
-	defer g.r.show.line("")
+	g.r.progress.setLine(fmt.Sprintf("failover: looking for %d tokens", len(g.ids)))
+	defer g.r.progress.setLine("")
 	missing := make([]error, len(g.ids))
 	for i := range missing {
 		missing[i] = context.DeadlineExceeded // until it was looked up
 	}
-	g.r.each(ctx, len(g.ids), func(ctx context.Context, c *client, i int) error {
-		missing[i] = g.find(ctx, c, g.ids[i])
+	g.r.forEach(ctx, len(g.ids), func(ctx context.Context, c *client, i int) error {
+		missing[i] = g.lookupWithRetry(ctx, c, g.ids[i])
 		return nil
 	}) // an end of ctx leaves the rest unverified
 	for _, err := range missing {
@@ -179,13 +179,13 @@ func (g *failoverRun) verify(ctx context.Context) {
 	}
 }
 
-// find looks for a node that says whether the token is there.
-func (g *failoverRun) find(ctx context.Context, c *client, id string) error {
+// lookupWithRetry looks for a node that says whether the token is there.
+func (g *failoverRun) lookupWithRetry(ctx context.Context, c *client, id string) error {
 	for try := 1; ; try++ {
 		err := c.lookupSelf(ctx, id)
-		if err == nil || isRefusal(err) || try == verifyTries || !pause(ctx, verifyPause) {
+		if err == nil || isRefusal(err) || try == verifyTries || !sleep(ctx, verifyPause) {
 			return err
 		}
-		c.move()
+		c.nextNode()
 	}
 }

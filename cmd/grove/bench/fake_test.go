@@ -22,11 +22,11 @@ type fakeToken struct {
 type fake struct {
 	addresses []string
 
-	mu     sync.Mutex
-	tokens map[string]fakeToken
-	asked  map[string]int // requests by path
-	nodes  map[string]int // by address
-	made   int
+	mu       sync.Mutex
+	tokens   map[string]fakeToken
+	requests map[string]int // requests by path
+	nodes    map[string]int // by address
+	made     int
 	// fault, if set, answers instead of the server, with its lock held.
 	fault func(w http.ResponseWriter, r *http.Request) (done bool)
 }
@@ -34,7 +34,7 @@ type fake struct {
 const fakeRoot = "root"
 
 func newFake(t *testing.T, nodes int) *fake {
-	f := &fake{tokens: map[string]fakeToken{fakeRoot: {}}, asked: map[string]int{}, nodes: map[string]int{}}
+	f := &fake{tokens: map[string]fakeToken{fakeRoot: {}}, requests: map[string]int{}, nodes: map[string]int{}}
 	for range nodes {
 		s := httptest.NewServer(f)
 		t.Cleanup(s.Close)
@@ -46,7 +46,7 @@ func newFake(t *testing.T, nodes int) *fake {
 func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked[r.URL.Path]++
+	f.requests[r.URL.Path]++
 	f.nodes[r.Host]++
 	if f.fault != nil && f.fault(w, r) {
 		return
@@ -107,9 +107,9 @@ func (f *fake) revoke(id string) {
 	}
 }
 
-// together is a fault that has everybody but the first wait until each of two nodes was asked: a
+// waitForBothNodes is a fault that has everybody but the first wait until each of two nodes was asked: a
 // client that is quick, or a server that is slow, would leave nothing to do at one of them.
-func (f *fake) together() func(http.ResponseWriter, *http.Request) bool {
+func (f *fake) waitForBothNodes() func(http.ResponseWriter, *http.Request) bool {
 	both := make(chan struct{})
 	return func(http.ResponseWriter, *http.Request) bool {
 		select {
@@ -131,8 +131,8 @@ func (f *fake) together() func(http.ResponseWriter, *http.Request) bool {
 	}
 }
 
-// living is how many tokens there are beside the root.
-func (f *fake) living() int {
+// liveTokens is how many tokens there are beside the root.
+func (f *fake) liveTokens() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.tokens) - 1
@@ -141,14 +141,14 @@ func (f *fake) living() int {
 func (f *fake) count(path string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.asked[path]
+	return f.requests[path]
 }
 
 // config is a short run on the fake.
 func (f *fake) config(workloads ...string) Config {
 	return Config{
 		Addresses: f.addresses, Token: fakeRoot, Workloads: workloads,
-		Load: Load{Clients: 4, Count: 40, Timeout: time.Minute}, Tokens: Tokens{Stock: 10}, Tree: Tree{Children: 20},
+		Load: Load{Clients: 4, Count: 40, Timeout: time.Minute}, Tokens: Tokens{PoolSize: 10}, Tree: Tree{Children: 20},
 	}
 }
 

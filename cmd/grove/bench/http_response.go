@@ -10,40 +10,40 @@ import (
 	"strconv"
 )
 
-// maxAnswer bounds the body of an answer.
-const maxAnswer = 16 << 20
+// maxResponseBytes bounds the body of an answer.
+const maxResponseBytes = 16 << 20
 
 // errMalformed is what is no HTTP/1.x.
 var errMalformed = errors.New("the answer is not HTTP")
 
-// answer reads one HTTP/1.x response, and of its header only what frames the body.
-type answer struct {
-	in     *bufio.Reader
-	status int
-	body   []byte // read is appended to it
-	keep   bool   // the connection may be used again
+// response reads one HTTP/1.x response, and of its header only what frames the body.
+type response struct {
+	in        *bufio.Reader
+	status    int
+	body      []byte // read is appended to it
+	keepAlive bool   // the connection may be used again
 
 	length  int64 // -1: not given
 	chunked bool
 }
 
-func (a *answer) read() error {
+func (a *response) read() error {
 	for { // 1xx come before the answer
-		if err := a.head(); err != nil {
+		if err := a.readHeader(); err != nil {
 			return fmt.Errorf("reading the answer: %w", err)
 		}
 		if a.status >= 200 {
 			break
 		}
 	}
-	if err := a.content(); err != nil {
+	if err := a.readBody(); err != nil {
 		return fmt.Errorf("reading the answer's body: %w", err)
 	}
 	return nil
 }
 
-func (a *answer) head() error {
-	line, err := a.line()
+func (a *response) readHeader() error {
+	line, err := a.readLine()
 	if err != nil {
 		return err
 	}
@@ -51,23 +51,23 @@ func (a *answer) head() error {
 	if !bytes.HasPrefix(proto, []byte("HTTP/1.")) || len(rest) < 3 {
 		return errMalformed
 	}
-	if a.status = number(rest[:3]); a.status < 100 || len(rest) > 3 && rest[3] != ' ' {
+	if a.status = parseDigits(rest[:3]); a.status < 100 || len(rest) > 3 && rest[3] != ' ' {
 		return errMalformed
 	}
-	a.keep = len(proto) == 8 && proto[7] != '0'
+	a.keepAlive = len(proto) == 8 && proto[7] != '0'
 	a.length, a.chunked = -1, false
 	for {
-		if line, err = a.line(); err != nil || len(line) == 0 {
+		if line, err = a.readLine(); err != nil || len(line) == 0 {
 			return err
 		}
-		if err := a.field(line); err != nil {
+		if err := a.parseField(line); err != nil {
 			return err
 		}
 	}
 }
 
-// number is a text of digits, or -1.
-func number(digits []byte) int {
+// parseDigits is a text of digits, or -1.
+func parseDigits(digits []byte) int {
 	n := 0
 	for _, d := range digits {
 		if d < '0' || d > '9' {
@@ -78,7 +78,7 @@ func number(digits []byte) int {
 	return n
 }
 
-func (a *answer) field(line []byte) error {
+func (a *response) parseField(line []byte) error {
 	name, value, ok := bytes.Cut(line, []byte(":"))
 	if !ok {
 		return errMalformed
@@ -92,7 +92,7 @@ func (a *answer) field(line []byte) error {
 	switch {
 	case bytes.EqualFold(name, []byte("Connection")):
 		if bytes.EqualFold(value, []byte("close")) {
-			a.keep = false
+			a.keepAlive = false
 		}
 	case bytes.EqualFold(name, []byte("Content-Length")):
 		n, err := strconv.ParseInt(string(value), 10, 64)
@@ -106,21 +106,21 @@ func (a *answer) field(line []byte) error {
 	return nil
 }
 
-func (a *answer) content() error {
+func (a *response) readBody() error {
 	switch {
 	case a.status == 204 || a.status == 304:
 		return nil
 	case a.chunked:
-		if err := a.all(httputil.NewChunkedReader(a.in)); err != nil {
+		if err := a.readAll(httputil.NewChunkedReader(a.in)); err != nil {
 			return err
 		}
 		for { // trailers, up to an empty line
-			if line, err := a.line(); err != nil || len(line) == 0 {
+			if line, err := a.readLine(); err != nil || len(line) == 0 {
 				return err
 			}
 		}
-	case a.length > maxAnswer:
-		return fmt.Errorf("%d bytes, at most %d", a.length, maxAnswer)
+	case a.length > maxResponseBytes:
+		return fmt.Errorf("%d bytes, at most %d", a.length, maxResponseBytes)
 	case a.length >= 0:
 		n := int(a.length)
 		if cap(a.body) < n {
@@ -130,23 +130,23 @@ func (a *answer) content() error {
 		_, err := io.ReadFull(a.in, a.body)
 		return err
 	}
-	a.keep = false // the body ends with the connection
-	return a.all(a.in)
+	a.keepAlive = false // the body ends with the connection
+	return a.readAll(a.in)
 }
 
-// all reads to the end of r.
-func (a *answer) all(r io.Reader) error {
+// readAll reads to the end of r.
+func (a *response) readAll(r io.Reader) error {
 	b := bytes.NewBuffer(a.body)
-	n, err := b.ReadFrom(io.LimitReader(r, maxAnswer+1))
+	n, err := b.ReadFrom(io.LimitReader(r, maxResponseBytes+1))
 	a.body = b.Bytes()
-	if n > maxAnswer {
-		return fmt.Errorf("more than %d bytes", maxAnswer)
+	if n > maxResponseBytes {
+		return fmt.Errorf("more than %d bytes", maxResponseBytes)
 	}
 	return err
 }
 
-// line is the next line without its end, valid until the next read.
-func (a *answer) line() ([]byte, error) {
+// readLine is the next line without its end, valid until the next read.
+func (a *response) readLine() ([]byte, error) {
 	line, err := a.in.ReadSlice('\n')
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF

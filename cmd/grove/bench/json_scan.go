@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// textOf finds the first field in a JSON object, at any depth, whose value is a text without
+// findStringField finds the first field in a JSON object, at any depth, whose value is a text without
 // escapes. It does not parse. In valid JSON a quote that is not escaped begins or ends a text, and
 // what follows an end is no letter; so name, with an unescaped quote before it and one behind, is a
 // whole text, and with a colon it is a key. (Without a look at the escape, a key that itself begins
 // with a quote would do: {"\"client_token":…}.)
-func textOf(body, quotedName []byte) ([]byte, bool) {
+func findStringField(body, quotedName []byte) ([]byte, bool) {
 	for {
 		i := bytes.Index(body, quotedName)
 		if i < 0 {
@@ -27,7 +27,7 @@ func textOf(body, quotedName []byte) ([]byte, bool) {
 			continue
 		}
 		end := bytes.IndexByte(value[1:], '"')
-		if end >= 0 && plainText(value[1:end+1]) {
+		if end >= 0 && needsNoEscaping(value[1:end+1]) {
 			return value[1 : end+1], true
 		}
 	}
@@ -35,8 +35,8 @@ func textOf(body, quotedName []byte) ([]byte, bool) {
 
 const space = " \t\r\n"
 
-// plainText reports whether the text may stand in a header and in JSON as it is.
-func plainText(text []byte) bool {
+// needsNoEscaping reports whether the text may stand in a header and in JSON as it is.
+func needsNoEscaping(text []byte) bool {
 	for _, b := range text {
 		if b <= ' ' || b > '~' || b == '"' || b == '\\' {
 			return false
@@ -45,8 +45,8 @@ func plainText(text []byte) bool {
 	return len(text) > 0
 }
 
-// reason is what an error answer says, short.
-func reason(body []byte) string {
+// errorMessage is what an error answer says, short.
+func errorMessage(body []byte) string {
 	var in struct {
 		Errors []string `json:"errors"`
 	}

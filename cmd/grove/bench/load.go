@@ -11,8 +11,8 @@ import (
 // errSpent ends the client.
 type operation func(ctx context.Context, c *client) error
 
-// errSpent says that the tokens made for the load are used up.
-var errSpent = errors.New("no tokens left")
+// errExhausted says that the tokens made for the load are used up.
+var errExhausted = errors.New("no tokens left")
 
 // plan is what a load consists of.
 type plan struct {
@@ -20,57 +20,57 @@ type plan struct {
 	// for the warm-up, where op would use something up; nil: op
 	warm operation
 	// runs beside the load until ctx is done; nil: nothing
-	beside func(ctx context.Context, p *schedule)
+	background func(ctx context.Context, p *schedule)
 }
 
 // failurePause keeps a client whose request failed from doing nothing but fail.
 const failurePause = 10 * time.Millisecond
 
-// load puts a plan on the servers and measures it.
-func (r *run) load(ctx context.Context, name string, l Load, p plan) Result {
+// runLoad puts a plan on the servers and measures it.
+func (r *run) runLoad(ctx context.Context, name string, l Load, p plan) Result {
 	if p.warm == nil {
 		p.warm = p.op
 	}
-	res := r.result(name, l)
-	pc := newSchedule(l)
-	rec := newRecorder(pc.from, pc.until)
+	res := r.newResult(name, l)
+	sched := newSchedule(l)
+	rec := newRecorder(sched.from, sched.until)
 	beside, end := context.WithCancel(ctx)
 	defer end()
 	var sides, clients sync.WaitGroup
-	sides.Go(func() { r.show.watch(beside, name, pc, rec) })
-	if p.beside != nil {
-		sides.Go(func() { p.beside(beside, pc) })
+	sides.Go(func() { r.progress.watch(beside, name, sched, rec) })
+	if p.background != nil {
+		sides.Go(func() { p.background(beside, sched) })
 	}
 	for i := range l.Clients {
 		clients.Go(func() {
 			c := newClient(i, r.nodes, l.Timeout)
 			defer c.close()
-			drive(ctx, c, p, pc, rec)
+			runClient(ctx, c, p, sched, rec)
 		})
 	}
 	clients.Wait()
 	end()
 	sides.Wait()
 
-	last := pc.until
+	last := sched.until
 	if res.Interrupted = ctx.Err() != nil; res.Interrupted {
-		last = pc.now() // requests under way end at once then
-	} else if pc.early.Load() || pc.until == 0 {
+		last = sched.now() // requests under way end at once then
+	} else if sched.early.Load() || sched.until == 0 {
 		last = rec.end()
 	}
 	res.Figures, res.Latency, res.Timeline = rec.figures(last)
 	if !res.Interrupted {
-		res.Unsent = pc.missed()
+		res.Figures.Unsent = sched.missed()
 	}
 	return res
 }
 
-// drive is the life of a client.
-func drive(ctx context.Context, c *client, p plan, pc *schedule, rec *recorder) {
+// runClient is the life of a client.
+func runClient(ctx context.Context, c *client, p plan, sched *schedule, rec *recorder) {
 	b := batch{to: rec}
 	defer b.flush()
 	for {
-		t, ok := pc.next(ctx)
+		t, ok := sched.next(ctx)
 		if !ok {
 			return
 		}
@@ -79,18 +79,18 @@ func drive(ctx context.Context, c *client, p plan, pc *schedule, rec *recorder) 
 			op = p.warm
 		}
 		err := op(ctx, c)
-		if errors.Is(err, errSpent) {
-			pc.early.Store(true)
+		if errors.Is(err, errExhausted) {
+			sched.early.Store(true)
 			return
 		}
 		if ctx.Err() != nil {
 			return // the request was cut short, or may have been
 		}
 		if !t.warm {
-			b.add(sample{due: t.due, end: pc.now(), err: err})
+			b.add(sample{due: t.due, end: sched.now(), err: err})
 		}
 		if err != nil {
-			pause(ctx, failurePause)
+			sleep(ctx, failurePause)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// paceAt is a pace whose load began so long ago.
-func paceAt(l Load, ago time.Duration) *schedule {
+// scheduleStartedAgo is a pace whose load began so long ago.
+func scheduleStartedAgo(l Load, ago time.Duration) *schedule {
 	p := newSchedule(l)
 	p.start = p.start.Add(-ago)
 	return p
@@ -18,7 +18,7 @@ func paceAt(l Load, ago time.Duration) *schedule {
 
 func TestScheduleIsKept(t *testing.T) {
 	t.Parallel()
-	p := paceAt(Load{Rate: 10, Duration: time.Hour}, 10*time.Second)
+	p := scheduleStartedAgo(Load{Rate: 10, Duration: time.Hour}, 10*time.Second)
 	for i := range 50 { // all are late, and due when they were due
 		got, ok := p.next(t.Context())
 		if want := time.Duration(i) * 100 * time.Millisecond; !ok || got.due != want || got.warm {
@@ -38,7 +38,7 @@ func TestUnsentRequestsAreCounted(t *testing.T) {
 		"no more than counted": {Load{Rate: 10, Duration: 5 * time.Second, Count: 7}, 7},
 		"no schedule":          {Load{Duration: 5 * time.Second}, 0},
 	} {
-		p := paceAt(c.load, time.Minute)
+		p := scheduleStartedAgo(c.load, time.Minute)
 		for range 3 { // clients
 			if got, ok := p.next(t.Context()); ok {
 				t.Errorf("%s: turn %+v after the end", name, got)
@@ -52,7 +52,7 @@ func TestUnsentRequestsAreCounted(t *testing.T) {
 
 func TestWarmupLeavesNoBacklog(t *testing.T) {
 	t.Parallel()
-	p := paceAt(Load{Rate: 1000, Warmup: time.Second, Duration: time.Hour}, time.Second)
+	p := scheduleStartedAgo(Load{Rate: 1000, Warmup: time.Second, Duration: time.Hour}, time.Second)
 	if got, ok := p.next(t.Context()); !ok || got.warm || got.due != time.Second {
 		t.Errorf("%+v, %v, want the first turn of the measured part", got, ok)
 	}
@@ -60,7 +60,7 @@ func TestWarmupLeavesNoBacklog(t *testing.T) {
 
 func TestTurns(t *testing.T) {
 	t.Parallel()
-	p := paceAt(Load{Count: 2, Warmup: time.Hour}, 0)
+	p := scheduleStartedAgo(Load{Count: 2, Warmup: time.Hour}, 0)
 	for range 5 {
 		if got, ok := p.next(t.Context()); !ok || !got.warm {
 			t.Fatalf("%+v, %v in the warm-up", got, ok)
@@ -97,7 +97,7 @@ func TestRecorder(t *testing.T) {
 	b.add(sample{due: 200 * ms, end: 300 * ms, err: errors.New("odd")})
 	b.flush()
 	fig, lat, line := r.figures(1100 * ms)
-	want := Figures{Seconds: 1, Count: 200, Rate: 198, Errors: 2, ErrorsByClass: map[string]int64{"503": 1, classAnswer: 1}, FirstError: "503: no leader"}
+	want := Figures{Seconds: 1, Count: 200, Rate: 198, Errors: 2, ErrorsByClass: map[string]int64{"503": 1, classMalformed: 1}, FirstError: "503: no leader"}
 	if !reflect.DeepEqual(fig, want) {
 		t.Errorf("figures %+v\nwant    %+v", fig, want)
 	}
@@ -107,10 +107,10 @@ func TestRecorder(t *testing.T) {
 	if len(line.Counts) != 10 || line.Counts[0] != 18 || line.Counts[1] != 20 || line.Errors[2] != 2 || line.SliceSeconds != 0.1 {
 		t.Errorf("timeline %+v", line)
 	}
-	if g := r.look(); g.count != 200 || g.errors != 2 || g.p99 < 9*ms {
+	if g := r.takeRecent(); g.count != 200 || g.errors != 2 || g.p99 < 9*ms {
 		t.Errorf("first look %+v", g)
 	}
-	if g := r.look(); g.count != 0 || g.errors != 0 {
+	if g := r.takeRecent(); g.count != 0 || g.errors != 0 {
 		t.Errorf("second look %+v", g)
 	}
 }
@@ -118,8 +118,8 @@ func TestRecorder(t *testing.T) {
 func TestLatencyBeyondTheRange(t *testing.T) {
 	t.Parallel()
 	h := newHistogram()
-	put(h, -1)
-	put(h, 100*time.Hour)
+	recordLatency(h, -1)
+	recordLatency(h, 100*time.Hour)
 	if h.TotalCount() != 2 || h.Min() != 1 {
 		t.Errorf("%d latencies from %d to %d µs", h.TotalCount(), h.Min(), h.Max())
 	}

@@ -23,7 +23,7 @@ func fullResult() Result {
 		Figures:  Figures{Seconds: 2.5, Count: 1234, Rate: 493.6, Errors: 3, ErrorsByClass: map[string]int64{"503": 2, "403": 1}, FirstError: "403: no", Unsent: 7},
 		Latency:  Latency{Mean: 1.234, P50: 1, P90: 9.999, P99: 12.34, P999: 123.4, Max: 1234, curve: []quantile{{0, 0.5}, {0.5, 1}, {0.99, 12.34}, {1, 1234}}},
 		Timeline: Timeline{SliceSeconds: 0.1, Counts: []int64{5, 0, 7}, Errors: []int64{0, 3, 0}},
-		Null:     &Null{Rate: 1000, P99: 2, Ratio: 0.4936},
+		Baseline: &Baseline{Rate: 1000, P99: 2, Ratio: 0.4936},
 		Tree:     &TreeFigures{Descendants: 9, Depth: 2, BuildSeconds: 0.5, RevokeMillis: 3.21, Sampled: 20, Alive: 1},
 		Failover: &FailoverFigures{LongestGap: 712.5, GapAt: 3.1, KilledAt: 3, Acknowledged: 1234, Lost: 2, Checks: 50, ChecksFailed: 4, ChecksRefused: 1},
 	}
@@ -117,10 +117,10 @@ func TestChartRefuses(t *testing.T) {
 func TestStatus(t *testing.T) {
 	t.Parallel()
 	p := newSchedule(Load{Warmup: time.Hour, Duration: 5 * time.Second})
-	if got := status("use", p, 0, glance{}); got != "use: warming up" {
+	if got := statusLine("use", p, 0, recentStats{}); got != "use: warming up" {
 		t.Errorf("%q", got)
 	}
-	if got := status("use", p, time.Hour+2*time.Second, glance{count: 10, errors: 1, p99: 1500 * time.Microsecond}); got != "use: 2 s of 5  10/s  p99 1.50 ms  1 errors" {
+	if got := statusLine("use", p, time.Hour+2*time.Second, recentStats{count: 10, errors: 1, p99: 1500 * time.Microsecond}); got != "use: 2 s of 5  10/s  p99 1.50 ms  1 errors" {
 		t.Errorf("%q", got)
 	}
 }
@@ -147,16 +147,16 @@ func TestProgress(t *testing.T) {
 
 func TestNullHandler(t *testing.T) {
 	t.Parallel()
-	s := httptest.NewServer(NullHandler())
+	s := httptest.NewServer(BaselineHandler())
 	defer s.Close()
 	for _, w := range workloads {
 		if !w.comparable {
 			continue
 		}
 		t.Run(w.name, func(t *testing.T) {
-			cfg := Config{Addresses: []string{s.URL}, Token: "t", Workloads: []string{w.name}, Load: Load{Clients: 2, Count: 20}, Tokens: Tokens{Stock: 20}}
+			cfg := Config{Addresses: []string{s.URL}, Token: "t", Workloads: []string{w.name}, Load: Load{Clients: 2, Count: 20}, Tokens: Tokens{PoolSize: 20}}
 			all, err := runAll(t, cfg)
-			if r := all[w.name]; err != nil || r.Count != 20 || r.Errors != 0 {
+			if r := all[w.name]; err != nil || r.Figures.Count != 20 || r.Figures.Errors != 0 {
 				t.Errorf("%+v, %v", r.Figures, err)
 			}
 		})
@@ -167,7 +167,7 @@ func TestNullHandler(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	var in struct{ Data map[string]any }
-	if err := json.NewDecoder(resp.Body).Decode(&in); err != nil || in.Data["id"] != nullToken {
+	if err := json.NewDecoder(resp.Body).Decode(&in); err != nil || in.Data["id"] != baselineToken {
 		t.Errorf("%+v, %v", in, err)
 	}
 	bad, err := http.Post(s.URL+pathCreate, "application/json", strings.NewReader("{"))
@@ -185,7 +185,7 @@ func TestServeNull(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	asked := make(chan error, 1)
-	err := ServeNull(ctx, "127.0.0.1:0", nil, func(url string) error {
+	err := ServeBaseline(ctx, "127.0.0.1:0", nil, func(url string) error {
 		go func() {
 			resp, err := http.Get(url + pathLookupSelf)
 			if err == nil {
@@ -202,10 +202,10 @@ func TestServeNull(t *testing.T) {
 	if err := <-asked; err != nil {
 		t.Error(err)
 	}
-	if err := ServeNull(t.Context(), "nowhere:x", nil, nil); err == nil {
+	if err := ServeBaseline(t.Context(), "nowhere:x", nil, nil); err == nil {
 		t.Error("served an address that is none")
 	}
-	if err := ServeNull(t.Context(), "127.0.0.1:0", nil, func(string) error { return io.ErrShortWrite }); !errors.Is(err, io.ErrShortWrite) {
+	if err := ServeBaseline(t.Context(), "127.0.0.1:0", nil, func(string) error { return io.ErrShortWrite }); !errors.Is(err, io.ErrShortWrite) {
 		t.Errorf("%v, want the error of ready", err)
 	}
 }
@@ -218,7 +218,7 @@ func TestServeNullTLS(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	asked := make(chan error, 1)
-	err := ServeNull(ctx, "127.0.0.1:0", &tls.Config{Certificates: like.TLS.Certificates}, func(url string) error {
+	err := ServeBaseline(ctx, "127.0.0.1:0", &tls.Config{Certificates: like.TLS.Certificates}, func(url string) error {
 		go func() {
 			resp, err := like.Client().Get(url + pathLookupSelf)
 			if err == nil && resp.StatusCode != http.StatusOK {
@@ -239,17 +239,17 @@ func TestServeNullTLS(t *testing.T) {
 
 func TestNullProcess(t *testing.T) {
 	t.Parallel()
-	url, stop, err := NullProcess("sh", "-c", "echo serving on http://127.0.0.1:1; exec sleep 600")(t.Context())
+	url, stop, err := BaselineProcess("sh", "-c", "echo serving on http://127.0.0.1:1; exec sleep 600")(t.Context())
 	if err != nil || url != "http://127.0.0.1:1" {
 		t.Fatalf("%q, %v", url, err)
 	}
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
-	if _, _, err := NullProcess("sh", "-c", "exit 1")(t.Context()); err == nil || !strings.Contains(err.Error(), "does not come up") {
+	if _, _, err := BaselineProcess("sh", "-c", "exit 1")(t.Context()); err == nil || !strings.Contains(err.Error(), "does not come up") {
 		t.Errorf("%v", err)
 	}
-	if _, _, err := NullProcess("/none")(t.Context()); err == nil {
+	if _, _, err := BaselineProcess("/none")(t.Context()); err == nil {
 		t.Error("a program that is not there runs")
 	}
 }

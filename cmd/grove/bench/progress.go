@@ -14,9 +14,9 @@ type progress struct {
 	to io.Writer // nil: nothing
 }
 
-// line replaces what is shown; an empty text clears it. That a terminal is gone is no fault of the
+// setLine replaces what is shown; an empty text clears it. That a terminal is gone is no fault of the
 // run.
-func (p *progress) line(text string) {
+func (p *progress) setLine(text string) {
 	if p.to == nil {
 		return
 	}
@@ -26,15 +26,15 @@ func (p *progress) line(text string) {
 }
 
 // watch shows once a second what the last one brought, until ctx is done.
-func (p *progress) watch(ctx context.Context, name string, pc *schedule, rec *recorder) {
+func (p *progress) watch(ctx context.Context, name string, sched *schedule, rec *recorder) {
 	if p.to == nil {
 		return
 	}
-	defer p.line("")
+	defer p.setLine("")
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
-		p.line(status(name, pc, pc.now(), rec.look()))
+		p.setLine(statusLine(name, sched, sched.now(), rec.takeRecent()))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -43,14 +43,14 @@ func (p *progress) watch(ctx context.Context, name string, pc *schedule, rec *re
 	}
 }
 
-// status is the line at an instant of the load.
-func status(name string, pc *schedule, now time.Duration, g glance) string {
-	if now < pc.from {
+// statusLine is the line at an instant of the load.
+func statusLine(name string, sched *schedule, now time.Duration, g recentStats) string {
+	if now < sched.from {
 		return fmt.Sprintf("%s: warming up", name)
 	}
-	at := fmt.Sprintf("%.0f s", (now - pc.from).Seconds())
-	if pc.until > 0 {
-		at += fmt.Sprintf(" of %.0f", (pc.until - pc.from).Seconds())
+	at := fmt.Sprintf("%.0f s", (now - sched.from).Seconds())
+	if sched.until > 0 {
+		at += fmt.Sprintf(" of %.0f", (sched.until - sched.from).Seconds())
 	}
 	return fmt.Sprintf("%s: %s  %d/s  p99 %.2f ms  %d errors", name, at, g.count, float64(g.p99.Microseconds())/1000, g.errors)
 }

@@ -49,7 +49,7 @@ func TestAnswer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := answer{in: bufio.NewReaderSize(strings.NewReader(c.raw), 8<<10)}
+			a := response{in: bufio.NewReaderSize(strings.NewReader(c.raw), 8<<10)}
 			err := a.read()
 			if c.err {
 				if err == nil {
@@ -57,8 +57,8 @@ func TestAnswer(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || a.status != c.status || string(a.body) != c.body || a.keep != c.keep {
-				t.Errorf("got %d %q, keep %v, %v; want %d %q, keep %v", a.status, a.body, a.keep, err, c.status, c.body, c.keep)
+			if err != nil || a.status != c.status || string(a.body) != c.body || a.keepAlive != c.keep {
+				t.Errorf("got %d %q, keep %v, %v; want %d %q, keep %v", a.status, a.body, a.keepAlive, err, c.status, c.body, c.keep)
 			}
 			if rest, _ := io.ReadAll(a.in); len(rest) > 0 {
 				t.Errorf("%q is left for the next answer", rest)
@@ -71,7 +71,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nh\r\n0\r\n\r\n"))
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		a := answer{in: bufio.NewReader(bytes.NewReader(raw))}
+		a := response{in: bufio.NewReader(bytes.NewReader(raw))}
 		if err := a.read(); err == nil && (a.status < 200 || a.status > 999 || len(a.body) > len(raw)) {
 			t.Errorf("status %d with %d bytes out of %d", a.status, len(a.body), len(raw))
 		}
@@ -95,7 +95,7 @@ func TestTextOf(t *testing.T) {
 		{`{"token":"a"}`, ""},
 		{``, ""},
 	} {
-		got, ok := textOf([]byte(c.body), []byte(`"client_token"`))
+		got, ok := findStringField([]byte(c.body), []byte(`"client_token"`))
 		if string(got) != c.want || ok != (c.want != "") {
 			t.Errorf("%s: got %q, %v; want %q", c.body, got, ok, c.want)
 		}
@@ -117,7 +117,7 @@ func FuzzTextOf(f *testing.F) {
 		if err != nil {
 			t.Skip(err)
 		}
-		if got, ok := textOf(body, []byte(`"client_token"`)); !ok || string(got) != "the.one" {
+		if got, ok := findStringField(body, []byte(`"client_token"`)); !ok || string(got) != "the.one" {
 			t.Errorf("%s: got %q, %v", body, got, ok)
 		}
 	})
@@ -131,14 +131,14 @@ func TestReason(t *testing.T) {
 		"<html>\n no":               "<html> no",
 		strings.Repeat("long ", 99): strings.Repeat("long ", 40) + "…",
 	} {
-		if got := reason([]byte(body)); got != want {
+		if got := errorMessage([]byte(body)); got != want {
 			t.Errorf("%q: got %q, want %q", body, got, want)
 		}
 	}
 }
 
-// ask sends one GET to a server.
-func ask(t *testing.T, k *conn) (int, string, error) {
+// sendGet sends one GET to a server.
+func sendGet(t *testing.T, k *conn) (int, string, error) {
 	t.Helper()
 	status, body, err := k.do(t.Context(), time.Minute, &request{method: "GET", path: "/v1/x", token: "t"})
 	return status, string(body), err
@@ -190,8 +190,8 @@ func TestConnectionIsKept(t *testing.T) {
 			t.Errorf("%s %s: %d %q, %v on %d connections; want %q on %d", c.q.method, c.q.path, status, body, err, connections(), c.want, c.peers)
 		}
 	}
-	k.used = k.used.Add(-longestIdle - time.Second)
-	if _, _, err := ask(t, k); err != nil || connections() != 3 {
+	k.lastUsed = k.lastUsed.Add(-maxIdle - time.Second)
+	if _, _, err := sendGet(t, k); err != nil || connections() != 3 {
 		t.Errorf("an idle connection was used again: %v, %d connections", err, connections())
 	}
 }
@@ -215,7 +215,7 @@ func TestTLS(t *testing.T) {
 		"misnamed":  {&tls.Config{RootCAs: pool, ServerName: "other.test", MinVersion: tls.VersionTLS12}, false},
 	} {
 		k := newConn(mustNode(t, s.URL, c.tls))
-		_, body, err := ask(t, k)
+		_, body, err := sendGet(t, k)
 		k.close()
 		if c.ok != (err == nil && body == "HTTP/1.1") {
 			t.Errorf("%s: %q, %v", name, body, err)
@@ -223,7 +223,7 @@ func TestTLS(t *testing.T) {
 	}
 	k := newConn(mustNode(t, strings.Replace(s.URL, "https:", "http:", 1), nil))
 	defer k.close()
-	if status, _, err := ask(t, k); err != nil || status != 400 {
+	if status, _, err := sendGet(t, k); err != nil || status != 400 {
 		t.Errorf("plain HTTP to TLS: %d, %v", status, err)
 	}
 }
@@ -256,13 +256,13 @@ func TestFailed(t *testing.T) {
 	k := newConn(mustNode(t, s.URL, nil))
 	defer k.close()
 	_, _, err := k.do(t.Context(), time.Millisecond, &request{method: "GET", path: "/"})
-	if f := failed(err); f.class != classTimeout {
+	if f := classifyError(err); f.class != classTimeout {
 		t.Errorf("%v is of class %s", err, f.class)
 	}
 	for err, want := range map[error]string{
-		errMalformed: classAnswer, io.ErrUnexpectedEOF: classConnection, context.DeadlineExceeded: classTimeout,
+		errMalformed: classMalformed, io.ErrUnexpectedEOF: classConnection, context.DeadlineExceeded: classTimeout,
 	} {
-		if got := failed(err).class; got != want {
+		if got := classifyError(err).class; got != want {
 			t.Errorf("%v is of class %s, want %s", err, got, want)
 		}
 	}

@@ -1,7 +1,9 @@
 package bench
 
 import (
+	"encoding/json"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -9,18 +11,41 @@ import (
 
 // Result is what one workload measured. Its JSON form is what -format=json prints.
 type Result struct {
-	Workload    string           `json:"workload"`
-	Nodes       []string         `json:"nodes"`       // addresses
-	Clients     int              `json:"clients"`     // at the same time
-	TargetRate  float64          `json:"target_rate"` // per second; 0: each client sends when it is answered
-	Started     time.Time        `json:"started"`
-	Interrupted bool             `json:"interrupted"` // the load ended before its bounds
-	Figures                      // of the measured requests
-	Latency     Latency          `json:"latency_ms"` // of successes
-	Timeline    Timeline         `json:"timeline"`   // of answers
-	Null        *Null            `json:"null,omitempty"`
-	Tree        *TreeFigures     `json:"tree,omitempty"`
-	Failover    *FailoverFigures `json:"failover,omitempty"`
+	Workload    string
+	Nodes       []string // addresses
+	Clients     int      // at the same time
+	TargetRate  float64  // per second; 0: each client sends when it is answered
+	Started     time.Time
+	Interrupted bool     // the load ended before its bounds
+	Figures     Figures  // of the measured requests
+	Latency     Latency  // of successes
+	Timeline    Timeline // of answers
+	Baseline    *Baseline
+	Tree        *TreeFigures
+	Failover    *FailoverFigures
+}
+
+// WriteJSON writes a result as one line. It defines the output of -format=json, which has the figures at the top level.
+func WriteJSON(w io.Writer, r Result) error {
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	return e.Encode(struct {
+		Workload    string    `json:"workload"`
+		Nodes       []string  `json:"nodes"`
+		Clients     int       `json:"clients"`
+		TargetRate  float64   `json:"target_rate"`
+		Started     time.Time `json:"started"`
+		Interrupted bool      `json:"interrupted"`
+		Figures
+		Latency  Latency          `json:"latency_ms"`
+		Timeline Timeline         `json:"timeline"`
+		Baseline *Baseline        `json:"null,omitempty"`
+		Tree     *TreeFigures     `json:"tree,omitempty"`
+		Failover *FailoverFigures `json:"failover,omitempty"`
+	}{
+		r.Workload, r.Nodes, r.Clients, r.TargetRate, r.Started, r.Interrupted,
+		r.Figures, r.Latency, r.Timeline, r.Baseline, r.Tree, r.Failover,
+	})
 }
 
 // Figures are the counts of a load.
@@ -57,8 +82,8 @@ type Timeline struct {
 	Errors       []int64 `json:"errors"`
 }
 
-// Null is the same load on a server that has nothing to do.
-type Null struct {
+// Baseline is the same load on a server that has nothing to do.
+type Baseline struct {
 	Rate  float64 `json:"rate"`
 	P99   float64 `json:"p99_ms"`
 	Ratio float64 `json:"ratio"` // the workload's rate to that of null
@@ -67,26 +92,26 @@ type Null struct {
 // invalid returns why nothing should be concluded from the result, or nil.
 func (r *Result) invalid() error {
 	switch {
-	case r.Interrupted && r.Count+r.Errors == 0:
+	case r.Interrupted && r.Figures.Count+r.Figures.Errors == 0:
 		return nil // there was no time for any; the interruption is reported
-	case r.Count == 0 && r.FirstError == "":
+	case r.Figures.Count == 0 && r.Figures.FirstError == "":
 		return fmt.Errorf("%s: no request was measured", r.Workload)
-	case r.Count == 0:
-		return fmt.Errorf("%s: no request succeeded: %s", r.Workload, r.FirstError)
+	case r.Figures.Count == 0:
+		return fmt.Errorf("%s: no request succeeded: %s", r.Workload, r.Figures.FirstError)
 	case r.Failover != nil && r.Failover.Unverified > 0:
 		return fmt.Errorf("failover: no node says whether %d acknowledged tokens are there", r.Failover.Unverified)
 	case r.Failover != nil:
 		return r.Failover.killErr // failed requests are what it counts
 	case r.Tree != nil && r.Tree.Unverified > 0:
 		return fmt.Errorf("tree: %d lookups after the revocation got no answer", r.Tree.Unverified)
-	case r.Errors > r.Count:
-		return fmt.Errorf("%s: most requests failed: %s", r.Workload, r.FirstError)
+	case r.Figures.Errors > r.Figures.Count:
+		return fmt.Errorf("%s: most requests failed: %s", r.Workload, r.Figures.FirstError)
 	}
 	return nil
 }
 
-// broken returns the promise that the servers broke, or nil.
-func (r *Result) broken() error {
+// violation returns the promise that the servers broke, or nil.
+func (r *Result) violation() error {
 	switch {
 	case r.Tree != nil && r.Tree.Alive > 0:
 		return fmt.Errorf("tree: %d of %d lookups after the revocation succeeded", r.Tree.Alive, r.Tree.Sampled)

@@ -12,8 +12,8 @@ import (
 // ErrInterrupted is what Run returns when ctx ended it: the last result is of a shorter run.
 var ErrInterrupted = errors.New("interrupted: the results are of a shorter run than was asked for")
 
-// afterTimeout bounds what a run does when it is over: its checks and its clean-up.
-const afterTimeout = 2 * time.Minute
+// cleanupTimeout bounds what a run does when it is over: its checks and its clean-up.
+const cleanupTimeout = 2 * time.Minute
 
 // parentTTL bounds the life of what a run that was killed leaves behind.
 const parentTTL = 24 * time.Hour
@@ -22,13 +22,13 @@ const parentTTL = 24 * time.Hour
 type run struct {
 	cfg      Config
 	nodes    []*node
-	show     *progress
+	progress *progress
 	parent   string // token that all others of the run descend from; "": not made yet
 	accessor string // its
 }
 
 func newRun(cfg Config, addresses []string) (*run, error) {
-	r := &run{cfg: cfg, show: &progress{to: cfg.Progress}}
+	r := &run{cfg: cfg, progress: &progress{to: cfg.Progress}}
 	for _, a := range addresses {
 		n, err := newNode(a, cfg.TLS)
 		if err != nil {
@@ -53,8 +53,8 @@ func Run(ctx context.Context, cfg Config, emit func(Result) error) error {
 	}
 	var faults []error
 	for _, name := range cfg.Workloads {
-		w := find(name)
-		res, err := r.one(ctx, w)
+		w := findWorkload(name)
+		res, err := r.runWorkload(ctx, w)
 		if err != nil {
 			if ctx.Err() != nil {
 				err = ErrInterrupted // and whatever failed did so because of that
@@ -66,7 +66,7 @@ func Run(ctx context.Context, cfg Config, emit func(Result) error) error {
 			faults = append(faults, err)
 			break
 		}
-		faults = append(faults, res.invalid(), res.broken())
+		faults = append(faults, res.invalid(), res.violation())
 		if ctx.Err() != nil {
 			faults = append(faults, ErrInterrupted)
 			break
@@ -75,31 +75,31 @@ func Run(ctx context.Context, cfg Config, emit func(Result) error) error {
 	return errors.Join(append(faults, r.cleanUp(ctx))...)
 }
 
-// one runs a workload, on a null server first if that is wanted.
-func (r *run) one(ctx context.Context, w *workload) (Result, error) {
-	var null *Null
-	if r.cfg.Null != nil && w.comparable {
+// runWorkload runs a workload, on a baseline server first if that is wanted.
+func (r *run) runWorkload(ctx context.Context, w *workload) (Result, error) {
+	var baseline *Baseline
+	if r.cfg.StartBaseline != nil && w.comparable {
 		var err error
-		if null, err = r.onNull(ctx, w); err != nil {
-			return Result{}, fmt.Errorf("%s on the null server: %w", w.name, err)
+		if baseline, err = r.runOnBaseline(ctx, w); err != nil {
+			return Result{}, fmt.Errorf("%s on the baseline server: %w", w.name, err)
 		}
 	}
 	res, err := w.run(ctx, r)
 	if err != nil {
 		return Result{}, fmt.Errorf("%s: %w", w.name, err)
 	}
-	if null != nil {
-		if null.Rate > 0 {
-			null.Ratio = res.Rate / null.Rate
+	if baseline != nil {
+		if baseline.Rate > 0 {
+			baseline.Ratio = res.Figures.Rate / baseline.Rate
 		}
-		res.Null = null
+		res.Baseline = baseline
 	}
 	return res, nil
 }
 
-// onNull runs a workload on a null server of its own.
-func (r *run) onNull(ctx context.Context, w *workload) (*Null, error) {
-	address, stop, err := r.cfg.Null(ctx)
+// runOnBaseline runs a workload on a baseline server of its own.
+func (r *run) runOnBaseline(ctx context.Context, w *workload) (*Baseline, error) {
+	address, stop, err := r.cfg.StartBaseline(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -111,10 +111,10 @@ func (r *run) onNull(ctx context.Context, w *workload) (*Null, error) {
 	if err = errors.Join(err, res.invalid(), stop()); err != nil {
 		return nil, err
 	}
-	return &Null{Rate: res.Rate, P99: res.Latency.P99}, nil
+	return &Baseline{Rate: res.Figures.Rate, P99: res.Latency.P99}, nil
 }
 
-func (r *run) result(name string, l Load) Result {
+func (r *run) newResult(name string, l Load) Result {
 	res := Result{Workload: name, Clients: l.Clients, TargetRate: l.Rate, Started: time.Now().UTC()}
 	for _, n := range r.nodes {
 		res.Nodes = append(res.Nodes, n.url)
@@ -122,9 +122,9 @@ func (r *run) result(name string, l Load) Result {
 	return res
 }
 
-// root returns the token that the run's tokens descend from, and makes it when it is first needed:
+// parentToken returns the token that the run's tokens descend from, and makes it when it is first needed:
 // one request undoes the whole run then.
-func (r *run) root(ctx context.Context) (string, error) {
+func (r *run) parentToken(ctx context.Context) (string, error) {
 	if r.parent != "" {
 		return r.parent, nil
 	}
@@ -133,19 +133,19 @@ func (r *run) root(ctx context.Context) (string, error) {
 	var body []byte
 	var err error
 	for range r.nodes { // one of them may be down: failover
-		if body, err = c.ask(ctx, &request{method: "POST", path: pathCreate, token: r.cfg.Token, body: childBody(parentTTL)}); err == nil || classOf(err) != classConnection {
+		if body, err = c.send(ctx, &request{method: "POST", path: pathCreate, token: r.cfg.Token, body: childBody(parentTTL)}); err == nil || classOf(err) != classConnection {
 			break
 		}
-		c.move()
+		c.nextNode()
 	}
 	if err != nil {
 		return "", fmt.Errorf("making a token: %w", err)
 	}
-	id, ok := textOf(body, []byte(`"client_token"`))
+	id, ok := findStringField(body, []byte(`"client_token"`))
 	if !ok {
 		return "", errors.New("making a token: no client_token in the answer: is it a server of the token API?")
 	}
-	accessor, _ := textOf(body, []byte(`"accessor"`))
+	accessor, _ := findStringField(body, []byte(`"accessor"`))
 	r.parent, r.accessor = string(id), string(accessor)
 	return r.parent, nil
 }
@@ -155,29 +155,29 @@ func (r *run) cleanUp(ctx context.Context) error {
 	if r.parent == "" || r.cfg.Keep {
 		return nil
 	}
-	r.show.line("revoking the tokens of the run")
-	defer r.show.line("")
-	ctx, cancel := afterwards(ctx)
+	r.progress.setLine("revoking the tokens of the run")
+	defer r.progress.setLine("")
+	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
-	c := newClient(0, r.nodes, afterTimeout)
+	c := newClient(0, r.nodes, cleanupTimeout)
 	defer c.close()
 	var err error
 	for range r.nodes {
 		if err = c.revoke(ctx, r.parent, r.parent); err == nil {
 			return nil
 		}
-		c.move()
+		c.nextNode()
 	}
 	return fmt.Errorf("the tokens of the run are left behind, for %s at most: revoking their parent (accessor %s): %w", parentTTL, r.accessor, err)
 }
 
-// afterwards is the context of what must happen though ctx is done.
-func afterwards(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(ctx), afterTimeout)
+// cleanupContext is the context of what must happen though ctx is done.
+func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 }
 
-// each does n jobs with the clients of the load, and stops at the first error.
-func (r *run) each(ctx context.Context, n int, do func(ctx context.Context, c *client, i int) error) error {
+// forEach does n jobs with the clients of the load, and stops at the first error.
+func (r *run) forEach(ctx context.Context, n int, do func(ctx context.Context, c *client, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Int64
@@ -197,12 +197,12 @@ func (r *run) each(ctx context.Context, n int, do func(ctx context.Context, c *c
 	return context.Cause(ctx)
 }
 
-// tokens makes n tokens below parent.
-func (r *run) tokens(ctx context.Context, what string, n int, parent string, body []byte) ([]string, error) {
-	r.show.line(fmt.Sprintf("%s: making %d tokens", what, n))
-	defer r.show.line("")
+// createTokens makes n tokens below parent.
+func (r *run) createTokens(ctx context.Context, what string, n int, parent string, body []byte) ([]string, error) {
+	r.progress.setLine(fmt.Sprintf("%s: making %d tokens", what, n))
+	defer r.progress.setLine("")
 	ids := make([]string, n)
-	err := r.each(ctx, n, func(ctx context.Context, c *client, i int) error {
+	err := r.forEach(ctx, n, func(ctx context.Context, c *client, i int) error {
 		id, err := c.create(ctx, parent, body)
 		ids[i] = string(id)
 		return err

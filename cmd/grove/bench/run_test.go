@@ -29,13 +29,13 @@ func TestSteadyWorkloads(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			f := newFake(t, 2)
-			f.fault = f.together()
+			f.fault = f.waitForBothNodes()
 			cfg := f.config(c.name)
 			cfg.Load = c.load
 			cfg.Load.Clients, cfg.Load.Timeout = 4, time.Minute
 			all, err := runAll(t, cfg)
 			r := all[c.name]
-			if err != nil || r.Count != int64(c.load.Count) || r.Errors != 0 || r.Interrupted || r.Rate <= 0 || r.Latency.Max <= 0 {
+			if err != nil || r.Figures.Count != int64(c.load.Count) || r.Figures.Errors != 0 || r.Interrupted || r.Figures.Rate <= 0 || r.Latency.Max <= 0 {
 				t.Errorf("%+v, %v", r, err)
 			}
 			if got := f.count(c.path); got != c.want {
@@ -45,7 +45,7 @@ func TestSteadyWorkloads(t *testing.T) {
 			if c.name == "fill" {
 				left = c.load.Count
 			}
-			if got := f.living(); got != left {
+			if got := f.liveTokens(); got != left {
 				t.Errorf("%d tokens are left, want %d", got, left)
 			}
 			for _, a := range f.addresses {
@@ -63,12 +63,12 @@ func TestMixed(t *testing.T) {
 	cfg := f.config("mixed")
 	cfg.Load.Clients, cfg.Load.Count = 1, 1000
 	all, err := runAll(t, cfg)
-	if r := all["mixed"]; err != nil || r.Count != 1000 || r.Errors != 0 {
+	if r := all["mixed"]; err != nil || r.Figures.Count != 1000 || r.Figures.Errors != 0 {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	looks, renewals, revocations := f.count(pathLookupSelf), f.count(pathRenewSelf), f.count(pathRevokeSelf)
-	if looks < 900 || looks > 980 || renewals == 0 || revocations == 0 || f.living() != 0 {
-		t.Errorf("of 1000: %d lookups, %d renewals, %d revocations; %d tokens left", looks, renewals, revocations, f.living())
+	if looks < 900 || looks > 980 || renewals == 0 || revocations == 0 || f.liveTokens() != 0 {
+		t.Errorf("of 1000: %d lookups, %d renewals, %d revocations; %d tokens left", looks, renewals, revocations, f.liveTokens())
 	}
 }
 
@@ -78,7 +78,7 @@ func TestWarmupIsNotCounted(t *testing.T) {
 	cfg := f.config("revoke")
 	cfg.Load.Warmup, cfg.Load.Count = 50*time.Millisecond, 5
 	all, err := runAll(t, cfg)
-	if r := all["revoke"]; err != nil || r.Count != 5 || f.count(pathRevoke) != 6 {
+	if r := all["revoke"]; err != nil || r.Figures.Count != 5 || f.count(pathRevoke) != 6 {
 		t.Errorf("%+v, %v; %d revocations", r, err, f.count(pathRevoke))
 	}
 }
@@ -89,7 +89,7 @@ func TestRevokeEndsWhenTokensAreUsedUp(t *testing.T) {
 	cfg := f.config("revoke")
 	cfg.Load.Count, cfg.Load.Duration = 0, time.Hour
 	all, err := runAll(t, cfg)
-	if r := all["revoke"]; err != nil || r.Count != 10 || r.Interrupted || r.Seconds > 60 {
+	if r := all["revoke"]; err != nil || r.Figures.Count != 10 || r.Interrupted || r.Figures.Seconds > 60 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -99,12 +99,12 @@ func TestKeep(t *testing.T) {
 	f := newFake(t, 1)
 	cfg := f.config("create")
 	cfg.Keep = true
-	if _, err := runAll(t, cfg); err != nil || f.living() != 41 {
-		t.Errorf("%v; %d tokens are left, want 40 and their parent", err, f.living())
+	if _, err := runAll(t, cfg); err != nil || f.liveTokens() != 41 {
+		t.Errorf("%v; %d tokens are left, want 40 and their parent", err, f.liveTokens())
 	}
 }
 
-func answerWith(status int, body string) func(http.ResponseWriter, *http.Request) bool {
+func respondWith(status int, body string) func(http.ResponseWriter, *http.Request) bool {
 	return func(w http.ResponseWriter, _ *http.Request) bool {
 		w.WriteHeader(status)
 		w.Write([]byte(body))
@@ -121,14 +121,14 @@ func TestFaults(t *testing.T) {
 		class string // of failures; "": no result
 		fails int64
 	}{
-		"no permission":          {answerWith(403, `{"errors":["permission denied"]}`), "lookup: making a token: 403: permission denied", "", 0},
-		"another kind of server": {answerWith(200, `<html>`), "is it a server of the token API?", "", 0},
+		"no permission":          {respondWith(403, `{"errors":["permission denied"]}`), "lookup: making a token: 403: permission denied", "", 0},
+		"another kind of server": {respondWith(200, `<html>`), "is it a server of the token API?", "", 0},
 		"all fail": {func(w http.ResponseWriter, r *http.Request) bool {
-			return r.URL.Path == pathLookupSelf && answerWith(503, `{"errors":["no leader"]}`)(w, r)
+			return r.URL.Path == pathLookupSelf && respondWith(503, `{"errors":["no leader"]}`)(w, r)
 		}, "lookup: no request succeeded: 503: no leader", "503", 40},
 		"most fail": {func(w http.ResponseWriter, r *http.Request) bool {
 			n++
-			return r.URL.Path == pathLookupSelf && n%4 != 0 && answerWith(429, "")(w, r)
+			return r.URL.Path == pathLookupSelf && n%4 != 0 && respondWith(429, "")(w, r)
 		}, "lookup: most requests failed: 429", "429", 30},
 		"connections break": {func(w http.ResponseWriter, r *http.Request) bool {
 			if r.URL.Path == pathLookupSelf {
@@ -137,7 +137,7 @@ func TestFaults(t *testing.T) {
 			return false
 		}, "lookup: no request succeeded: connection", "connection", 40},
 		"no clean-up": {func(w http.ResponseWriter, r *http.Request) bool {
-			return r.URL.Path == pathRevoke && answerWith(500, "")(w, r)
+			return r.URL.Path == pathRevoke && respondWith(500, "")(w, r)
 		}, "left behind, for 24h0m0s at most: revoking their parent (accessor a1): 500", "", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -148,7 +148,7 @@ func TestFaults(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("error %v, want %q", err, c.want)
 			}
-			if r := all["lookup"]; c.class != "" && (r.ErrorsByClass[c.class] != c.fails || r.Errors != c.fails) {
+			if r := all["lookup"]; c.class != "" && (r.Figures.ErrorsByClass[c.class] != c.fails || r.Figures.Errors != c.fails) {
 				t.Errorf("%+v, want %d × %s", r.Figures, c.fails, c.class)
 			}
 		})
@@ -159,11 +159,11 @@ func TestSomeFailuresAreAResult(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, 1)
 	f.fault = func(w http.ResponseWriter, r *http.Request) bool {
-		return r.URL.Path == pathLookupSelf && f.asked[pathLookupSelf]%4 == 0 && answerWith(500, `{"errors":["oops"]}`)(w, r)
+		return r.URL.Path == pathLookupSelf && f.requests[pathLookupSelf]%4 == 0 && respondWith(500, `{"errors":["oops"]}`)(w, r)
 	}
 	all, err := runAll(t, f.config("lookup"))
 	r := all["lookup"]
-	if err != nil || r.Count != 30 || r.Errors != 10 || r.FirstError != "500: oops" {
+	if err != nil || r.Figures.Count != 30 || r.Figures.Errors != 10 || r.Figures.FirstError != "500: oops" {
 		t.Errorf("%+v, %v", r.Figures, err)
 	}
 }
@@ -174,7 +174,7 @@ func TestTimeout(t *testing.T) {
 	if err != nil { // a busy machine may keep any request for so long
 		r, err = oneHangs(t, 20*time.Second)
 	}
-	if err != nil || r.ErrorsByClass[classTimeout] == 0 || r.Count+r.Errors != 40 {
+	if err != nil || r.Figures.ErrorsByClass[classTimeout] == 0 || r.Figures.Count+r.Figures.Errors != 40 {
 		t.Errorf("%+v, %v, want a time-out among 40", r.Figures, err)
 	}
 }
@@ -211,7 +211,7 @@ func TestInterrupted(t *testing.T) {
 	f := newFake(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	f.fault = func(_ http.ResponseWriter, r *http.Request) bool {
-		if f.asked[pathLookupSelf] == 20 {
+		if f.requests[pathLookupSelf] == 20 {
 			cancel()
 		}
 		return false
@@ -223,11 +223,11 @@ func TestInterrupted(t *testing.T) {
 		got = append(got, r)
 		return nil
 	})
-	if !errors.Is(err, ErrInterrupted) || len(got) != 1 || !got[0].Interrupted || got[0].Count == 0 || got[0].Errors != 0 {
+	if !errors.Is(err, ErrInterrupted) || len(got) != 1 || !got[0].Interrupted || got[0].Figures.Count == 0 || got[0].Figures.Errors != 0 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if f.living() != 0 {
-		t.Errorf("%d tokens are left", f.living())
+	if f.liveTokens() != 0 {
+		t.Errorf("%d tokens are left", f.liveTokens())
 	}
 }
 
@@ -248,30 +248,30 @@ func TestOutputFails(t *testing.T) {
 	full := errors.New("disk full")
 	n := 0
 	err := Run(t.Context(), f.config("create", "lookup"), func(Result) error { n++; return full })
-	if !errors.Is(err, full) || n != 1 || f.living() != 0 {
-		t.Errorf("%v after %d results, %d tokens left", err, n, f.living())
+	if !errors.Is(err, full) || n != 1 || f.liveTokens() != 0 {
+		t.Errorf("%v after %d results, %d tokens left", err, n, f.liveTokens())
 	}
 }
 
 func TestCompareNull(t *testing.T) {
 	t.Parallel()
-	f, null := newFake(t, 1), newFake(t, 1)
+	f, baseline := newFake(t, 1), newFake(t, 1)
 	cfg := f.config("create", "tree")
 	started, stopped := 0, 0
-	cfg.Null = func(context.Context) (string, func() error, error) {
+	cfg.StartBaseline = func(context.Context) (string, func() error, error) {
 		started++
-		return null.addresses[0], func() error { stopped++; return nil }, nil
+		return baseline.addresses[0], func() error { stopped++; return nil }, nil
 	}
 	all, err := runAll(t, cfg)
-	if err != nil || started != 1 || stopped != 1 || null.count(pathCreate) != 41 {
-		t.Fatalf("%v, %d started, %d stopped, %d requests", err, started, stopped, null.count(pathCreate))
+	if err != nil || started != 1 || stopped != 1 || baseline.count(pathCreate) != 41 {
+		t.Fatalf("%v, %d started, %d stopped, %d requests", err, started, stopped, baseline.count(pathCreate))
 	}
 	r := all["create"]
-	if r.Null == nil || r.Null.Rate <= 0 || r.Null.Ratio != r.Rate/r.Null.Rate || all["tree"].Null != nil {
-		t.Errorf("%+v", r.Null)
+	if r.Baseline == nil || r.Baseline.Rate <= 0 || r.Baseline.Ratio != r.Figures.Rate/r.Baseline.Rate || all["tree"].Baseline != nil {
+		t.Errorf("%+v", r.Baseline)
 	}
-	cfg.Null = func(context.Context) (string, func() error, error) { return "", nil, errors.New("no port") }
-	if _, err := runAll(t, cfg); err == nil || !strings.Contains(err.Error(), "create on the null server: no port") {
+	cfg.StartBaseline = func(context.Context) (string, func() error, error) { return "", nil, errors.New("no port") }
+	if _, err := runAll(t, cfg); err == nil || !strings.Contains(err.Error(), "create on the baseline server: no port") {
 		t.Errorf("%v", err)
 	}
 }
@@ -283,14 +283,14 @@ func TestTree(t *testing.T) {
 	cfg.Tree = Tree{Children: 300, Depth: 4}
 	all, err := runAll(t, cfg)
 	r := all["tree"]
-	if err != nil || r.Tree == nil || r.Count == 0 || r.Errors != 0 || r.Clients != 3 {
+	if err != nil || r.Tree == nil || r.Figures.Count == 0 || r.Figures.Errors != 0 || r.Clients != 3 {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	if got := *r.Tree; got.Descendants != 304 || got.Depth != 4 || got.Sampled != 3*treeSample || got.Alive != 0 || got.Unverified != 0 || got.RevokeMillis <= 0 {
 		t.Errorf("%+v", got)
 	}
-	if f.living() != 0 {
-		t.Errorf("%d tokens are left", f.living())
+	if f.liveTokens() != 0 {
+		t.Errorf("%d tokens are left", f.liveTokens())
 	}
 }
 
@@ -301,15 +301,15 @@ func TestTreeFaults(t *testing.T) {
 		want  string
 	}{
 		"nothing dies": {func(f *fake, w http.ResponseWriter, r *http.Request) bool {
-			return r.URL.Path == pathRevoke && answerWith(204, "")(w, r)
+			return r.URL.Path == pathRevoke && respondWith(204, "")(w, r)
 		}, "tree: 21 of 21 lookups after the revocation succeeded"},
 		"refused": {func(f *fake, w http.ResponseWriter, r *http.Request) bool {
-			return r.URL.Path == pathRevoke && answerWith(400, `{"errors":["no"]}`)(w, r)
+			return r.URL.Path == pathRevoke && respondWith(400, `{"errors":["no"]}`)(w, r)
 		}, "tree: revoking the parent: 400: no"},
 		"blind afterwards": {func(f *fake, w http.ResponseWriter, r *http.Request) bool {
 			id := r.Header.Get("X-Vault-Token")
 			_, lives := f.tokens[id]
-			return !lives && answerWith(503, "")(w, r)
+			return !lives && respondWith(503, "")(w, r)
 		}, "tree: 21 lookups after the revocation got no answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -355,11 +355,11 @@ func TestFailover(t *testing.T) {
 	cfg.Failover.KillPID = victim.Process.Pid
 	all, err := runAll(t, cfg)
 	r := all["failover"]
-	if err != nil || r.Failover == nil || r.Errors != 0 {
+	if err != nil || r.Failover == nil || r.Figures.Errors != 0 {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	g := *r.Failover
-	if g.Acknowledged < int(r.Count) || g.Lost != 0 || g.Unverified != 0 || g.ChecksFailed != 0 || g.ChecksRefused != 0 || g.KilledAt <= 0 || g.LongestGap <= 0 {
+	if g.Acknowledged < int(r.Figures.Count) || g.Lost != 0 || g.Unverified != 0 || g.ChecksFailed != 0 || g.ChecksRefused != 0 || g.KilledAt <= 0 || g.LongestGap <= 0 {
 		t.Errorf("%+v", g)
 	}
 }
@@ -368,7 +368,7 @@ func TestFailoverLosesWrites(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, 1)
 	f.fault = func(w http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path == pathCreate && f.asked[pathCreate] == 30 {
+		if r.URL.Path == pathCreate && f.requests[pathCreate] == 30 {
 			delete(f.tokens, "hvs.10")
 			delete(f.tokens, "hvs.11")
 		}
@@ -388,7 +388,7 @@ func TestFailoverToTheNextNode(t *testing.T) {
 	cfg.Load.Clients = 1
 	all, err := runAll(t, cfg)
 	r := all["failover"]
-	if err != nil || r.Count != 39 || r.ErrorsByClass[classConnection] != 1 || r.Failover.Lost != 0 {
+	if err != nil || r.Figures.Count != 39 || r.Figures.ErrorsByClass[classConnection] != 1 || r.Failover.Lost != 0 {
 		t.Errorf("%+v, %v: the client was to fail once", r.Figures, err)
 	}
 }

@@ -74,7 +74,7 @@ func (p *schedule) scheduled(ctx context.Context) (turn, bool) {
 		return t, false
 	}
 	if wait := t.due - p.now(); wait > 0 {
-		return t, pause(ctx, wait)
+		return t, sleep(ctx, wait)
 	}
 	if p.until > 0 && p.now() >= p.until {
 		p.unsent.Add(1)
@@ -99,8 +99,8 @@ func (p *schedule) missed() int64 {
 	return p.unsent.Load() + max(0, planned-max(0, p.taken.Load()-p.warmups()))
 }
 
-// pause waits, and reports whether ctx let it.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits, and reports whether ctx let it.
+func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

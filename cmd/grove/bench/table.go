@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -9,42 +8,35 @@ import (
 	"strings"
 )
 
-// WriteJSON writes a result as one line.
-func WriteJSON(w io.Writer, r Result) error {
-	e := json.NewEncoder(w)
-	e.SetEscapeHTML(false)
-	return e.Encode(r)
-}
-
 // Table writes results for people, each as soon as it is there.
 type Table struct {
-	to   io.Writer
-	null bool // with columns of the null server
-	head bool // is written
+	to            io.Writer
+	baseline      bool // with columns of the baseline server
+	headerWritten bool // is written
 }
 
-// NewTable makes a table; null: with the figures of the null server beside.
-func NewTable(w io.Writer, null bool) *Table { return &Table{to: w, null: null} }
+// NewTable makes a table; baseline: with the figures of the baseline server beside.
+func NewTable(w io.Writer, baseline bool) *Table { return &Table{to: w, baseline: baseline} }
 
 // Write adds a result, and below it what is special about it.
 func (t *Table) Write(r Result) error {
 	var b strings.Builder
-	if !t.head {
-		t.head = true
+	if !t.headerWritten {
+		t.headerWritten = true
 		fmt.Fprintf(&b, "%-9s %7s %10s %10s %9s %9s %9s %9s %9s %9s %8s", "workload", "clients", "count", "per s", "mean ms", "p50", "p90", "p99", "p99.9", "max", "errors")
-		if t.null {
+		if t.baseline {
 			fmt.Fprintf(&b, " %10s %7s", "null per s", "ratio")
 		}
 		b.WriteByte('\n')
 	}
 	l := r.Latency
-	fmt.Fprintf(&b, "%-9s %7d %10d %10.1f", r.Workload, r.Clients, r.Count, r.Rate)
+	fmt.Fprintf(&b, "%-9s %7d %10d %10.1f", r.Workload, r.Clients, r.Figures.Count, r.Figures.Rate)
 	for _, ms := range []float64{l.Mean, l.P50, l.P90, l.P99, l.P999, l.Max} {
 		fmt.Fprintf(&b, " %9s", millis(ms))
 	}
-	fmt.Fprintf(&b, " %8d", r.Errors)
-	if r.Null != nil {
-		fmt.Fprintf(&b, " %10.1f %7.3f", r.Null.Rate, r.Null.Ratio)
+	fmt.Fprintf(&b, " %8d", r.Figures.Errors)
+	if r.Baseline != nil {
+		fmt.Fprintf(&b, " %10.1f %7.3f", r.Baseline.Rate, r.Baseline.Ratio)
 	}
 	b.WriteByte('\n')
 	for _, note := range r.notes() {
@@ -68,12 +60,12 @@ func millis(ms float64) string {
 // notes are the lines below a row.
 func (r *Result) notes() []string {
 	var notes []string
-	if len(r.ErrorsByClass) > 0 {
+	if len(r.Figures.ErrorsByClass) > 0 {
 		var parts []string
-		for _, class := range slices.Sorted(maps.Keys(r.ErrorsByClass)) {
-			parts = append(parts, fmt.Sprintf("%d × %s", r.ErrorsByClass[class], class))
+		for _, class := range slices.Sorted(maps.Keys(r.Figures.ErrorsByClass)) {
+			parts = append(parts, fmt.Sprintf("%d × %s", r.Figures.ErrorsByClass[class], class))
 		}
-		notes = append(notes, fmt.Sprintf("errors: %s; the first: %s", strings.Join(parts, ", "), r.FirstError))
+		notes = append(notes, fmt.Sprintf("errors: %s; the first: %s", strings.Join(parts, ", "), r.Figures.FirstError))
 	}
 	if f := r.Tree; f != nil {
 		notes = append(notes,
@@ -83,11 +75,11 @@ func (r *Result) notes() []string {
 	if f := r.Failover; f != nil {
 		notes = append(notes, f.notes()...)
 	}
-	if r.Unsent > 0 {
-		notes = append(notes, fmt.Sprintf("%d requests were due and not sent: the servers or the clients did not keep up with the rate", r.Unsent))
+	if r.Figures.Unsent > 0 {
+		notes = append(notes, fmt.Sprintf("%d requests were due and not sent: the servers or the clients did not keep up with the rate", r.Figures.Unsent))
 	}
 	if r.Interrupted {
-		notes = append(notes, fmt.Sprintf("interrupted after %.1f s", r.Seconds))
+		notes = append(notes, fmt.Sprintf("interrupted after %.1f s", r.Figures.Seconds))
 	}
 	return notes
 }

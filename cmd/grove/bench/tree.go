@@ -31,25 +31,25 @@ const (
 
 // treeRun is the workload tree under way.
 type treeRun struct {
-	r    *run
-	by   string   // token with the right to revoke
-	ids  []string // the parent first
-	fig  TreeFigures
-	err  error
-	done atomic.Bool // and the bystanders have seen enough
+	r       *run
+	revoker string   // token with the right to revoke
+	ids     []string // the parent first
+	fig     TreeFigures
+	err     error
+	done    atomic.Bool // and the bystanders have seen enough
 }
 
-// tree revokes a parent while one bystander a node looks up tokens that have nothing to do with it.
-func tree(ctx context.Context, r *run) (Result, error) {
-	by, err := r.root(ctx)
+// runTree revokes a parent while one bystander a node looks up tokens that have nothing to do with it.
+func runTree(ctx context.Context, r *run) (Result, error) {
+	by, err := r.parentToken(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	f := &treeRun{r: r, by: by}
+	f := &treeRun{r: r, revoker: by}
 	if err := f.createTree(ctx); err != nil {
 		return Result{}, fmt.Errorf("building the tree: %w", err)
 	}
-	others, err := r.tokens(ctx, "tree", len(r.nodes), by, tokenBody(r.cfg.Tokens.TTL, 0))
+	others, err := r.createTokens(ctx, "tree", len(r.nodes), by, tokenBody(r.cfg.Tokens.TTL, 0))
 	if err != nil {
 		return Result{}, err
 	}
@@ -57,11 +57,11 @@ func tree(ctx context.Context, r *run) (Result, error) {
 	l.Clients, l.Duration, l.Count = len(r.nodes), 0, 0
 	look := func(ctx context.Context, c *client) error {
 		if f.done.Load() {
-			return errSpent
+			return errExhausted
 		}
 		return c.lookupSelf(ctx, others[c.id])
 	}
-	res := r.load(ctx, "tree", l, plan{op: look, beside: f.revokeTree})
+	res := r.runLoad(ctx, "tree", l, plan{op: look, background: f.revokeTree})
 	res.Tree = &f.fig
 	if !res.Interrupted {
 		err = f.err
@@ -74,16 +74,16 @@ func (f *treeRun) createTree(ctx context.Context) error {
 	shape, start := f.r.cfg.Tree, time.Now()
 	c := newClient(0, f.r.nodes, f.r.cfg.Load.Timeout)
 	defer c.close()
-	above, heir := f.by, childBody(f.r.cfg.Tokens.TTL)
+	above, body := f.revoker, childBody(f.r.cfg.Tokens.TTL)
 	for range shape.Depth + 1 {
-		id, err := c.create(ctx, above, heir)
+		id, err := c.create(ctx, above, body)
 		if err != nil {
 			return err
 		}
 		above = string(id)
 		f.ids = append(f.ids, above)
 	}
-	children, err := f.r.tokens(ctx, "tree", shape.Children, above, tokenBody(f.r.cfg.Tokens.TTL, 0))
+	children, err := f.r.createTokens(ctx, "tree", shape.Children, above, tokenBody(f.r.cfg.Tokens.TTL, 0))
 	f.ids = append(f.ids, children...)
 	f.fig = TreeFigures{Descendants: len(f.ids) - 1, Depth: shape.Depth, BuildSeconds: time.Since(start).Seconds()}
 	return err
@@ -92,19 +92,19 @@ func (f *treeRun) createTree(ctx context.Context) error {
 // revokeTree revokes the parent once the bystanders are warm, and looks at once for survivors.
 func (f *treeRun) revokeTree(ctx context.Context, p *schedule) {
 	defer f.done.Store(true)
-	if !pause(ctx, p.from-p.now()) {
+	if !sleep(ctx, p.from-p.now()) {
 		return
 	}
 	c := newClient(0, f.r.nodes, revokeTimeout)
 	defer c.close()
 	start := time.Now()
-	if err := c.revoke(ctx, f.by, f.ids[0]); err != nil {
+	if err := c.revoke(ctx, f.revoker, f.ids[0]); err != nil {
 		f.err = fmt.Errorf("revoking the parent: %w", err)
 		return
 	}
 	f.fig.RevokeMillis = float64(time.Since(start).Microseconds()) / 1000
 	f.checkSample(ctx)
-	pause(ctx, treeSettle-time.Since(start))
+	sleep(ctx, treeSettle-time.Since(start))
 }
 
 // checkSample looks up a sample of the tree on every node.

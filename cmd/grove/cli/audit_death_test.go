@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// auditLog reads a file of records by the requests that they name.
+type auditLog []struct {
+	Type string
+	Auth struct {
+		Accessor string
+		Metadata map[string]string
+	}
+	Request struct {
+		ID, Path string
+		Data     map[string]any
+	}
+}
+
+func readAuditLog(t *testing.T, file string) (out auditLog) {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range bytes.Lines(b) {
+		if !bytes.HasSuffix(line, []byte("\n")) {
+			break // it is being written
+		}
+		out = append(out, auditLog{{}}...)
+		if err := json.Unmarshal(line, &out[len(out)-1]); err != nil {
+			t.Fatalf("%q: %v", line, err)
+		}
+	}
+	return out
+}
+
+// deaths returns what killed the tokens of a test case, one text a token: the reason, and the path
+// of the request. A death may be on record twice: another node steps in when the one that works is
+// slow.
+func (tr auditLog) deaths(which string) (out []string) {
+	paths := map[string]string{}
+	for _, e := range tr {
+		if e.Type == "request" && e.Request.ID != "" {
+			paths[e.Request.ID] = e.Request.Path
+		}
+	}
+	seen := map[string]bool{}
+	for _, e := range tr {
+		if e.Type == "death" && e.Auth.Metadata["case"] == which && !seen[e.Auth.Accessor] {
+			seen[e.Auth.Accessor] = true
+			out = append(out, strings.TrimSpace(fmt.Sprint(e.Request.Data["reason"], " ", paths[e.Request.ID])))
+		}
+	}
+	return out
+}
+
+// mustIssueToken sends a request and returns the token and the accessor of the answer.
+func mustIssueToken(t *testing.T, addr, token, path, body string) (id, accessor string) {
+	t.Helper()
+	status, content := callAPI(t, addr, token, "POST", path, body)
+	var out struct {
+		Auth struct {
+			ClientToken string `json:"client_token"`
+			Accessor    string
+		}
+	}
+	if err := json.Unmarshal(content, &out); err != nil || out.Auth.ClientToken == "" {
+		t.Fatalf("%s: %d, %v", path, status, err)
+	}
+	return out.Auth.ClientToken, out.Auth.Accessor
+}
+
+// TestEveryWayToDie: whatever kills a tree, each of its tokens has a record with the reason and the
+// request.
+func TestEveryWayToDie(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	file := filepath.Join(t.TempDir(), "audit.log")
+	do := func(method, token, path, body string) {
+		t.Helper()
+		if got := callStatus(t, s.addrs[1], token, method, path, body); got >= 300 {
+			t.Fatalf("%s %s: %d", method, path, got)
+		}
+	}
+	do("PUT", s.root, "sys/audit/f", fileDevice(file, ""))
+	for _, mount := range []string{"one", "two", "three"} {
+		do("POST", s.root, "sys/auth/"+mount, `{"type":"userpass"}`)
+		do("POST", s.root, "auth/"+mount+"/users/amy", `{"password":"wonderland","token_policies":"root-like"}`)
+	}
+	do("PUT", s.root, "sys/policies/acl/root-like", `{"policy":"path \"*\" { capabilities = [\"create\",\"read\",\"update\",\"delete\",\"list\",\"sudo\"] }"}`)
+	for name, c := range map[string]struct {
+		kill func(id, accessor string)
+		want string
+		n    int
+		by   string // the mount that the parent logs in at; "": a plain token
+	}{
+		"revoke":   {func(id, _ string) { do("POST", s.root, "auth/token/revoke", `{"token":"`+id+`"}`) }, "revoked auth/token/revoke", 3, ""},
+		"self":     {func(id, _ string) { do("POST", id, "auth/token/revoke-self", "") }, "revoked auth/token/revoke-self", 3, ""},
+		"accessor": {func(_, a string) { do("POST", s.root, "auth/token/revoke-accessor", `{"accessor":"`+a+`"}`) }, "revoked auth/token/revoke-accessor", 3, ""},
+		"orphan":   {func(id, _ string) { do("POST", s.root, "auth/token/revoke-orphan", `{"token":"`+id+`"}`) }, "revoked auth/token/revoke-orphan", 1, ""},
+		"prefix":   {func(_, _ string) { do("PUT", s.root, "sys/leases/revoke-prefix/auth/one", "") }, "revoked sys/leases/revoke-prefix/auth/one", 2, "one"},
+		"force":    {func(_, _ string) { do("PUT", s.root, "sys/leases/revoke-force/auth/two", "") }, "revoked sys/leases/revoke-force/auth/two", 2, "two"},
+		"disable":  {func(_, _ string) { do("DELETE", s.root, "sys/auth/three", "") }, "revoked sys/auth/three", 2, "three"},
+		// not sooner: its children take a while to be made
+		"the parent's end": {func(id, _ string) {
+			do("POST", s.root, "auth/token/renew", `{"token":"`+id+`","increment":"1s"}`)
+		}, "expired", 3, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var id, accessor string
+			if c.by == "" {
+				id, accessor = mustIssueToken(t, s.addrs[0], s.root, "auth/token/create", fmt.Sprintf(`{"policies":"root-like","ttl":"1h","meta":{"case":%q}}`, name))
+			} else { // its own record has the metadata of the login
+				id, accessor = mustIssueToken(t, s.addrs[0], "", "auth/"+c.by+"/login/amy", `{"password":"wonderland"}`)
+			}
+			for range 2 {
+				mustIssueToken(t, s.addrs[2], id, "auth/token/create", fmt.Sprintf(`{"policies":"default","ttl":"1h","meta":{"case":%q}}`, name))
+			}
+			c.kill(id, accessor)
+			var got []string
+			eventually(t, "the records", func() bool { got = readAuditLog(t, file).deaths(name); return len(got) >= c.n })
+			if want := strings.Repeat(","+c.want, c.n)[1:]; strings.Join(got, ",") != want {
+				t.Errorf("got %q, want %s", got, want)
+			}
+		})
+	}
+}

@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// smallDisk mounts a file system of a few pages, which only root may.
+func smallDisk(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
+		t.Skipf("SKIPPED: no disk to fill, mounting one needs root and CAP_SYS_ADMIN: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
+// fillDisk takes all room that a disk has.
+func fillDisk(t *testing.T, dir string) (file string) {
+	t.Helper()
+	file = filepath.Join(dir, "filler")
+	f, err := os.Create(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for err == nil {
+		_, err = f.Write(make([]byte, 4096))
+	}
+	if !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// countRecords counts the records of each request in a file in which a full disk may have cut lines
+// off.
+func countRecords(t *testing.T, file string) map[string]int {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := map[string]int{}
+	for line := range strings.Lines(string(b)) {
+		var e struct {
+			Type    string
+			Request struct{ ID string }
+		}
+		if json.Unmarshal([]byte(line), &e) == nil {
+			out[e.Request.ID]++
+			out[e.Type]++
+		}
+	}
+	return out
+}
+
+// TestFullDisk: with a full disk under the only device, requests are refused, and nothing happens;
+// when there is room again they go on by themselves; with a second device closedPort notices. Whatever
+// was answered is on record.
+func TestFullDisk(t *testing.T) {
+	t.Parallel()
+	disk, dir := smallDisk(t), t.TempDir()
+	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0")
+	addr := s.addrs[0]
+	enable := func(name, file string) {
+		t.Helper()
+		if got := callStatus(t, addr, s.root, "PUT", "sys/audit/"+name, fileDevice(file, "")); got != http.StatusNoContent {
+			t.Fatalf("enable: %d", got)
+		}
+	}
+	small, large := filepath.Join(disk, "audit.log"), filepath.Join(dir, "audit.log")
+	enable("small", small)
+	var served []string
+	works := func() bool {
+		t.Helper()
+		status, id := createToken(t, addr, s.root)
+		if status == http.StatusOK {
+			served = append(served, id)
+		} else if status != http.StatusInternalServerError {
+			t.Fatalf("status %d, want 200 or 500", status)
+		}
+		return status == http.StatusOK
+	}
+	if !works() {
+		t.Fatal("refused with an empty disk")
+	}
+	mustIssueToken(t, addr, s.root, "auth/token/create", `{"ttl":"1s","meta":{"case":"late"}}`)
+	filler := fillDisk(t, disk)
+	eventually(t, "a refusal", func() bool { return !works() }) // the last page has some room
+	for range 20 {
+		if works() {
+			t.Error("served with a full disk")
+		}
+	}
+	if got := callStatus(t, addr, "", "GET", "sys/health", ""); got != http.StatusOK {
+		t.Errorf("health: %d; it needs no record", got)
+	}
+	if err := os.Remove(filler); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "room again", works)
+	for range 20 {
+		if !works() {
+			t.Error("refused though there is room")
+		}
+	}
+	for _, id := range served {
+		if n := countRecords(t, small)[id]; n != 2 {
+			t.Errorf("request %s was answered and has %d records, want 2", id, n)
+		}
+	}
+	eventually(t, "the death of a token that expired", func() bool { return countRecords(t, small)["death"] > 0 })
+
+	enable("large", large)
+	fillDisk(t, disk)
+	served = nil
+	for range 50 {
+		if !works() {
+			t.Error("refused though one device works")
+		}
+	}
+	for _, id := range served {
+		if n := countRecords(t, large)[id]; n != 2 {
+			t.Errorf("request %s has %d records in the device that works, want 2", id, n)
+		}
+	}
+}

@@ -1,0 +1,272 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// recordedPaths returns the paths of the requests that a file has, one a record.
+func recordedPaths(t *testing.T, file string) (paths []string) {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if os.IsNotExist(err) {
+		return nil
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range bytes.Lines(b) {
+		var e struct {
+			Type    string
+			Request struct{ Path string }
+		}
+		if err := json.Unmarshal(line, &e); err != nil {
+			t.Fatalf("%q: %v", line, err)
+		}
+		paths = append(paths, e.Type+" "+e.Request.Path)
+	}
+	return paths
+}
+
+// callAPI returns the answer to a request, which is sent again while there is no leader, as by
+// served.
+func callAPI(t *testing.T, addr, token, method, path, body string) (status int, content []byte) {
+	t.Helper()
+	eventually(t, "an answer of "+path, func() bool {
+		r, err := http.NewRequestWithContext(t.Context(), method, addr+"/v1/"+path, strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("X-Vault-Token", token)
+		a, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer a.Body.Close()
+		if content, err = io.ReadAll(a.Body); err != nil {
+			t.Fatal(err)
+		}
+		status = a.StatusCode
+		return status != http.StatusServiceUnavailable && !bytes.Contains(content, []byte(outcomeUnknown))
+	})
+	return status, content
+}
+
+func callStatus(t *testing.T, addr, token, method, path, body string) int {
+	t.Helper()
+	status, _ := callAPI(t, addr, token, method, path, body)
+	return status
+}
+
+// fileDevice is what enables a file device. It may take long: a busy machine may keep it waiting
+// for more than the usual 2 s. more are options.
+func fileDevice(file, more string) string {
+	return fmt.Sprintf(`{"type":"file","options":{"file_path":%q,"write_timeout":"30s"%s}}`, file, more)
+}
+
+// TestAuditOnThreeNodes: what one node enables, all record from the next request on; the command
+// line does it.
+func TestAuditOnThreeNodes(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	defer s.stopAndWait(t)
+	file := filepath.Join(t.TempDir(), "audit.log")
+	do := func(node int, want string, args ...string) string {
+		t.Helper()
+		var out, errs bytes.Buffer
+		vars := map[string]string{"VAULT_ADDR": s.addrs[node], "VAULT_TOKEN": s.root}
+		env := &process.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Getenv: func(k string) string { return vars[k] }}
+		Run(t.Context(), args, env)
+		if !strings.Contains(out.String()+errs.String(), want) {
+			t.Fatalf("%v: %s%s, want %q", args, out.String(), errs.String(), want)
+		}
+		return out.String()
+	}
+	do(0, "No audit devices are enabled", "audit", "list")
+	do(1, "Success! Enabled the file audit device at: log/", "audit", "enable", "-path=log", "-description=all", "file", "file_path="+file, "write_timeout=30s")
+	for i, addr := range s.addrs {
+		before := len(recordedPaths(t, file))
+		path := fmt.Sprintf("sys/policies/acl/p%d", i)
+		if got := callStatus(t, addr, s.root, "PUT", path, `{"policy":"path \"x\" {}"}`); got != http.StatusNoContent {
+			t.Fatalf("node %d: %d", i, got)
+		}
+		got := recordedPaths(t, file)
+		if want := []string{"request " + path, "response " + path}; len(got) != before+2 || got[before] != want[0] || got[before+1] != want[1] {
+			t.Errorf("node %d: records %v after %d, want %v", i, got, before, want)
+		}
+	}
+	do(2, "log/    file    all", "audit", "list")
+	do(2, "file_path", "audit", "list", "-detailed", "-format=json")
+	do(2, "already in use", "audit", "enable", "-path=log", "file", "file_path="+file)
+	do(0, "sanity check failed", "audit", "enable", "file", "file_path="+filepath.Dir(file))
+	do(2, "Success! Disabled audit device (if it was enabled) at: log/", "audit", "disable", "log/")
+	before := len(recordedPaths(t, file))
+	for _, addr := range s.addrs {
+		callStatus(t, addr, s.root, "GET", "auth/token/lookup-self", "")
+	}
+	if n := len(recordedPaths(t, file)); n != before {
+		t.Errorf("%d records after the device was disabled", n-before)
+	}
+}
+
+// writeSingleNodeConfig writes the configuration of a node that has its data in dir.
+func writeSingleNodeConfig(t *testing.T, dir string) string {
+	t.Helper()
+	config := filepath.Join(dir, "grove.hcl")
+	text := fmt.Sprintf("storage \"raft\" {\n path = %q\n node_id = \"n1\"\n}\nlistener \"tcp\" {\n address = \"127.0.0.1:0\"\n cluster_address = \"127.0.0.1:0\"\n tls_disable = true\n}\naudit_directory = %q\nallow_audit_log_prefixing = true\n", filepath.Join(dir, "data"), dir)
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return config
+}
+
+// TestAuditRotation: SIGHUP opens a file again that was moved away; a restart opens all devices.
+func TestAuditRotation(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	config := writeSingleNodeConfig(t, dir)
+	hangup := make(chan os.Signal, 1)
+	s := startServer(t, nil, hangup, "-config="+config)
+	addr := "http://" + s.addrs[0]
+	root := initCluster(t, addr)
+	file := filepath.Join(dir, "audit.log")
+	if got := callStatus(t, addr, root, "PUT", "sys/audit/f", fileDevice(file, "")); got != http.StatusNoContent {
+		t.Fatalf("enable: %d", got)
+	}
+	if err := os.Rename(file, file+".1"); err != nil {
+		t.Fatal(err)
+	}
+	hangup <- syscall.SIGHUP
+	eventually(t, "the new file", func() bool {
+		return callStatus(t, addr, root, "GET", "auth/token/lookup-self", "") == 200 && len(recordedPaths(t, file)) > 0
+	})
+	s.stopAndWait(t)
+	before := len(recordedPaths(t, file))
+	s = startServer(t, nil, nil, "-config="+config)
+	defer s.stopAndWait(t)
+	addr = "http://" + s.addrs[0]
+	eventually(t, "an answer after the restart", func() bool { return callStatus(t, addr, root, "GET", "auth/token/lookup-self", "") == 200 })
+	if n := len(recordedPaths(t, file)); n < before+2 {
+		t.Errorf("%d records after the restart, %d before", n, before)
+	}
+}
+
+// TestRotationUnderLoad moves the file away and sends SIGHUP again and again while clients run:
+// every request that was answered has both of its lines, once, in one of the files, and each file
+// has the mode and the prefix that were asked for.
+func TestRotationUnderLoad(t *testing.T) {
+	t.Parallel()
+	hangup := make(chan os.Signal, 1)
+	dir := t.TempDir()
+	s := startServer(t, nil, hangup, "-config="+writeSingleNodeConfig(t, dir))
+	addr := "http://" + s.addrs[0]
+	root := initCluster(t, addr)
+	file := filepath.Join(dir, "audit.log")
+	if got := callStatus(t, addr, root, "PUT", "sys/audit/f", fileDevice(file, `,"mode":"0640","prefix":"@cee: "`)); got != http.StatusNoContent {
+		t.Fatalf("enable: %d", got)
+	}
+	const rotations = 10
+	var served [8][]string
+	var done atomic.Bool
+	defer done.Store(true)
+	var wg sync.WaitGroup
+	for i := range served {
+		wg.Go(func() {
+			for !done.Load() {
+				status, id := createToken(t, addr, root)
+				if status != http.StatusOK {
+					t.Errorf("status %d", status)
+					return
+				}
+				served[i] = append(served[i], id)
+			}
+		})
+	}
+	files := []string{file}
+	for i := range rotations {
+		old := fmt.Sprintf("%s.%d", file, i)
+		if err := os.Rename(file, old); err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, old)
+		hangup <- syscall.SIGHUP
+		eventually(t, "lines in the new file", func() bool { st, err := os.Stat(file); return err == nil && st.Size() > 100_000 })
+	}
+	done.Store(true)
+	wg.Wait()
+	s.stopAndWait(t)
+	records := map[string]int{}
+	for _, f := range files {
+		if st, err := os.Stat(f); err != nil || st.Mode() != 0o640 {
+			t.Errorf("%s: %v, %v, want mode 0640", f, st.Mode(), err)
+		}
+		b, err := os.ReadFile(f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.Lines(string(b)) {
+			var e struct{ Request struct{ ID string } }
+			text, ok := strings.CutPrefix(line, "@cee: ")
+			if err := json.Unmarshal([]byte(text), &e); err != nil || !ok {
+				t.Fatalf("%s has the line %q: %v", f, line, err)
+			}
+			records[e.Request.ID]++
+		}
+	}
+	all := 0
+	for _, ids := range served {
+		for _, id := range ids {
+			if all++; records[id] != 2 {
+				t.Errorf("request %s has %d records, want 2", id, records[id])
+			}
+		}
+	}
+	t.Logf("%d requests during %d rotations", all, rotations)
+}
+
+// initCluster makes the cluster and returns its root token.
+func initCluster(t *testing.T, addr string) string {
+	t.Helper()
+	var out struct {
+		Root string `json:"root_token"`
+	}
+	eventually(t, "init", func() bool {
+		a, err := http.Post(addr+"/v1/sys/init", "application/json", strings.NewReader(`{"secret_shares":1,"secret_threshold":1}`))
+		if err != nil {
+			return false
+		}
+		defer a.Body.Close()
+		return a.StatusCode == 200 && json.NewDecoder(a.Body).Decode(&out) == nil
+	})
+	return out.Root
+}
+
+// createToken creates a token and returns the status, and the request's ID if it was answered.
+func createToken(t *testing.T, addr, token string) (status int, id string) {
+	t.Helper()
+	begin := time.Now()
+	status, content := callAPI(t, addr, token, "POST", "auth/token/create", `{"ttl":"1h"}`)
+	if took := time.Since(begin); took > time.Minute {
+		t.Errorf("an answer after %s: a device may take 30 s", took)
+	}
+	var body struct {
+		ID string `json:"request_id"`
+	}
+	if err := json.Unmarshal(content, &body); err != nil {
+		t.Fatal(err)
+	}
+	return status, body.ID
+}

@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
+	"github.com/spf13/pflag"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// commonAnnotation marks the flags that all client commands have.
+const commonAnnotation = "common"
+
+func markCommon(c *cobra.Command) {
+	c.Flags().VisitAll(func(f *pflag.Flag) { f.Annotations = map[string][]string{commonAnnotation: {"true"}} })
+}
+
+// printUsage prints how a command is called, its own flags before those that all have. Cobra puts them
+// in one list, in which the few that matter are lost.
+func printUsage(c *cobra.Command) error {
+	var b strings.Builder
+	b.WriteString("Usage:\n")
+	if c.Runnable() && !c.HasAvailableSubCommands() {
+		b.WriteString("  " + c.UseLine() + "\n")
+	}
+	if c.HasAvailableSubCommands() {
+		b.WriteString("  " + c.CommandPath() + " COMMAND\n\nCommands:\n")
+		for _, sub := range c.Commands() {
+			if sub.IsAvailableCommand() {
+				fmt.Fprintf(&b, "  %-*s  %s\n", sub.NamePadding(), sub.Name(), sub.Short)
+			}
+		}
+	}
+	if c.HasExample() {
+		b.WriteString("\nExamples:\n" + c.Example + "\n")
+	}
+	own, shared := splitFlags(c)
+	if own.HasAvailableFlags() {
+		b.WriteString("\nFlags:\n" + own.FlagUsages())
+	}
+	if shared.HasAvailableFlags() {
+		b.WriteString("\nFlags of all commands that ask a server:\n" + shared.FlagUsages())
+	}
+	_, err := fmt.Fprint(c.OutOrStderr(), b.String())
+	return err
+}
+
+func splitFlags(c *cobra.Command) (own, shared *pflag.FlagSet) {
+	own, shared = pflag.NewFlagSet("", pflag.ContinueOnError), pflag.NewFlagSet("", pflag.ContinueOnError)
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Annotations[commonAnnotation] != nil {
+			shared.AddFlag(f)
+		} else {
+			own.AddFlag(f)
+		}
+	})
+	return own, shared
+}
+
+// examples are shown in the help of a command, by what follows "grove".
+var examples = map[string]string{
+	"audit disable": "grove audit disable file",
+	"audit enable":  "grove audit enable file file_path=/var/log/grove/audit.log",
+	"audit list":    "grove audit list -detailed",
+
+	"auth disable": "grove auth disable ci",
+	"auth enable":  "grove auth enable -path=ci approle",
+	"auth list":    "grove auth list",
+	"auth move":    "grove auth move ci build",
+	"auth tune":    "grove auth tune -default-lease-ttl=1h -max-lease-ttl=24h ci",
+
+	"secrets disable": "grove secrets disable database",
+	"secrets enable":  "grove secrets enable database",
+	"secrets list":    "grove secrets list",
+	"secrets move":    "grove secrets move database pg",
+	"secrets tune":    "grove secrets tune -max-lease-ttl=24h database",
+
+	"lease lookup": "grove lease lookup database/creds/app/NQsGPYMXUxOH4h1yE8Tqn2TZ",
+	"lease renew":  "grove lease renew database/creds/app/NQsGPYMXUxOH4h1yE8Tqn2TZ",
+	"lease revoke": "grove lease revoke -prefix database/creds/app",
+
+	"operator check":                     "grove operator check",
+	"operator generate-root":             "grove operator generate-root -data-dir=/var/lib/grove",
+	"operator init":                      "grove operator init",
+	"operator join-token":                "grove operator join-token -ttl=1h",
+	"operator members":                   "grove operator members",
+	"operator rotate-ca":                 "grove operator rotate-ca",
+	"operator seal-key":                  "grove operator seal-key -data-dir=/var/lib/grove",
+	"operator step-down":                 "grove operator step-down",
+	"operator raft autopilot get-config": "grove operator raft autopilot get-config",
+	"operator raft autopilot set-config": "grove operator raft autopilot set-config -cleanup-dead-servers=true -dead-server-last-contact-threshold=24h -min-quorum=3",
+	"operator raft autopilot state":      "grove operator raft autopilot state",
+	"operator raft join":                 "grove operator raft join https://grove1.example:8200",
+	"operator raft list-peers":           "grove operator raft list-peers",
+	"operator raft remove-peer":          "grove operator raft remove-peer grove3",
+	"operator raft snapshot inspect":     "grove operator raft snapshot inspect backup.snap",
+	"operator raft snapshot restore":     "grove operator raft snapshot restore backup.snap",
+	"operator raft snapshot save":        "grove operator raft snapshot save backup.snap",
+
+	"policy delete": "grove policy delete ci",
+	"policy fmt":    "grove policy fmt ci.hcl",
+	"policy list":   "grove policy list",
+	"policy read":   "grove policy read ci",
+	"policy write":  "grove policy write ci ci.hcl",
+
+	"token capabilities": "grove token capabilities auth/token/create",
+	"token create":       "grove token create -policy=ci -ttl=1h -use-limit=3 -metadata=owner=team-a",
+	"token lookup":       "grove token lookup -accessor fSFDDbwrfN8BL0mbLMd8Evxl",
+	"token renew":        "grove token renew -increment=1h",
+	"token revoke":       "grove token revoke -accessor fSFDDbwrfN8BL0mbLMd8Evxl",
+	"token tree":         "grove token tree -path=auth/ci",
+
+	"bench":   "grove bench create lookup -clients=32 -duration=10s",
+	"delete":  "grove delete auth/ci/role/deploy",
+	"list":    "grove list auth/ci/role",
+	"man":     "grove man dist/man",
+	"login":   "grove login -method=userpass username=amy",
+	"read":    "grove read auth/ci/role/deploy/role-id",
+	"server":  "grove server -dev -dev-nodes=3",
+	"status":  "grove status -format=json",
+	"unwrap":  "grove unwrap hvs.fSFDDbwrfN8BL0mbLMd8Evxl",
+	"version": "grove version",
+	"write":   "grove write auth/ci/role/deploy token_policies=ci token_ttl=15m",
+}
+
+// addExamples puts the examples into the commands below c.
+func addExamples(c *cobra.Command, path string) {
+	for _, sub := range c.Commands() {
+		name := path + sub.Name()
+		if text := examples[name]; text != "" {
+			sub.Example = "  " + text
+		}
+		addExamples(sub, name+" ")
+	}
+}
+
+// newMan writes the manual pages of all commands into a folder, for packages. They are dated with
+// SOURCE_DATE_EPOCH, if that is set.
+func newMan(env *process.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "man DIR", Short: "Write the manual pages into a folder", Args: cobra.ExactArgs(1), Hidden: true,
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := os.MkdirAll(args[0], 0o755); err != nil {
+				return fmt.Errorf("manual pages: %w", err)
+			}
+			root := newRoot(env)
+			root.DisableAutoGenTag = true
+			header := &doc.GenManHeader{Section: "1", Source: "Grove " + env.Version, Manual: "Grove"}
+			if err := doc.GenManTree(root, header, args[0]); err != nil {
+				return fmt.Errorf("manual pages: %w", err)
+			}
+			return nil
+		},
+	}
+}

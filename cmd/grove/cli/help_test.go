@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+)
+
+// TestExamples: every command has an example, with flags and as many arguments as it takes.
+func TestExamples(t *testing.T) {
+	t.Parallel()
+	root := newRoot(cmdtest.Env(nil))
+	var walk func(c *cobra.Command)
+	walk = func(c *cobra.Command) {
+		for _, sub := range c.Commands() {
+			walk(sub)
+		}
+		if c.HasSubCommands() {
+			return
+		}
+		if !strings.HasPrefix(c.Example, "  "+c.CommandPath()) {
+			t.Errorf("%s has no example: %q", c.CommandPath(), c.Example)
+			return
+		}
+		args := normalizeFlags(strings.Fields(c.Example)[1:])
+		found, rest, err := root.Find(args)
+		if err == nil {
+			err = found.ParseFlags(rest)
+		}
+		if err == nil {
+			err = found.ValidateArgs(found.Flags().Args())
+		}
+		if err != nil || found != c {
+			t.Errorf("%s: %v", c.Example, err)
+		}
+	}
+	walk(root)
+}
+
+// TestManualPages: each command has a page, with its example.
+func TestManualPages(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if r := runCLI(t.Context(), nil, "", "man", dir); r.code != 0 {
+		t.Fatalf("grove man: code %d, %s", r.code, r.errOut)
+	}
+	for _, page := range []string{"grove", "grove-server", "grove-operator-raft-snapshot-save"} {
+		b, err := os.ReadFile(filepath.Join(dir, page+".1"))
+		if err != nil {
+			t.Error(err)
+		}
+		if page != "grove" && !strings.Contains(string(b), ".SH EXAMPLE") {
+			t.Errorf("%s.1 has no example", page)
+		}
+	}
+}

@@ -1,0 +1,248 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// loginFlags are the flags of `grove login`.
+type loginFlags struct {
+	method, path                string
+	noStore, noPrint, tokenOnly bool
+}
+
+func newLogin(env *process.Env) *cobra.Command {
+	f := &loginFlags{}
+	c := clientCommand(env, "login [TOKEN | - | @FILE | KEY=VALUE…]", "Log in, or check a token, and keep the token for later commands", cobra.ArbitraryArgs, f.run)
+	c.Flags().StringVar(&f.method, "method", "token", "login method: "+methodNames())
+	c.Flags().StringVar(&f.path, "path", "", "where the method is mounted (default: its name)")
+	c.Flags().BoolVar(&f.noStore, "no-store", false, "do not keep the token")
+	c.Flags().BoolVar(&f.noPrint, "no-print", false, "do not print the token")
+	c.Flags().BoolVar(&f.tokenOnly, "token-only", false, "only print the token: -no-store -field=token")
+	return c
+}
+
+func (f *loginFlags) run(s *session, args []string) error {
+	if f.tokenOnly {
+		f.noStore, s.print.Field = true, "token"
+	}
+	switch {
+	case !f.noStore:
+		s.client.WrapTTL = "" // a token that is kept here is not for somebody else
+	case s.client.WrapTTL != "" && f.tokenOnly:
+		s.print.Field = "wrapping_token"
+	}
+	t, auth, err := f.authenticate(s, args)
+	if err != nil {
+		return err
+	}
+	if !f.noStore {
+		if err := client.StoreToken(s.env, t); err != nil {
+			return err
+		}
+		s.warnOfTokenVariable()
+	}
+	if f.noPrint {
+		return nil
+	}
+	if s.print.ForHumans() {
+		if err := s.printLine("%s", f.successMessage(s.env)); err != nil {
+			return err
+		}
+	}
+	return s.print.Response(auth)
+}
+
+// loginMethod logs in with the fields that were given, below a mount, and returns the answer with
+// the token.
+type loginMethod func(s *session, at string, fields map[string]any) (*client.Response, error)
+
+// loginMethods are those that take fields, by the name of -method, which is also where they are
+// mounted if nothing else is said.
+func loginMethods() map[string]loginMethod {
+	return map[string]loginMethod{
+		"cert": loginCert, "github": loginGitHub, "jwt": loginJWT, "kubernetes": loginKubernetes, "ldap": loginPassword("ldap"), "oidc": loginOIDC, "userpass": loginPassword("userpass"),
+	}
+}
+
+// methodNames lists all methods.
+func methodNames() string {
+	names := append(slices.Sorted(maps.Keys(loginMethods())), "token")
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+}
+
+// authenticate returns a token and the answer that is shown for it.
+func (f *loginFlags) authenticate(s *session, args []string) (string, *client.Response, error) {
+	if f.method != "token" {
+		return f.loginWithMethod(s, args)
+	}
+	t, look, err := s.readToken(args)
+	if err != nil {
+		return "", nil, err
+	}
+	a := &client.Response{Fields: map[string]any{"data": map[string]any{"accessor": "", "ttl": json.Number("0")}}}
+	if look {
+		s.client.Token, s.client.WrapTTL = t, ""
+		if a, err = s.get("authenticating", "auth/token/lookup-self"); err != nil {
+			return "", nil, err
+		}
+	}
+	auth, err := loginResponse(t, a)
+	return t, auth, err
+}
+
+// readToken takes TOKEN or token=…, where - and @file stand for what they always do, or asks for
+// it. lookup=false: it is not to be looked up.
+func (s *session) readToken(args []string) (t string, look bool, err error) {
+	if len(args) > 0 {
+		if name, _, _ := strings.Cut(args[0], "="); name != "token" && name != "lookup" {
+			args = append([]string{"token=" + args[0]}, args[1:]...)
+		}
+	}
+	fields, err := s.parseFields(args)
+	if err != nil {
+		return "", false, err
+	}
+	if text, ok := fields["lookup"]; !ok {
+		look = true
+	} else if look, err = strconv.ParseBool(output.Text(text)); err != nil {
+		return "", false, fmt.Errorf("lookup=%v: want true or false", text)
+	}
+	if err := s.promptIfMissing(fields, "token", "Token"); err != nil {
+		return "", false, err
+	}
+	if t = strings.TrimSpace(output.Text(fields["token"])); t == "" {
+		return "", false, errors.New("no token was given")
+	}
+	return t, look, nil
+}
+
+// loginWithMethod logs in with a method that takes fields.
+func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client.Response, error) {
+	login, ok := loginMethods()[f.method]
+	if !ok {
+		return "", nil, fmt.Errorf("login method %q is not supported: %s are", f.method, methodNames())
+	}
+	fields, err := s.parseFields(args)
+	if err != nil {
+		return "", nil, err
+	}
+	at := f.path
+	if text, ok := fields["mount"].(string); ok { // as the reference has it, too
+		at = text
+		delete(fields, "mount")
+	}
+	if at = strings.Trim(at, "/"); at == "" {
+		at = f.method
+	}
+	s.client.Token = ""
+	a, err := login(s, "auth/"+at, fields)
+	if err != nil {
+		return "", nil, err
+	}
+	auth, _ := a.Fields["auth"].(map[string]any)
+	t, _ := auth["client_token"].(string)
+	if t == "" {
+		return "", nil, errors.New("the answer to the login has no token")
+	}
+	return t, a, nil
+}
+
+// loginPassword logs in with username=… and password=….
+func loginPassword(method string) loginMethod {
+	return func(s *session, at string, fields map[string]any) (*client.Response, error) {
+		name, _ := fields["username"].(string)
+		if method == "ldap" { // as whom one is logged in here
+			name = cmp.Or(name, s.env.Getenv("LOGNAME"), s.env.Getenv("USER"))
+		}
+		if name == "" {
+			return nil, fmt.Errorf("%s needs username=NAME", method)
+		}
+		if text := s.env.Setting("", "LDAP_PASSWORD"); method == "ldap" && text != "" && fields["password"] == nil {
+			fields["password"] = text
+		}
+		if err := s.promptIfMissing(fields, "password", "Password"); err != nil {
+			return nil, err
+		}
+		delete(fields, "username")
+		return s.put("authenticating", at+"/login/"+name, fields)
+	}
+}
+
+// loginCert logs in with the certificate of the connection: -client-cert and -client-key. name=…
+// asks for one entry.
+func loginCert(s *session, at string, fields map[string]any) (*client.Response, error) {
+	return s.put("authenticating", at+"/login", fields)
+}
+
+// loginJWT logs in with role=… and jwt=….
+func loginJWT(s *session, at string, fields map[string]any) (*client.Response, error) {
+	if err := s.promptIfMissing(fields, "jwt", "JWT"); err != nil {
+		return nil, err
+	}
+	return s.put("authenticating", at+"/login", fields)
+}
+
+// loginKubernetes logs in with role=… and jwt=…, the token of a service account.
+func loginKubernetes(s *session, at string, fields map[string]any) (*client.Response, error) {
+	if role, _ := fields["role"].(string); role == "" {
+		return nil, errors.New("kubernetes needs role=NAME")
+	}
+	return loginJWT(s, at, fields)
+}
+
+// loginGitHub logs in with token=…, or what the variable has that the reference takes it from.
+func loginGitHub(s *session, at string, fields map[string]any) (*client.Response, error) {
+	if text := s.env.Setting("", "AUTH_GITHUB_TOKEN"); text != "" && fields["token"] == nil {
+		fields["token"] = text
+	}
+	if err := s.promptIfMissing(fields, "token", "GitHub Personal Access Token"); err != nil {
+		return nil, err
+	}
+	return s.put("authenticating", at+"/login", fields)
+}
+
+func (f *loginFlags) successMessage(env *process.Env) string {
+	if f.noStore {
+		return "Success! You are now authenticated. The token was not stored: set GROVE_TOKEN or\nrun \"grove login\" without -no-store.\n"
+	}
+	return "Success! You are now authenticated. The token information displayed below\nis already stored in " + client.TokenFile(env) + ". You do NOT need to run \"grove login\"\nagain. Future requests of this user use this token.\n"
+}
+
+// warnOfTokenVariable: a token in the environment goes before the one just stored.
+func (s *session) warnOfTokenVariable() {
+	for _, p := range process.VariablePrefixes {
+		if s.env.Getenv(p+"TOKEN") != "" {
+			fmt.Fprintf(s.env.Stderr, "WARNING! The environment variable %sTOKEN is set. It takes precedence over the token\nthat was just stored; unset it to use that one.\n\n", p)
+			return
+		}
+	}
+}
+
+// loginResponse makes of the lookup of a token what a login method would have answered.
+func loginResponse(t string, a *client.Response) (*client.Response, error) {
+	data := a.Data()
+	renewable, _ := data["renewable"].(bool)
+	raw := map[string]any{
+		"request_id": a.Fields["request_id"], "lease_id": "", "lease_duration": json.Number("0"), "renewable": false, "data": nil, "warnings": a.Fields["warnings"],
+		"auth": map[string]any{
+			"client_token": t, "accessor": data["accessor"], "policies": data["policies"], "token_policies": data["policies"],
+			"identity_policies": data["identity_policies"], "metadata": data["meta"], "lease_duration": data["ttl"], "renewable": renewable,
+			"entity_id": data["entity_id"], "orphan": data["orphan"], "token_type": data["type"],
+		},
+	}
+	body, err := json.Marshal(raw)
+	return &client.Response{Fields: raw, Body: body}, err
+}

@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/testservices"
+)
+
+// TestLoginByCertificate: the command line and the reference's client, over TLS, to a server with
+// nothing said of client certificates.
+func TestLoginByCertificate(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	serverCert, serverKey := cmdtest.WriteCert(t, dir, 1)
+	file := filepath.Join(dir, "a.hcl")
+	if err := os.WriteFile(file, []byte(tlsNode(dir, "a", serverCert, serverKey, "")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := startServer(t, nil, nil, "-config="+file, "-log-level=warn")
+	vars := map[string]string{"VAULT_ADDR": "https://" + s.addrs[0], "VAULT_CACERT": serverCert}
+	must := func(args ...string) string {
+		t.Helper()
+		r := runCLI(t.Context(), vars, "", args...)
+		if r.code != 0 {
+			t.Fatalf("grove %q: %+v", args, r)
+		}
+		return r.out
+	}
+	vars["VAULT_TOKEN"] = must("operator", "init", "-field=root_token")
+	ca := testservices.NewAuthority(t, "ca", time.Now())
+	cert, key := testservices.Files(t, ca.Below("middle").Issue("web-1"))
+	must("auth", "enable", "-path=tls", "cert")
+	must("write", "auth/tls/certs/web", "certificate="+ca.PEM(), "allowed_common_names=web-*", "token_ttl=5m")
+
+	login := []string{"login", "-method=cert", "-path=tls", "-token-only"}
+	if r := runCLI(t.Context(), vars, "", login...); r.code != 2 || !strings.Contains(r.errOut, "client certificate must be supplied") {
+		t.Errorf("without a certificate: %+v", r)
+	}
+	id := must(append(login, "-client-cert="+cert, "-client-key="+key, "name=web")...)
+	if !strings.HasPrefix(id, "hvs.") {
+		t.Errorf("the token is %q", id)
+	}
+
+	cfg := api.DefaultConfig()
+	cfg.Address = vars["VAULT_ADDR"]
+	if err := cfg.ConfigureTLS(&api.TLSConfig{CACert: serverCert, ClientCert: cert, ClientKey: key}); err != nil {
+		t.Fatal(err)
+	}
+	cl, err := api.NewClient(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cl.ClearToken()
+	got, err := cl.Logical().Write("auth/tls/login", nil)
+	if err != nil || got.Auth.Metadata["common_name"] != "web-1" || got.Auth.LeaseDuration != 300 {
+		t.Fatalf("the reference's client: %+v, %v", got, err)
+	}
+	cl.SetToken(got.Auth.ClientToken)
+	if _, err := cl.Auth().Token().RenewSelf(0); err != nil {
+		t.Errorf("renewing with the certificate: %v", err)
+	}
+	vars["VAULT_TOKEN"] = got.Auth.ClientToken
+	if r := runCLI(t.Context(), vars, "", "token", "renew"); r.code != 2 || !strings.Contains(r.errOut, "client certificate must be supplied") {
+		t.Errorf("renewing without it: %+v", r)
+	}
+	if code := s.stopAndWait(t); code != 0 {
+		t.Errorf("exit code %d:\n%s", code, s.stderr)
+	}
+}

@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"html/template"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/server"
+)
+
+const (
+	// oidcWait is how long a user has to log in at the provider.
+	oidcWait = 2 * time.Minute
+	// oidcDrainTimeout is how long the browser may take to receive the result page.
+	oidcDrainTimeout = 5 * time.Second
+	// oidcPort is where the browser comes back to, as with the reference's CLI: providers know this
+	// redirect URI.
+	oidcPort     = "8250"
+	oidcCallback = "/oidc/callback"
+)
+
+// browserLogin is a login by browser under way. The browser comes back to a listener of its own.
+type browserLogin struct {
+	s            *session
+	mount        string // "auth/oidc"
+	nonce, state string
+	done         chan browserResult // of one
+}
+
+type browserResult struct {
+	a   *client.Response
+	err error
+}
+
+// loginOIDC shows the URL at which the user logs in, and waits until the browser comes back. role=…
+// says as what; listenaddress=, port=, callbackhost=, callbackport= and callbackmethod= are those
+// of the reference's CLI.
+func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, error) {
+	for name, v := range fields { // order: any will do
+		if _, ok := v.(string); !ok {
+			return nil, fmt.Errorf("%s=… is given more than once, or is no text", name)
+		}
+	}
+	text := func(name, fallback string) string {
+		if v, ok := fields[name].(string); ok && v != "" {
+			return v
+		}
+		return fallback
+	}
+	l, err := net.Listen("tcp", net.JoinHostPort(text("listenaddress", "localhost"), text("port", oidcPort)))
+	if err != nil {
+		return nil, fmt.Errorf("listening for the browser (port=… takes another port): %w", server.ExplainStartError(err))
+	}
+	defer l.Close()
+	_, port, err := net.SplitHostPort(l.Addr().String())
+	if err != nil {
+		return nil, err
+	}
+	redirectURI := url.URL{
+		Scheme: text("callbackmethod", "http"), Host: net.JoinHostPort(text("callbackhost", "localhost"), text("callbackport", port)), Path: oidcCallback,
+	}
+	b := &browserLogin{s: s, mount: at, nonce: rand.Text(), done: make(chan browserResult, 1)}
+	target, err := b.requestAuthURL(text("role", ""), redirectURI.String())
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(s.env.Stderr, "Complete the login via your OIDC provider. Open this link in your browser:\n\n    %s\n\nWaiting for the login to complete…\n", target)
+	return b.wait(l)
+}
+
+// requestAuthURL asks the server for the URL.
+func (b *browserLogin) requestAuthURL(role, redirectURI string) (string, error) {
+	body := map[string]any{"role": role, "redirect_uri": redirectURI, "client_nonce": b.nonce}
+	a, err := b.s.put("asking where to log in", b.mount+"/oidc/auth_url", body)
+	if err != nil {
+		return "", err
+	}
+	target, _ := a.Data()["auth_url"].(string)
+	if target == "" {
+		return "", fmt.Errorf("the server gives no URL to log in at: the role %q must be of type oidc and have %s among its allowed_redirect_uris", role, redirectURI)
+	}
+	u, err := url.Parse(target)
+	if err != nil {
+		return "", fmt.Errorf("the URL to log in at: %w", err)
+	}
+	b.state = u.Query().Get("state")
+	return target, nil
+}
+
+// wait serves the browser until the login is complete, or nobody has come.
+func (b *browserLogin) wait(l net.Listener) (*client.Response, error) {
+	mux := http.NewServeMux()
+	mux.HandleFunc(oidcCallback, b.handleCallback)
+	srv := &http.Server{Handler: mux, ReadTimeout: client.DefaultTimeout, WriteTimeout: 2 * client.DefaultTimeout, MaxHeaderBytes: 64 << 10}
+	failed := make(chan error, 1)
+	go func() { failed <- srv.Serve(l) }()
+	defer func() {
+		// the browser still reads its page
+		ctx, cancel := context.WithTimeout(context.Background(), oidcDrainTimeout)
+		defer cancel()
+		if srv.Shutdown(ctx) != nil {
+			srv.Close()
+		}
+	}()
+	late := time.NewTimer(oidcWait)
+	defer late.Stop()
+	select {
+	case r := <-b.done:
+		return r.a, r.err
+	case err := <-failed:
+		return nil, fmt.Errorf("listening for the browser: %w", err)
+	case <-late.C:
+		return nil, fmt.Errorf("no browser has come back within %s", oidcWait)
+	case <-b.s.ctx.Done():
+		return nil, b.s.ctx.Err()
+	}
+}
+
+// handleCallback takes what the provider gives to the browser. What is not of this login is refused, and
+// waiting goes on.
+func (b *browserLogin) handleCallback(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
+	if err := r.ParseForm(); err != nil || r.Form.Get("state") != b.state {
+		b.writePage(w, http.StatusBadRequest, "Login failed", "This is not the login that is waited for.")
+		return
+	}
+	a, err := b.finish(r)
+	if err == nil {
+		b.writePage(w, http.StatusOK, "You are logged in", "You can close this window, and go on in the terminal.")
+	} else {
+		b.writePage(w, http.StatusBadRequest, "Login failed", err.Error())
+	}
+	select {
+	case b.done <- browserResult{a, err}:
+	default: // it was complete before
+	}
+}
+
+// finish hands what came on to the server. What was posted is posted first.
+func (b *browserLogin) finish(r *http.Request) (*client.Response, error) {
+	q := url.Values{"client_nonce": {b.nonce}}
+	for _, name := range []string{"state", "code", "error", "error_description"} {
+		if v := r.Form.Get(name); v != "" {
+			q.Set(name, v)
+		}
+	}
+	if r.Method == http.MethodPost {
+		if err := b.s.client.PostForm(b.s.ctx, b.mount+"/oidc/callback", r.Form); err != nil {
+			return nil, err
+		}
+	}
+	return b.s.do(request{action: "authenticating", method: http.MethodGet, path: b.mount + "/oidc/callback", query: q})
+}
+
+var browserPage = template.Must(template.New("page").Parse(`<!DOCTYPE html>
+<html lang="en"><head><meta charset="UTF-8"><title>{{.Title}}</title></head>
+<body><h1>{{.Title}}</h1><pre>{{.Text}}</pre></body></html>
+`))
+
+func (b *browserLogin) writePage(w http.ResponseWriter, status int, title, text string) {
+	h := w.Header()
+	h.Set("Content-Type", "text/html; charset=utf-8")
+	h.Set("Content-Security-Policy", "default-src 'none'")
+	h.Set("Cache-Control", "no-store")
+	h.Set("Referrer-Policy", "no-referrer")
+	w.WriteHeader(status)
+	if err := browserPage.Execute(w, struct{ Title, Text string }{title, text}); err != nil {
+		fmt.Fprintf(b.s.env.Stderr, "the browser left before its page: %v\n", err)
+	}
+}

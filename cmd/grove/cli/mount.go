@@ -1,0 +1,209 @@
+package cli
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// mountClass is one of the two kinds of what can be mounted, as the commands about them need it.
+type mountClass struct {
+	route     string // of the API
+	prefix    string // of the paths of mounts
+	vaultName string // in the reference's texts
+	helpName  string // in help
+	issues    string // with a mount
+}
+
+var (
+	authClass   = mountClass{"sys/auth", "auth/", "auth method", "login method", "tokens"}
+	secretClass = mountClass{"sys/mounts", "", "secrets engine", "lease engine", "leases"}
+)
+
+func newMountList(env *process.Env, m mountClass) *cobra.Command {
+	detailed := false
+	c := clientCommand(env, "list", "List the "+m.helpName+"s", cobra.NoArgs, func(s *session, _ []string) error {
+		a, err := s.get("listing "+m.vaultName+"s", m.route)
+		if err != nil {
+			return err
+		}
+		mounts := a.Data()
+		if !s.print.ForHumans() {
+			return s.print.Object(mounts, nil)
+		}
+		var list []any
+		for _, path := range slices.Sorted(maps.Keys(mounts)) {
+			if m, ok := mounts[path].(map[string]any); ok {
+				m["path"] = path
+				list = append(list, m)
+			}
+		}
+		columns := []column{{"Path", "path"}, {"Type", "type"}, {"Accessor", "accessor"}, {"Description", "description"}}
+		if detailed {
+			columns = append(columns, column{"UUID", "uuid"}, column{"Options", "options"}, column{"Config", "config"})
+		}
+		return s.printColumns(list, columns)
+	})
+	c.Flags().BoolVar(&detailed, "detailed", false, "also show UUIDs, options and what is tuned")
+	return c
+}
+
+func newMountEnable(env *process.Env, m mountClass) *cobra.Command {
+	f := &mountFlags{}
+	var plugin string
+	var c *cobra.Command
+	c = clientCommand(env, "enable TYPE", "Enable a "+m.helpName, cobra.ExactArgs(1), func(s *session, args []string) error {
+		kind := strings.TrimSpace(args[0])
+		if kind == "plugin" && plugin != "" {
+			kind = plugin
+		}
+		at := trimPath(f.path)
+		if at == "" {
+			at = kind
+		}
+		config, err := f.config(c)
+		if err != nil {
+			return err
+		}
+		body := map[string]any{"type": kind, "description": f.description, "config": config}
+		for _, name := range []string{"local", "seal-wrap"} {
+			if on, err := c.Flags().GetBool(name); err == nil && on {
+				body[strings.ReplaceAll(name, "-", "_")] = true
+			}
+		}
+		if _, err := s.put("enabling "+m.vaultName, m.route+"/"+at, body); err != nil {
+			return err
+		}
+		return s.printLine("Success! Enabled %s %s at: %s/", kind, m.vaultName, at)
+	})
+	c.Flags().StringVar(&f.path, "path", "", "where to mount it (default: its type)")
+	c.Flags().StringVar(&plugin, "plugin-name", "", "the type, if TYPE is \"plugin\"")
+	c.Flags().Bool("local", false, "kept and shown, without effect")
+	c.Flags().Bool("seal-wrap", false, "kept and shown, without effect")
+	f.register(c, m)
+	return c
+}
+
+func newMountDisable(env *process.Env, m mountClass) *cobra.Command {
+	return clientCommand(env, "disable PATH", "Disable a "+m.helpName+"; all its "+m.issues+" die", cobra.ExactArgs(1), func(s *session, args []string) error {
+		at := trimPath(args[0])
+		if _, err := s.do(request{action: "disabling " + m.vaultName + " at " + at + "/", method: http.MethodDelete, path: m.route + "/" + at}); err != nil {
+			return err
+		}
+		return s.printLine("Success! Disabled the %s (if it existed) at: %s/", m.vaultName, at)
+	})
+}
+
+func newMountTune(env *process.Env, m mountClass) *cobra.Command {
+	f := &mountFlags{}
+	var c *cobra.Command
+	c = clientCommand(env, "tune PATH", "Change what is tuned for a "+m.helpName, cobra.ExactArgs(1), func(s *session, args []string) error {
+		at := trimPath(args[0])
+		body, err := f.config(c)
+		if err != nil {
+			return err
+		}
+		if c.Flags().Changed("description") {
+			body["description"] = f.description
+		}
+		if len(body) == 0 {
+			return fmt.Errorf("nothing to change: see %s --help", c.CommandPath())
+		}
+		if _, err := s.put("tuning "+m.vaultName+" "+at+"/", m.route+"/"+at+"/tune", body); err != nil {
+			return err
+		}
+		return s.printLine("Success! Tuned the %s at: %s/", m.vaultName, at)
+	})
+	f.register(c, m)
+	return c
+}
+
+func newMountMove(env *process.Env, m mountClass) *cobra.Command {
+	return clientCommand(env, "move FROM TO", "Move a "+m.helpName+"; all its "+m.issues+" die", cobra.ExactArgs(2), func(s *session, args []string) error {
+		from, to := m.prefix+trimPath(args[0])+"/", m.prefix+trimPath(args[1])+"/"
+		if _, err := s.put("moving "+m.vaultName+" "+from, "sys/remount", map[string]any{"from": from, "to": to}); err != nil {
+			return err
+		}
+		return s.printLine("Success! Moved %s %s to: %s", m.vaultName, from, to)
+	})
+}
+
+// mountFlags are the flags of enable and tune.
+type mountFlags struct{ path, description string }
+
+// mountOptions are what a mount is tuned with: a flag each, and the field with underscores for
+// dashes.
+var mountOptions = []struct {
+	name, use string
+	list      bool // may be repeated
+}{
+	{"default-lease-ttl", "TTL of what asks for none", false},
+	{"max-lease-ttl", "longest TTL", false},
+	{"token-type", "default-service, default-batch, service or batch", false},
+	{"listing-visibility", "hidden or unauth", false},
+	{"audit-non-hmac-request-keys", "field of requests that is recorded in clear; may be repeated", true},
+	{"audit-non-hmac-response-keys", "field of answers that is recorded in clear; may be repeated", true},
+	{"passthrough-request-headers", "header of requests that it gets; may be repeated", true},
+	{"allowed-response-headers", "header that it may answer with; may be repeated", true},
+}
+
+// lockoutOptions are the fields of user_lockout_config, each with its flag.
+var lockoutOptions = []struct{ name, flag, use string }{
+	{"lockout_threshold", "user-lockout-threshold", "failed logins that lock a user out"},
+	{"lockout_duration", "user-lockout-duration", "how long a user stays locked out"},
+	{"lockout_counter_reset_duration", "user-lockout-counter-reset-duration", "after how long without a failure they are forgotten"},
+	{"lockout_disable", "user-lockout-disable", "true: nobody is locked out"},
+}
+
+func (f *mountFlags) register(c *cobra.Command, m mountClass) {
+	fl := c.Flags()
+	fl.StringVar(&f.description, "description", "", "what it is for")
+	fl.StringToString("options", nil, "KEY=VALUE that is kept with it; may be repeated")
+	for _, o := range mountOptions {
+		if o.list {
+			fl.StringArray(o.name, nil, o.use)
+		} else {
+			fl.String(o.name, "", o.use)
+		}
+	}
+	if m.prefix != authClass.prefix {
+		return // nobody logs in there
+	}
+	for _, o := range lockoutOptions {
+		fl.String(o.flag, "", o.use)
+	}
+}
+
+// config is what was set on the command line.
+func (f *mountFlags) config(c *cobra.Command) (map[string]any, error) {
+	config, lockout := map[string]any{}, map[string]any{}
+	fl := c.Flags()
+	var failed error
+	take := func(into map[string]any, field, flag string, read func(string) (any, error)) {
+		if fl.Changed(flag) && failed == nil {
+			into[field], failed = read(flag)
+		}
+	}
+	text := func(flag string) (any, error) { return fl.GetString(flag) }
+	for _, o := range mountOptions {
+		read := text
+		if o.list {
+			read = func(flag string) (any, error) { return fl.GetStringArray(flag) }
+		}
+		take(config, strings.ReplaceAll(o.name, "-", "_"), o.name, read)
+	}
+	take(config, "options", "options", func(flag string) (any, error) { return fl.GetStringToString(flag) })
+	for _, o := range lockoutOptions {
+		take(lockout, o.name, o.flag, text)
+	}
+	if len(lockout) > 0 {
+		config["user_lockout_config"] = lockout
+	}
+	return config, failed
+}

@@ -1,0 +1,200 @@
+package cli
+
+import (
+	"crypto/subtle"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/server"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// generateRootFlags are the flags of `grove operator generate-root`: Grove's own, and those of the
+// reference.
+type generateRootFlags struct {
+	dir, ttl             string
+	init, status, cancel bool
+	decode, otp, nonce   string
+}
+
+// rootAttemptPath is where an attempt starts, is looked at and ends.
+const rootAttemptPath = "sys/generate-root/attempt"
+
+// newOperatorGenerateRoot is for operators who have lost every token with rights. The command
+// proves to a running node that it may read the node's disk: the node writes a key there, and the
+// command sends it back.
+func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
+	f := &generateRootFlags{}
+	var c *cobra.Command
+	c = clientCommand(env, "generate-root [KEY]", "Make a root token with access to a node's data directory", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+		return f.run(s, args, c.Flags().Changed("address"))
+	})
+	c.Long = "Make a root token without a token. Run it on the machine of a node that serves, as root or as the node's user. The node is the one that uses the data directory: " +
+		"its address is known there, unless -address is given. The token cannot be renewed. An attempt that is in progress at the node is canceled.\n\n" +
+		"Without -data-dir it takes the single steps of the reference. KEY, or - for standard input, is what the node has written into generate-root.key in its data directory."
+	fl := c.Flags()
+	fl.StringVar(&f.dir, "data-dir", "", "the data directory of the node")
+	fl.StringVar(&f.ttl, "ttl", "1h", "how long the token lives, at most 24h")
+	fl.BoolVar(&f.init, "init", false, "only start an attempt")
+	fl.BoolVar(&f.status, "status", false, "only show the attempt")
+	fl.BoolVar(&f.cancel, "cancel", false, "only end the attempt")
+	fl.StringVar(&f.nonce, "nonce", "", "the nonce of the attempt that KEY is for")
+	fl.StringVar(&f.decode, "decode", "", "decode an encoded token with -otp")
+	fl.StringVar(&f.otp, "otp", "", "the one-time password for -init and -decode")
+	return c
+}
+
+func (f *generateRootFlags) run(s *session, args []string, addressed bool) error {
+	switch {
+	case f.dir != "":
+		return f.generate(s, addressed)
+	case f.decode != "":
+		return f.printDecoded(s)
+	case f.cancel:
+		if err := s.cancelRoot(); err != nil {
+			return err
+		}
+		return s.printLine("Success! Root token generation canceled (if it was started)")
+	case f.init:
+		return s.printRootStatus(s.put("starting a root generation", rootAttemptPath, map[string]any{"otp": f.otp}))
+	case f.status:
+		return s.printRootStatus(s.get("reading the root generation", rootAttemptPath))
+	case len(args) == 1:
+		return f.submitKey(s, args[0])
+	}
+	return errors.New("-data-dir is needed: the path of the node's storage \"raft\"")
+}
+
+// generate takes all steps.
+func (f *generateRootFlags) generate(s *session, addressed bool) error {
+	addr, err := cluster.APIAddr(f.dir)
+	if err != nil {
+		return explainPermissionError(err)
+	}
+	if !addressed && addr != "" {
+		s.client.Addr = addr
+	}
+	if err := s.cancelRoot(); err != nil {
+		return f.explain(err)
+	}
+	started, err := s.put("starting a root generation", rootAttemptPath, nil)
+	if err != nil {
+		return f.explain(err)
+	}
+	key, err := textfile.Read(server.RootKeyFile(f.dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the node at %s has written no key into %s: it uses another data directory. Give the address of the node that uses this one with -address", s.client.Addr, f.dir)
+	} else if err != nil {
+		return explainPermissionError(err)
+	}
+	done, err := s.updateRoot(output.Text(started.Fields["nonce"]), key, f.ttl)
+	if err != nil {
+		return f.explain(err)
+	}
+	token, err := decodeRoot(output.Text(done.Fields["encoded_token"]), output.Text(started.Fields["otp"]))
+	if err != nil {
+		return err
+	}
+	if !s.print.ForHumans() {
+		return s.print.Object(map[string]any{"token": token}, nil)
+	}
+	return s.printLine("Root token: %s\n\nIt lives for %s and cannot be renewed. Give an administrator a login with it, then revoke it:\n\n  VAULT_TOKEN=… grove token revoke -self", token, f.ttl)
+}
+
+func (s *session) cancelRoot() error {
+	_, err := s.do(request{action: "canceling a root generation", method: http.MethodDelete, path: rootAttemptPath})
+	return err
+}
+
+func (s *session) updateRoot(nonce, key, ttl string) (*client.Response, error) {
+	return s.put("generating a root token", "sys/generate-root/update", map[string]any{"nonce": nonce, "key": strings.TrimSpace(key), "ttl": ttl})
+}
+
+// submitKey sends the key of an attempt.
+func (f *generateRootFlags) submitKey(s *session, key string) error {
+	if f.nonce == "" {
+		return errors.New("-nonce is needed: -init has shown it")
+	}
+	if key == "-" {
+		var err error
+		if key, err = readLine(s.env.Stdin); err != nil {
+			return fmt.Errorf("reading the key: %w", err)
+		}
+	}
+	return s.printRootStatus(s.updateRoot(f.nonce, key, f.ttl))
+}
+
+// printDecoded prints the token of -decode.
+func (f *generateRootFlags) printDecoded(s *session) error {
+	token, err := decodeRoot(f.decode, f.otp)
+	if err != nil {
+		return err
+	}
+	if !s.print.ForHumans() {
+		return s.print.Object(map[string]any{"token": token}, nil)
+	}
+	return s.printLine("%s", token)
+}
+
+// printRootStatus prints what the server says of an attempt.
+func (s *session) printRootStatus(a *client.Response, err error) error {
+	if err != nil {
+		return err
+	}
+	rows := []output.Row{
+		{Key: "Nonce", Value: a.Fields["nonce"]},
+		{Key: "Started", Value: a.Fields["started"]},
+		{Key: "Progress", Value: output.Text(a.Fields["progress"]) + "/" + output.Text(a.Fields["required"])},
+		{Key: "Complete", Value: a.Fields["complete"]},
+	}
+	for _, r := range []output.Row{
+		{Key: "Encoded Token", Value: a.Fields["encoded_token"]},
+		{Key: "OTP", Value: a.Fields["otp"]},
+	} {
+		if r.Value != "" {
+			rows = append(rows, r)
+		}
+	}
+	return s.print.Object(a.Fields, rows)
+}
+
+// explainPermissionError says what helps against missing rights.
+func explainPermissionError(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w: run this command as root or as the user of the node", err)
+	}
+	return err
+}
+
+// explain says what helps when the node does not answer, or has no quorum.
+func (f *generateRootFlags) explain(err error) error {
+	var api *client.APIError
+	var exit *process.ExitError
+	switch {
+	case !errors.As(err, &api):
+		return fmt.Errorf("%w\n\nA root token is made by the running cluster: start the node that uses %s, or give its address with -address", err, f.dir)
+	case api.Status == http.StatusServiceUnavailable && errors.As(err, &exit):
+		return process.Exit(exit.Code, fmt.Errorf("%w\n\nA root token needs a majority of the voters: start the other nodes. If they are lost for good, raft/peers.json brings the cluster back", exit.Err))
+	}
+	return err
+}
+
+// decodeRoot decodes a root token as the reference encodes it.
+func decodeRoot(encoded, otp string) (string, error) {
+	b, err := base64.RawStdEncoding.DecodeString(encoded)
+	if err != nil || len(b) != len(otp) {
+		return "", errors.New("the encoded token does not fit the one-time password")
+	}
+	subtle.XORBytes(b, b, []byte(otp))
+	return string(b), nil
+}

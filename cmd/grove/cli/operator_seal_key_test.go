@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"crypto/rand"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/seal"
+)
+
+// TestSealKey: what a data directory holds is what another cluster is given.
+func TestSealKey(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if _, err := sealKeyOf(dir); err == nil {
+		t.Error("a seal key of an empty directory")
+	}
+	want, err := seal.NewKey(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := pki.Bootstrap(rand.Reader, pki.Name{Cluster: "c", Node: "n", Incarnation: "b"}, time.Now(), time.Hour, want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Save(dir); err != nil {
+		t.Fatal(err)
+	}
+	got, err := sealKeyOf(dir)
+	if err != nil || got != want {
+		t.Errorf("read back %v, %v", got == want, err)
+	}
+}

@@ -1,0 +1,169 @@
+package cli
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+)
+
+const createResponse = `{"request_id":"r","lease_id":"","renewable":false,"lease_duration":0,"data":null,"warnings":["too long"],"auth":{"client_token":"hvs.x","accessor":"a","policies":["default","p"],"token_policies":["default","p"],"metadata":{"k":"v"},"lease_duration":5400,"renewable":true}}`
+
+const lookupResponse = `{"request_id":"r","lease_id":"","lease_duration":0,"data":{"accessor":"a","display_name":"","expire_time":null,"meta":null,"num_uses":0,"policies":["root"],"ttl":3661,"explicit_max_ttl":0,"creation_time":1700000000}}`
+
+// TestOutput compares with what the reference's CLI prints for the same answers.
+func TestOutput(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		args, body       string
+		out, errOut      string
+		status, wantCode int
+	}{
+		"token created": {args: "token create", body: createResponse, out: `Key                  Value
+---                  -----
+token                hvs.x
+token_accessor       a
+token_duration       1h30m
+token_renewable      true
+token_policies       ["default" "p"]
+identity_policies    []
+policies             ["default" "p"]
+token_meta_k         v
+`, errOut: "WARNING! The following warnings were returned from the server:\n\n  * too long\n\n"},
+		"root token created": {args: "token create", body: `{"auth":{"client_token":"t","lease_duration":0,"policies":["root"]}}`, out: `Key                  Value
+---                  -----
+token                t
+token_accessor       <nil>
+token_duration       ∞
+token_renewable      <nil>
+token_policies       []
+identity_policies    []
+policies             ["root"]
+`},
+		"field":           {args: "token create -field=token", body: createResponse, out: "hvs.x"},
+		"names of others": {args: "policy list", body: `{"data":{"keys":["a\u001b[2K\u202eb", "caf\u00e9"]}}`, out: "a\\x1b[2K\\u202eb\ncafé\n"},
+		"field duration":  {args: "token create -field=token_duration", body: createResponse, out: "5400"},
+		"field of data":   {args: "token lookup -field=ttl", body: lookupResponse, out: "3661"},
+		"field list":      {args: "token lookup -field=policies", body: lookupResponse, out: "[root]"},
+		"field as JSON":   {args: "token lookup -field=policies -format=json", body: lookupResponse, out: "[\n  \"root\"\n]\n"},
+		"field missing":   {args: "token lookup -field=none", body: lookupResponse, errOut: "Field \"none\" is not in the answer\n", wantCode: 1},
+		"lookup": {args: "token lookup", body: lookupResponse, out: `Key                 Value
+---                 -----
+accessor            a
+creation_time       1700000000
+display_name        n/a
+expire_time         <nil>
+explicit_max_ttl    0s
+meta                <nil>
+num_uses            0
+policies            [root]
+ttl                 1h1m1s
+`},
+		"JSON in the server's order": {args: "token lookup -format=json", body: `{"b":1,"a":{"c":[]}}`, out: "{\n  \"b\": 1,\n  \"a\": {\n    \"c\": []\n  }\n}\n"},
+		"YAML":                       {args: "token lookup -format=yaml", body: `{"data":{"n":3,"f":1.5,"l":["x"],"z":null}}`, out: "data:\n  f: 1.5\n  l:\n    - x\n  \"n\": 3\n  z: null\n"},
+		"lease":                      {args: "lease lookup l", body: `{"lease_id":"l","lease_duration":3600,"renewable":true,"data":null}`, out: "Key                Value\n---                -----\nlease_id           l\nlease_duration     1h\nlease_renewable    true\n"},
+		"secret with a refresh":      {args: "read a", body: `{"lease_id":"","lease_duration":60,"data":{"k":"v"}}`, out: "Key                 Value\n---                 -----\nrefresh_interval    1m\nk                   v\n"},
+		"bare answer":                {args: "read sys/health", body: `{"sealed":false,"version":"1"}`, out: "Key        Value\n---        -----\nsealed     false\nversion    1\n"},
+		"list":                       {args: "list a", body: `{"data":{"keys":["b","a/"]}}`, out: "Keys\n----\na/\nb\n"},
+		"field request_id":           {args: "read a -field=request_id", body: `{"request_id":"r","data":{"k":"v"}}`, out: "r"},
+		"field renewable":            {args: "read a -field=renewable", body: `{"renewable":true,"data":{"k":"v"}}`, out: "true"},
+		"field data":                 {args: "read a -field=data -format=json", body: `{"data":{"k":"v"}}`, out: "{\n  \"k\": \"v\"\n}\n"},
+		"field data of data":         {args: "read a -field=data", body: `{"data":{"data":"v"}}`, out: "v"},
+		"field data of a token":      {args: "token create -field=data", body: `{"data":null,"auth":{"client_token":"x"}}`, errOut: "Field \"data\" is not in the answer\n", wantCode: 1},
+		"list -detailed":             {args: "list -detailed a", body: `{"data":{"keys":["b","a/"],"key_info":{"b":{"n":1,"of":"x"}}}}`, out: "Keys    n      of\n----    -      --\na/      n/a    n/a\nb       1      x\n"},
+		"list -detailed of names":    {args: "list -detailed a", body: `{"data":{"keys":["b"]}}`, out: "Keys\n----\nb\n"},
+		"nothing as JSON":            {args: "list a -format=json", status: 404, body: `{"errors":[]}`, out: "{}\n", wantCode: 2},
+		"no keys as JSON":            {args: "list a -format=json", body: `{"data":{"k":"v"}}`, out: "{}\n", wantCode: 2},
+		"nothing":                    {args: "list a", status: 404, body: `{"errors":[]}`, errOut: "No value found at a\n", wantCode: 2},
+		"refused list as JSON":       {args: "list a -format=json", status: 403, body: `{"errors":["x"]}`, wantCode: 2, errOut: "Error listing a: Error making API request.\n\nURL: GET ADDR/v1/a?list=true\nCode: 403. Errors:\n\n* x\n"},
+		"list as JSON":               {args: "list a -format=json", body: `{"data":{"keys":["b","a<"]}}`, out: "[\n  \"b\",\n  \"a<\"\n]\n"},
+		"policies":                   {args: "policy list", body: `{"data":{"keys":["default","root"]}}`, out: "default\nroot\n"},
+		"policy":                     {args: "policy read p", body: `{"data":{"name":"p","policy":"\npath \"a\" {}\n"}}`, out: "path \"a\" {}\n"},
+		"policy as JSON":             {args: "policy read p -format=json", body: `{"data":{"policy":"x"}}`, out: "{\n  \"policy\": \"x\"\n}\n"},
+		"capabilities":               {args: "token capabilities p", body: `{"data":{"capabilities":["update","read"]}}`, out: "read, update\n"},
+		"peers, maybe old":           {args: "operator raft list-peers", body: `{"data":{"config":{"servers":[]}},"warnings":["x"]}`, out: "Node    Address    State    Voter\n----    -------    -----    -----\n", errOut: "WARNING! The following warnings were returned from the server:\n\n  * x\n\n"},
+		"written":                    {args: "write a k=v", status: 204, out: "Success! Data written to: a\n"},
+		"deleted":                    {args: "delete a", status: 204, out: "Success! Data deleted (if it existed) at: a\n"},
+		"revoked":                    {args: "token revoke x", status: 204, out: "Success! Revoked token (if it existed)\n"},
+		"joined":                     {args: "operator raft join http://x", body: `{"joined":true}`, out: "Key       Value\n---       -----\nJoined    true\n"},
+		"initialized": {args: "operator init", body: `{"keys":[],"keys_base64":[],"root_token":"hvs.r"}`, out: "Initial Root Token: hvs.r\n\n" +
+			"The cluster is initialized. Grove is never sealed: there are no unseal keys. Keep the root\ntoken in a safe place: it is shown only this once.\n"},
+		"initialized, field": {args: "operator init -field=root_token", body: `{"root_token":"hvs.r"}`, out: "hvs.r"},
+		"initialized, as JSON": {args: "operator init -format=json -recovery-shares=1 -recovery-threshold=1 -stored-shares=1", body: `{"keys":[],"keys_base64":[],"root_token":"hvs.r"}`, out: `{
+  "recovery_keys_b64": [],
+  "recovery_keys_hex": [],
+  "recovery_keys_shares": 0,
+  "recovery_keys_threshold": 0,
+  "root_token": "hvs.r",
+  "unseal_keys_b64": [],
+  "unseal_keys_hex": [],
+  "unseal_shares": 1,
+  "unseal_threshold": 1
+}
+`},
+		"status of init, as JSON":  {args: "operator init -status -format=json", body: `{"initialized":true}`, out: "{\n  \"Initialized\": true\n}\n"},
+		"not initialized, as JSON": {args: "operator init -status -format=json", body: `{"initialized":false}`, out: "{\n  \"Initialized\": false\n}\n", wantCode: 2},
+		"status of init, refused":  {args: "operator init -status", status: 500, body: `{"errors":["x"]}`, wantCode: 1, errOut: "Error checking init status: Error making API request.\n\nURL: GET ADDR/v1/sys/init\nCode: 500. Errors:\n\n* x\n"},
+		"not initialized":          {args: "operator init -status", body: `{"initialized":false}`, out: "Vault is not initialized\n", wantCode: 2},
+		"peers":                    {args: "operator raft list-peers", body: `{"data":{"config":{"servers":[{"node_id":"n1","address":"a:1","leader":true,"voter":true},{"node_id":"n2","address":"b:1","leader":false,"voter":false}]}}}`, out: "Node    Address    State       Voter\n----    -------    -----       -----\nn1      a:1        leader      true\nn2      b:1        follower    false\n"},
+		"uninitialized status":     {args: "status", body: `{"type":"shamir","initialized":false,"sealed":true,"t":0,"n":0,"version":"1","storage_type":"raft"}`, out: "Key             Value\n---             -----\nSeal Type       shamir\nInitialized     false\nSealed          true\nTotal Shares    0\nThreshold       0\nVersion         1\nStorage Type    raft\nHA Enabled      true\n", wantCode: 2},
+		"refused": {args: "token lookup x", status: 403, body: `{"errors":["permission denied","really"]}`, wantCode: 2,
+			errOut: "Error looking up token: Error making API request.\n\nURL: POST ADDR/v1/auth/token/lookup\nCode: 403. Errors:\n\n* permission denied\n* really\n"},
+		"not JSON":       {args: "token lookup", body: "<html>", wantCode: 2, errOut: "Error looking up token: GET ADDR/v1/auth/token/lookup-self: the answer is no JSON object: is it a Grove server?\n"},
+		"error no JSON":  {args: "token lookup", status: 502, body: "bad gateway", wantCode: 2, errOut: "Error looking up token: Error making API request.\n\nURL: GET ADDR/v1/auth/token/lookup-self\nCode: 502. Errors:\n\n* bad gateway\n"},
+		"nothing there":  {args: "read a", status: 404, body: `{"errors":[]}`, wantCode: 2, errOut: "No value found at a\n"},
+		"no such policy": {args: "policy read a", status: 404, body: `{"errors":[]}`, wantCode: 2, errOut: "No policy named: a\n"},
+		"status refused": {args: "status", status: 500, body: `{"errors":["x"]}`, wantCode: 1, errOut: "Error checking seal status: Error making API request.\n\nURL: GET ADDR/v1/sys/seal-status\nCode: 500. Errors:\n\n* x\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if c.status == 0 {
+				c.status = 200
+			}
+			f := newFakeServer(t, respondWith(c.status, c.body))
+			got := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", strings.Fields(c.args)...)
+			want := result{c.wantCode, c.out, strings.ReplaceAll(c.errOut, "ADDR", f.URL)}
+			if got != want {
+				t.Errorf("code %d, output\n%s\nerror\n%s\nwant code %d, output\n%s\nerror\n%s", got.code, got.out, got.errOut, want.code, want.out, want.errOut)
+			}
+		})
+	}
+}
+
+func TestFormatVariable(t *testing.T) {
+	t.Parallel()
+	f := newFakeServer(t, respondWith(200, `{"data":{"keys":["a"]}}`))
+	vars := map[string]string{"GROVE_ADDR": f.URL, "VAULT_ADDR": "http://127.0.0.1:1", "VAULT_FORMAT": "json"}
+	if r := runCLI(t.Context(), vars, "", "list", "x"); r.out != "[\n  \"a\"\n]\n" {
+		t.Errorf("got %+v, want JSON from GROVE_ADDR", r)
+	}
+	if r := runCLI(t.Context(), vars, "", "list", "-format=table", "x"); r.out != "Keys\n----\na\n" {
+		t.Errorf("got %+v, want the flag to win", r)
+	}
+}
+
+func TestDurations(t *testing.T) {
+	t.Parallel()
+	f := newFakeServer(t, respondWith(200, `{"data":{"a_ttl":0,"b_ttl":45,"c_ttl":3600,"d_ttl":3601,"e_ttl":90,"f_ttl":36060,"ttl_x":60,"g_ttl":"60"}}`))
+	want := "Key      Value\n---      -----\na_ttl    0s\nb_ttl    45s\nc_ttl    1h\nd_ttl    1h1s\ne_ttl    1m30s\nf_ttl    10h1m\ng_ttl    60\nttl_x    60\n"
+	if r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL}, "", "read", "x"); r.out != want {
+		t.Errorf("got\n%s\nwant\n%s", r.out, want)
+	}
+}
+
+// TestRevokedCount: the client tells how many tokens a revocation met, if the server says it.
+func TestRevokedCount(t *testing.T) {
+	t.Parallel()
+	f := newFakeServer(t, func(_ int, w http.ResponseWriter) {
+		w.Header().Set("X-Grove-Revoked", "12")
+		w.WriteHeader(http.StatusNoContent)
+	})
+	for args, want := range map[string]string{
+		"token revoke x":               "Success! Revoked token (if it existed)\n",
+		"lease revoke -prefix auth/ci": "Success! Revoked any leases with prefix: auth/ci\n",
+	} {
+		got := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", strings.Fields(args)...)
+		if want += "Tokens revoked: 12, and all below them\n"; got.out != want {
+			t.Errorf("%s: got %+v, want %q", args, got, want)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/httpapi/acl"
+)
+
+const policyPath = "sys/policies/acl/"
+
+func newPolicyList(env *process.Env) *cobra.Command {
+	return clientCommand(env, "list", "List the policies", cobra.NoArgs, func(s *session, _ []string) error {
+		a, err := s.list("listing policies", strings.TrimSuffix(policyPath, "/"), nil)
+		if err != nil {
+			return err
+		}
+		return s.print.List(a.Data()["keys"], "")
+	})
+}
+
+func newPolicyRead(env *process.Env) *cobra.Command {
+	return clientCommand(env, "read NAME", "Print a policy", cobra.ExactArgs(1), func(s *session, args []string) error {
+		name := policyName(args[0])
+		a, err := s.get("reading policy named "+name, policyPath+name)
+		if err != nil {
+			return replaceNotFound(err, "no policy named: %s", name)
+		}
+		text := output.Text(a.Data()["policy"])
+		if !s.print.ForHumans() {
+			return s.print.Object(map[string]any{"policy": text}, nil)
+		}
+		return s.printLine("%s", strings.TrimSpace(text))
+	})
+}
+
+// policyName is the name as the server keeps it.
+func policyName(arg string) string { return strings.ToLower(strings.TrimSpace(arg)) }
+
+func newPolicyWrite(env *process.Env) *cobra.Command {
+	return clientCommand(env, "write NAME FILE | -", "Write a policy", cobra.ExactArgs(2), func(s *session, args []string) error {
+		source := args[1]
+		if source != "-" {
+			source = "@" + source
+		}
+		text, err := s.expand(source)
+		if err != nil {
+			return fmt.Errorf("reading the policy: %w", err)
+		}
+		name := policyName(args[0])
+		if _, err := s.put("uploading policy", policyPath+name, map[string]any{"policy": text}); err != nil {
+			return err
+		}
+		return s.printLine("Success! Uploaded policy: %s", name)
+	})
+}
+
+func newPolicyDelete(env *process.Env) *cobra.Command {
+	return clientCommand(env, "delete NAME", "Delete a policy", cobra.ExactArgs(1), func(s *session, args []string) error {
+		name := policyName(args[0])
+		if _, err := s.do(request{action: "deleting " + name, method: http.MethodDelete, path: policyPath + name}); err != nil {
+			return err
+		}
+		return s.printLine("Success! Deleted policy: %s", name)
+	})
+}
+
+func newPolicyFmt(env *process.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "fmt FILE", Short: "Format a policy file in place", Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			text, err := textfile.Read(args[0])
+			if err != nil {
+				return fmt.Errorf("policy file: %w", err)
+			}
+			out, err := acl.Format(text)
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			if err := os.WriteFile(args[0], []byte(strings.TrimRight(out, "\n")+"\n"), 0o644); err != nil {
+				return fmt.Errorf("policy file: %w", err)
+			}
+			_, err = fmt.Fprintf(env.Stdout, "Success! Formatted policy: %s\n", args[0])
+			return err
+		},
+	}
+}

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// newTerminal returns both ends of one: who types, and the program.
+func newTerminal(t *testing.T) (keyboard, program *os.File) {
+	t.Helper()
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Skipf("NO TERMINALS: PASSWORD PROMPTS ARE NOT TESTED (%v)", err)
+	}
+	t.Cleanup(func() { keyboard.Close() })
+	n, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
+	if err == nil {
+		err = unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)
+	}
+	if err == nil {
+		program, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { program.Close() })
+	return keyboard, program
+}
+
+func echoEnabled(t *testing.T, terminal *os.File) bool {
+	t.Helper()
+	st, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return st.Lflag&unix.ECHO != 0
+}
+
+// TestPasswordIsNotShown: a password that is typed is sent, not shown, and the terminal is
+// afterwards as it was.
+func TestPasswordIsNotShown(t *testing.T) {
+	t.Parallel()
+	f := newFakeServer(t, respondWith(200, `{"auth":{"client_token":"hvs.new"}}`))
+	keyboard, program := newTerminal(t)
+	var out, errOut bytes.Buffer
+	vars := map[string]string{"VAULT_ADDR": f.URL, "HOME": t.TempDir()}
+	env := &process.Env{Stdin: program, Stdout: &out, Stderr: &errOut, Getenv: func(k string) string { return vars[k] }}
+	ended := make(chan int)
+	go func() { ended <- Run(t.Context(), []string{"login", "-method=ldap", "-no-store", "username=amy"}, env) }()
+	for deadline := time.Now().Add(cmdtest.Timeout); echoEnabled(t, program); {
+		if time.Now().After(deadline) {
+			t.Fatal("the terminal still shows what is typed")
+		}
+		time.Sleep(time.Millisecond) // until the next look
+	}
+	if _, err := keyboard.WriteString("s3cret\n"); err != nil {
+		t.Fatal(err)
+	}
+	if code := <-ended; code != 0 || !strings.Contains(errOut.String(), "Password: \n") {
+		t.Errorf("code %d, %q", code, errOut.String())
+	}
+	if got, _ := f.requests(); strings.TrimSpace(got.body) != `{"password":"s3cret"}` {
+		t.Errorf("asked %+v", got)
+	}
+	if !echoEnabled(t, program) {
+		t.Error("the terminal does not show what is typed afterwards")
+	}
+}

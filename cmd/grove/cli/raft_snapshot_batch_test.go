@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// TestRestoreOfBatchTokens: batch tokens, which are stored nowhere, fare as all others do in a
+// restore: those of the snapshot work, revoked since or not, and those that were made since are
+// gone, also if nothing else has happened in between.
+func TestRestoreOfBatchTokens(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	file := filepath.Join(t.TempDir(), "a.snap")
+	next := 0
+	run := func(args ...string) string {
+		next++
+		return mustRun(t, s.addrs[next%3], s.root, args...)
+	}
+	issue := func() string {
+		return run("token", "create", "-type=batch", "-orphan", "-policy=default", "-ttl=1h", "-field=token")
+	}
+	before := issue()
+	run("operator", "raft", "snapshot", "save", file)
+	since := []string{issue(), issue(), issue()}
+	run("lease", "revoke", "-prefix", "auth/token/create")
+	mustBeDenied(t, s.addrs[0], before, "token", "lookup")
+	since = append(since, issue())
+	for range 2 { // a second restore of the same file undoes the first
+		run("operator", "raft", "snapshot", "restore", file)
+		for _, addr := range s.addrs {
+			mustRun(t, addr, before, "token", "lookup")
+			for _, id := range since {
+				mustBeDenied(t, addr, id, "token", "lookup")
+			}
+		}
+		after := issue()
+		mustRun(t, s.addrs[0], after, "token", "lookup")
+		since = append(since, after)
+	}
+	s.stopAndWait(t)
+}

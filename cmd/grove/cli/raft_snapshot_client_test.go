@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/tokengrove/grove/snapshot"
+)
+
+// TestSnapshotByReferenceClient: the reference's client takes what it saves for whole, and restores
+// it; so do our own commands, in that form and in the one that earlier releases saved.
+func TestSnapshotByReferenceClient(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0")
+	cl := vaultClient(t, s)
+	id := mustRun(t, s.addrs[0], s.root, "token", "create", "-field=token", "-ttl=1h")
+	var archive bytes.Buffer
+	if err := cl.Sys().RaftSnapshot(&archive); err != nil {
+		t.Fatal(err)
+	}
+	plain, err := io.ReadAll(snapshot.Unpack(bytes.NewReader(archive.Bytes())))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for form, content := range map[string][]byte{"archive": archive.Bytes(), "state alone": plain} {
+		file := filepath.Join(t.TempDir(), "a.snap")
+		if err := os.WriteFile(file, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for how, restore := range map[string]func() error{
+			"client":           func() error { return cl.Sys().RaftSnapshotRestore(bytes.NewReader(content), false) },
+			"client, by force": func() error { return cl.Sys().RaftSnapshotRestore(bytes.NewReader(content), true) },
+			"command": func() error {
+				mustRun(t, s.addrs[0], s.root, "operator", "raft", "snapshot", "restore", file)
+				return nil
+			},
+		} {
+			mustRun(t, s.addrs[0], s.root, "token", "revoke", id)
+			mustBeDenied(t, s.addrs[0], id, "token", "lookup")
+			if err := restore(); err != nil {
+				t.Errorf("%s, %s: %v", form, how, err)
+			}
+			mustRun(t, s.addrs[0], id, "token", "lookup")
+		}
+		if got := inspectFile(t, file); got["live_tokens"].(float64) < 2 {
+			t.Errorf("%s: inspect: %v", form, got)
+		}
+	}
+	s.stopAndWait(t)
+}
+
+// vaultClient is one of the reference's, with the root token.
+func vaultClient(t *testing.T, s *testServer) *api.Client {
+	t.Helper()
+	cfg := api.DefaultConfig()
+	cfg.Address = s.addrs[0]
+	cl, err := api.NewClient(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cl.SetToken(s.root)
+	return cl
+}

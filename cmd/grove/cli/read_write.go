@@ -1,0 +1,137 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// trimPath is the path that an argument means.
+func trimPath(arg string) string { return strings.Trim(strings.TrimSpace(arg), "/") }
+
+func newRead(env *process.Env) *cobra.Command {
+	return clientCommand(env, "read PATH [KEY=VALUE…]", "Read any path", cobra.MinimumNArgs(1), func(s *session, args []string) error {
+		path := trimPath(args[0])
+		query, err := s.parseQuery(args[1:])
+		if err != nil {
+			return err
+		}
+		a, err := s.do(request{action: "reading " + path, method: http.MethodGet, path: path, query: query})
+		if err != nil {
+			return replaceNotFound(err, "no value found at %s", path)
+		}
+		return s.print.Response(a)
+	})
+}
+
+func newWrite(env *process.Env) *cobra.Command {
+	var force bool
+	c := clientCommand(env, "write PATH [KEY=VALUE…]", "Write to any path", cobra.MinimumNArgs(1), func(s *session, args []string) error {
+		if len(args) == 1 && !force {
+			return errors.New("must supply data as KEY=VALUE, @file or -, or use -force")
+		}
+		path := trimPath(args[0])
+		body, err := s.parseFields(args[1:])
+		if err != nil {
+			return err
+		}
+		a, err := s.put("writing data to "+path, path, body)
+		if err != nil {
+			return err
+		}
+		if a.IsEmpty() && s.print.Field == "" {
+			if !s.print.IsTable() {
+				return s.print.IndentedJSON(a.Body)
+			}
+			return s.printLine("Success! Data written to: %s", path)
+		}
+		return s.print.Response(a)
+	})
+	c.Flags().BoolVarP(&force, "force", "f", false, "write without data")
+	return c
+}
+
+func newList(env *process.Env) *cobra.Command {
+	detailed := false
+	c := clientCommand(env, "list PATH [KEY=VALUE…]", "List what is below any path", cobra.MinimumNArgs(1), func(s *session, args []string) error {
+		path := trimPath(args[0])
+		query, err := s.parseQuery(args[1:])
+		if err != nil {
+			return err
+		}
+		a, err := s.list("listing "+path, path, query)
+		if !s.print.IsTable() && (isNotFound(err) || err == nil && a.Data()["keys"] == nil) {
+			return errors.Join(s.print.Encode(map[string]any{}), process.Exit(2, nil))
+		}
+		if err != nil {
+			return replaceNotFound(err, "no value found at %s", path)
+		}
+		if s.print.Field != "" {
+			return s.print.FieldValue(a.Data()[s.print.Field])
+		}
+		if info, ok := a.Data()["key_info"].(map[string]any); ok && detailed && s.print.IsTable() {
+			return writeDetails(s.env.Stdout, a.Data()["keys"], info)
+		}
+		return s.print.List(a.Data()["keys"], "Keys")
+	})
+	c.Flags().BoolVar(&detailed, "detailed", false, "also show what the answer says of each key")
+	return c
+}
+
+// writeDetails writes a line for each key, with a column for each property that a key has in info.
+func writeDetails(w io.Writer, keys any, info map[string]any) error {
+	properties := map[string]bool{}
+	for _, of := range info { // order: a map of them
+		m, _ := of.(map[string]any)
+		for name := range m { // order: likewise
+			properties[name] = true
+		}
+	}
+	names := slices.Sorted(maps.Keys(properties))
+	list, _ := keys.([]any)
+	var rows [][]string
+	for _, k := range list {
+		cells := []string{output.Text(k)}
+		of, _ := info[cells[0]].(map[string]any)
+		for _, name := range names {
+			cell := ""
+			if v := of[name]; v != nil {
+				cell = output.Text(v)
+			}
+			cells = append(cells, cell)
+		}
+		rows = append(rows, cells)
+	}
+	slices.SortFunc(rows, func(a, b []string) int { return cmp.Compare(a[0], b[0]) })
+	return output.WriteTable(w, append([]string{"Keys"}, names...), rows)
+}
+
+func newDelete(env *process.Env) *cobra.Command {
+	return clientCommand(env, "delete PATH [KEY=VALUE…]", "Delete any path", cobra.MinimumNArgs(1), func(s *session, args []string) error {
+		path := trimPath(args[0])
+		query, err := s.parseQuery(args[1:])
+		if err != nil {
+			return err
+		}
+		a, err := s.do(request{action: "deleting " + path, method: http.MethodDelete, path: path, query: query})
+		if err != nil {
+			return err
+		}
+		if !a.IsEmpty() {
+			return s.print.Response(a)
+		}
+		if !s.print.IsTable() {
+			return s.print.IndentedJSON(a.Body)
+		}
+		return s.printLine("Success! Data deleted (if it existed) at: %s", path)
+	})
+}

@@ -1,0 +1,148 @@
+// Package cli builds the command tree of grove and implements the client commands. Their names,
+// flags, output and exit codes are those of Vault's CLI.
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/server"
+)
+
+// Run is the whole program: 0 is success, 1 a local error, 2 an error of the server.
+func Run(ctx context.Context, args []string, env *process.Env) int {
+	root := newRoot(env)
+	root.SetArgs(normalizeFlags(args))
+	err := root.ExecuteContext(ctx)
+	if err == nil || errors.Is(err, client.ErrPrinted) {
+		return 0
+	}
+	code := 1
+	var exit *process.ExitError
+	if errors.As(err, &exit) {
+		code = exit.Code
+	}
+	if text := err.Error(); text != "" {
+		fmt.Fprintln(env.Stderr, output.EscapeControls(capitalized(text)))
+	}
+	return code
+}
+
+// capitalized makes a sentence of an error. One that begins with the name of a file, an option or a
+// field keeps it as it is.
+func capitalized(text string) string {
+	word, _, _ := strings.Cut(text, " ")
+	if strings.ContainsFunc(strings.TrimRight(word, ":,"), func(r rune) bool { return !unicode.IsLower(r) }) {
+		return text
+	}
+	r, n := utf8.DecodeRuneInString(text)
+	return string(unicode.ToUpper(r)) + text[n:]
+}
+
+func newRoot(env *process.Env) *cobra.Command {
+	root := &cobra.Command{
+		Use: "grove", Short: "Clustered token store", Version: env.Version,
+		SilenceUsage: true, SilenceErrors: true,
+	}
+	root.SetOut(env.Stdout)
+	root.SetErr(env.Stderr)
+	root.SetIn(env.Stdin)
+	root.SetUsageFunc(printUsage)
+	root.AddCommand(server.NewCommand(env), server.NewValidateCommand(env), newVersion(env), newMan(env))
+	addClientCommands(root, env)
+	addExamples(root, "")
+	return root
+}
+
+func addClientCommands(root *cobra.Command, env *process.Env) {
+	root.AddCommand(
+		newStatus(env), newLogin(env), newUnwrap(env),
+		group("token", "Make, look up, renew and revoke tokens",
+			newTokenCreate(env), newTokenLookup(env), newTokenRenew(env), newTokenRevoke(env), newTokenCapabilities(env), newTokenTree(env)),
+		group("policy", "Read and write policies",
+			newPolicyList(env), newPolicyRead(env), newPolicyWrite(env), newPolicyDelete(env), newPolicyFmt(env)),
+		group("auth", "List, enable, tune, move and disable login methods",
+			newMountList(env, authClass), newMountEnable(env, authClass), newMountDisable(env, authClass), newMountTune(env, authClass), newMountMove(env, authClass)),
+		group("secrets", "List, enable, tune, move and disable lease engines",
+			newMountList(env, secretClass), newMountEnable(env, secretClass), newMountDisable(env, secretClass), newMountTune(env, secretClass), newMountMove(env, secretClass)),
+		group("audit", "List, enable and disable audit devices", newAuditList(env), newAuditEnable(env), newAuditDisable(env)),
+		group("lease", "Look up, renew and revoke leases", newLeaseLookup(env), newLeaseRenew(env), newLeaseRevoke(env)),
+		group("operator", "Run a cluster", newOperatorInit(env), newOperatorGenerateRoot(env), newOperatorMembers(env), newOperatorStepDown(env), newOperatorJoinToken(env), newOperatorRotateCA(env), newOperatorSealKey(env), newOperatorCheck(env),
+			group("raft", "The Raft configuration", newRaftListPeers(env), newRaftJoin(env), newRaftRemovePeer(env), newRaftSnapshot(env), newRaftAutopilot(env))),
+		newRead(env), newWrite(env), newList(env), newDelete(env), newBench(env),
+	)
+}
+
+// group makes a command that only has others below it.
+func group(use, short string, sub ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, RunE: func(c *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return fmt.Errorf("unknown command %q for %q: see %s --help", args[0], c.CommandPath(), c.CommandPath())
+		}
+		return c.Help()
+	}}
+	c.AddCommand(sub...)
+	return c
+}
+
+// normalizeFlags turns the reference's long flags with one dash (-dev, -address=…) into those with
+// two. Single letters (-f), "-", numbers, and what follows "--" stay.
+func normalizeFlags(args []string) []string {
+	out := make([]string, 0, len(args))
+	for i, a := range args {
+		if a == "--" {
+			return append(out, args[i:]...)
+		}
+		if len(a) > 2 && a[0] == '-' && unicode.IsLetter(rune(a[1])) && a[2] != '=' {
+			a = "-" + a
+		}
+		out = append(out, a)
+	}
+	return out
+}
+
+func newVersion(env *process.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			commit := ""
+			if info, ok := debug.ReadBuildInfo(); ok {
+				commit = commitOf(info)
+			}
+			_, err := fmt.Fprintf(env.Stdout, "Grove v%s%s\n", env.Version, commit)
+			return err
+		},
+	}
+}
+
+// commitOf returns " (COMMIT)" of a build: from a checkout, or by `go install` from a repository.
+// It is "" if the build does not know its commit.
+func commitOf(info *debug.BuildInfo) string {
+	commit, changed := "", ""
+	for _, s := range info.Settings {
+		switch {
+		case s.Key == "vcs.revision":
+			commit = s.Value[:min(12, len(s.Value))]
+		case s.Key == "vcs.modified" && s.Value == "true":
+			changed = ", changed"
+		}
+	}
+	// v0.0.0-TIME-COMMIT
+	if i := strings.LastIndexByte(info.Main.Version, '-'); commit == "" && i > 0 {
+		commit, _, _ = strings.Cut(info.Main.Version[i+1:], "+")
+	}
+	if commit == "" {
+		return ""
+	}
+	return " (" + commit + changed + ")"
+}

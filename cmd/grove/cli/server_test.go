@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// testServer is a run of `grove server` in this process.
+type testServer struct {
+	addrs  []string // API
+	root   string
+	stderr *cmdtest.Buffer
+	stdout *cmdtest.Buffer
+	stop   context.CancelFunc
+	code   chan int
+}
+
+// startServer returns when the server serves.
+func startServer(t *testing.T, vars map[string]string, hangup chan os.Signal, args ...string) *testServer {
+	t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &testServer{stdout: &cmdtest.Buffer{}, stderr: &cmdtest.Buffer{}, stop: cancel, code: make(chan int, 1)}
+	ready := make(chan struct{})
+	env := &process.Env{
+		DevMultiplier: 4,
+		Stdin:         strings.NewReader(""), Stdout: s.stdout, Stderr: s.stderr, Getenv: func(k string) string { return vars[k] },
+		NotifyHangup: func() <-chan os.Signal { return hangup },
+		OnReady: func(addrs []string, root string) {
+			s.addrs, s.root = addrs, root
+			close(ready)
+		},
+	}
+	go func() { s.code <- Run(ctx, append([]string{"server"}, args...), env) }()
+	select {
+	case <-ready:
+	case code := <-s.code:
+		cancel()
+		t.Fatalf("the server ended with %d:\n%s", code, s.stderr)
+	case <-time.After(cmdtest.Timeout):
+		cancel()
+		t.Fatalf("the server does not come up:\n%s", s.stderr)
+	}
+	t.Cleanup(cancel)
+	return s
+}
+
+// stopAndWait stops the server and returns its exit code.
+func (s *testServer) stopAndWait(t *testing.T) int {
+	t.Helper()
+	s.stop()
+	select {
+	case code := <-s.code:
+		return code
+	case <-time.After(cmdtest.Timeout):
+		t.Fatalf("the server does not stop:\n%s", s.stderr)
+		return -1
+	}
+}
+
+// outcomeUnknown is in the answer to a write that met the end of a leader.
+const outcomeUnknown = "is unknown"
+
+// runWithRetry runs a client command, again while there is no leader: a busy machine may have an election
+// at any time. What tests do that way may happen twice.
+func runWithRetry(t *testing.T, vars map[string]string, args ...string) (r result) {
+	t.Helper()
+	eventually(t, "an answer to grove "+args[0], func() bool {
+		r = runCLI(t.Context(), vars, "", args...)
+		return !strings.Contains(r.errOut, "Code: 503") && !strings.Contains(r.errOut, outcomeUnknown)
+	})
+	return r
+}
+
+// mustRun runs a client command that must succeed, and returns its output.
+func mustRun(t *testing.T, addr, token string, args ...string) string {
+	t.Helper()
+	r := runWithRetry(t, map[string]string{"VAULT_ADDR": addr, "VAULT_TOKEN": token}, args...)
+	if r.code != 0 {
+		t.Fatalf("grove %q at %s: code %d\n%s", args, addr, r.code, r.errOut)
+	}
+	return r.out
+}
+
+// mustBeDenied runs a client command that the API must refuse.
+func mustBeDenied(t *testing.T, addr, token string, args ...string) {
+	t.Helper()
+	r := runWithRetry(t, map[string]string{"VAULT_ADDR": addr, "VAULT_TOKEN": token}, args...)
+	if r.code != 2 || !strings.Contains(r.errOut, "Code: 403") {
+		t.Fatalf("grove %q at %s: %+v, want code 2 and a 403", args, addr, r)
+	}
+}
+
+// eventually polls until ok.
+func eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(cmdtest.Timeout); !ok(); <-tick.C {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting for: %s", what)
+		}
+	}
+}

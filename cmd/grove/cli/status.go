@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"errors"
+	"maps"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// newStatus exits as the reference's does: 0 in a cluster, 2 before that, 1 on errors.
+func newStatus(env *process.Env) *cobra.Command {
+	var health bool
+	c := clientCommand(env, "status", "Show the node and its cluster", cobra.NoArgs, func(s *session, _ []string) error {
+		whole, rows, err := s.status()
+		var exit *process.ExitError
+		if errors.As(err, &exit) {
+			return process.Exit(1, exit.Err)
+		}
+		if err != nil {
+			return err
+		}
+		if err := s.print.Object(whole, rows); err != nil {
+			return err
+		}
+		if health {
+			return checkHealth(whole)
+		}
+		if sealed, _ := whole["sealed"].(bool); sealed {
+			return process.Exit(2, nil)
+		}
+		return nil
+	})
+	c.Flags().BoolVar(&health, "health", false, "for health checks: exit code 0 if a leader is known, or the node waits to be let into a cluster; 2 if not")
+	return c
+}
+
+// checkHealth judges a status: a node that waits for init or join does what it should, one that was
+// taken out of its cluster or knows no leader cannot serve.
+func checkHealth(status map[string]any) error {
+	removed, _ := status["removed_from_cluster"].(bool)
+	sealed, _ := status["sealed"].(bool)
+	self, _ := status["is_self"].(bool)
+	leader, _ := status["leader_address"].(string)
+	switch {
+	case removed:
+		return process.Exit(2, errors.New("the node was taken out of its cluster"))
+	case !sealed && !self && leader == "":
+		return process.Exit(2, errors.New("the node knows no leader"))
+	}
+	return nil
+}
+
+func (s *session) status() (map[string]any, []output.Row, error) {
+	a, err := s.get("checking seal status", "sys/seal-status")
+	if err != nil {
+		return nil, nil, err
+	}
+	whole := a.Fields
+	rows := []output.Row{
+		{Key: "Seal Type", Value: whole["type"]},
+		{Key: "Initialized", Value: whole["initialized"]},
+		{Key: "Sealed", Value: whole["sealed"]},
+		{Key: "Total Shares", Value: whole["n"]},
+		{Key: "Threshold", Value: whole["t"]},
+		{Key: "Version", Value: whole["version"]},
+		{Key: "Storage Type", Value: whole["storage_type"]},
+	}
+	if sealed, _ := whole["sealed"].(bool); sealed {
+		return whole, append(rows, output.Row{Key: "HA Enabled", Value: true}), nil
+	}
+	l, err := s.get("checking leader status", "sys/leader")
+	if err != nil {
+		return nil, nil, err
+	}
+	maps.Copy(whole, l.Fields)
+	return whole, append(rows, clusterRows(whole)...), nil
+}
+
+func clusterRows(whole map[string]any) (rows []output.Row) {
+	rows = append(rows, output.Row{Key: "Cluster Name", Value: whole["cluster_name"]},
+		output.Row{Key: "Cluster ID", Value: whole["cluster_id"]},
+		output.Row{Key: "Removed From Cluster", Value: whole["removed_from_cluster"]},
+		output.Row{Key: "HA Enabled", Value: whole["ha_enabled"]},
+		output.Row{Key: "HA Cluster", Value: orNone(whole["leader_cluster_address"])})
+	if self, _ := whole["is_self"].(bool); self {
+		rows = append(rows, output.Row{Key: "HA Mode", Value: "active"},
+			output.Row{Key: "Active Since", Value: whole["active_time"]})
+	} else {
+		rows = append(rows, output.Row{Key: "HA Mode", Value: "standby"},
+			output.Row{Key: "Active Node Address", Value: orNone(whole["leader_address"])})
+	}
+	return append(rows, output.Row{Key: "Raft Committed Index", Value: whole["raft_committed_index"]},
+		output.Row{Key: "Raft Applied Index", Value: whole["raft_applied_index"]})
+}
+
+func orNone(v any) any {
+	if v == nil || v == "" {
+		return "<none>"
+	}
+	return v
+}

@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/xlab/treeprint"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/drawing"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// treeStats is what sys/grove/forest says.
+type treeStats struct {
+	Tokens   int64
+	Trees    int64
+	Branches []*branch // a parent comes before its children
+}
+
+// branch is a token with what hangs from it.
+type branch struct {
+	Accessor    string
+	Children    int64
+	DisplayName string     `json:"display_name"`
+	ExpireTime  *time.Time `json:"expire_time"`
+	Parent      string     // the accessor, if that is shown, too
+	Path        string
+	Tokens      int64
+	subBranches []*branch // that are shown
+}
+
+// treeFlags are the flags of `grove token tree`.
+type treeFlags struct {
+	path, plot string
+	limit      int
+}
+
+func newTokenTree(env *process.Env) *cobra.Command {
+	f := &treeFlags{}
+	c := clientCommand(env, "tree [ACCESSOR]", "Show the forest of tokens, or the tree of one", cobra.MaximumNArgs(1), f.run)
+	c.Long = "Show how many tokens are alive in all trees, in that of one token, or (-path) in those that a revocation of a source path would kill, and the largest branches of them."
+	fl := c.Flags()
+	fl.StringVar(&f.path, "path", "", "only trees that were issued at this path or below it, such as auth/ci")
+	fl.IntVar(&f.limit, "limit", 50, "how many branches are shown, the largest ones")
+	fl.StringVar(&f.plot, "plot", "", "draw them into this .svg or .png file: as wide as their tokens are many, parents above their children")
+	return c
+}
+
+// accessorOf returns the accessor of a token that was given in place of one: a token must not stand
+// in a URL, which proxies log.
+func (s *session) accessorOf(arg string) (string, error) {
+	if !strings.HasPrefix(arg, "hv") && !strings.HasPrefix(arg, "s.") {
+		return arg, nil
+	}
+	a, err := s.put("looking up token", "auth/token/lookup", map[string]any{"token": arg})
+	if err != nil {
+		return "", err
+	}
+	accessor, _ := a.Data()["accessor"].(string)
+	return accessor, nil
+}
+
+func (f *treeFlags) run(s *session, args []string) error {
+	query, err := f.query(s, args)
+	if err != nil {
+		return err
+	}
+	var picture *drawing.File
+	if f.plot != "" {
+		if picture, err = drawing.New(f.plot); err != nil {
+			return err
+		}
+	}
+	a, err := s.do(request{action: "looking at the forest", method: http.MethodGet, path: "sys/grove/forest", query: query})
+	if err != nil {
+		return err
+	}
+	v, err := parseTreeStats(a)
+	if err != nil {
+		return err
+	}
+	if picture != nil {
+		if err := v.draw(picture); err != nil {
+			return err
+		}
+	}
+	if !s.print.ForHumans() {
+		return s.print.Response(a)
+	}
+	_, err = fmt.Fprint(s.env.Stdout, v.text())
+	return err
+}
+
+func (f *treeFlags) query(s *session, args []string) (url.Values, error) {
+	query := url.Values{"limit": {strconv.Itoa(f.limit)}}
+	switch {
+	case f.path != "" && tokenArg(args) != "":
+		return nil, errors.New("-path excludes an accessor")
+	case f.path != "":
+		query.Set("path", f.path)
+	case tokenArg(args) != "":
+		accessor, err := s.accessorOf(tokenArg(args))
+		if err != nil {
+			return nil, err
+		}
+		query.Set("accessor", accessor)
+	}
+	return query, nil
+}
+
+// parseTreeStats reads an answer and hangs the branches from each other.
+func parseTreeStats(a *client.Response) (*treeStats, error) {
+	var body struct{ Data treeStats }
+	if err := json.Unmarshal(a.Body, &body); err != nil {
+		return nil, fmt.Errorf("the server's answer: %w", err)
+	}
+	known := map[string]*branch{}
+	for _, b := range body.Data.Branches {
+		known[b.Accessor] = b
+		if p := known[b.Parent]; p != nil {
+			p.subBranches = append(p.subBranches, b)
+		}
+	}
+	return &body.Data, nil
+}
+
+// roots are the branches whose parents are not shown.
+func (v *treeStats) roots() (tops []*branch) {
+	for _, b := range v.Branches {
+		if b.Parent == "" {
+			tops = append(tops, b)
+		}
+	}
+	return tops
+}
+
+func (v *treeStats) title() string {
+	return pluralize(v.Tokens, "token") + " in " + pluralize(v.Trees, "tree")
+}
+
+// text draws the forest with lines.
+func (v *treeStats) text() string {
+	root := treeprint.NewWithRoot(v.title())
+	addBranches(root, v.roots(), v.Trees, v.Tokens)
+	return root.String()
+}
+
+// addBranches adds branches, and how many of all there are not among them.
+func addBranches(t treeprint.Tree, bs []*branch, all, tokens int64) {
+	for _, b := range bs {
+		addBranches(t.AddBranch(b.String()), b.subBranches, b.Children, b.Tokens-1)
+		all, tokens = all-1, tokens-b.Tokens
+	}
+	switch {
+	case all <= 0:
+	case tokens == all:
+		t.AddNode(fmt.Sprintf("… and %d more", all))
+	default:
+		t.AddNode(fmt.Sprintf("… and %d more with %d tokens", all, tokens))
+	}
+}
+
+// String describes the token at the top of the branch.
+func (b *branch) String() string {
+	until := ""
+	if b.ExpireTime != nil {
+		until = ", until " + b.ExpireTime.Format(time.RFC3339)
+	}
+	return fmt.Sprintf("%s: %s, from %s%s  %s", b.DisplayName, pluralize(b.Tokens, "token"), b.Path, until, b.Accessor)
+}
+
+func pluralize(n int64, what string) string {
+	if n != 1 {
+		what += "s"
+	}
+	return fmt.Sprint(n, " ", what)
+}

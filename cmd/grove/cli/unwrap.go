@@ -1,0 +1,33 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+func newUnwrap(env *process.Env) *cobra.Command {
+	return clientCommand(env, "unwrap [TOKEN | -]", "Take the answer that a wrapping token stands for, which works once", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+		s.client.WrapTTL = "" // a variable that has every answer wrapped is not meant for this one
+		var body map[string]any
+		if len(args) > 0 {
+			t, err := s.expand(args[0])
+			if err != nil {
+				return fmt.Errorf("reading the wrapping token: %w", withoutPath(err))
+			}
+			if t = strings.TrimSpace(t); s.client.Token == "" {
+				s.client.Token = t
+			} else if t != s.client.Token {
+				body = map[string]any{"token": t}
+			}
+		}
+		a, err := s.put("unwrapping", "sys/wrapping/unwrap", body)
+		if err != nil {
+			return replaceNotFound(err, "could not find wrapped response")
+		}
+		return s.print.Response(a)
+	})
+}

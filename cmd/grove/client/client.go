@@ -1,0 +1,145 @@
+// Package client is the HTTP client of the command line. It takes the flags and environment
+// variables of Vault's CLI. Connection failures and error responses carry exit code 2.
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+)
+
+// Limits of a client. It tries again when the server says 503: nothing happened then.
+const (
+	DefaultTimeout   = 60 * time.Second
+	DefaultRetries   = 3
+	maxRetryAfter    = 30 * time.Second
+	MaxResponseBytes = 512 << 20
+)
+
+// Client talks to one server.
+type Client struct {
+	Addr, Token    string
+	http           *http.Client
+	idempotencyKey string // sent as Idempotency-Key with every write; "": none
+	WrapTTL        string // for how long answers are to be wrapped; "": they are not
+	header         http.Header
+	noRedirects    bool // follow no redirect
+	maxAttempts    int  // at most, of what gets a 503; 0: as many as usual
+}
+
+// New returns a client with default settings for the server at the URL addr.
+func New(addr, token string) *Client {
+	return &Client{Addr: addr, Token: token, http: newHTTPClient(nil)}
+}
+
+// DisableTimeout lets later requests take any amount of time.
+func (c *Client) DisableTimeout() { c.http.Timeout = 0 }
+
+func newHTTPClient(t *tls.Config) *http.Client {
+	return &http.Client{
+		Timeout:   DefaultTimeout,
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: t, ExpectContinueTimeout: time.Second},
+		// send does that
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+// Call sends one request below /v1/, again for a while when the server is unavailable
+// and says that nothing happened. An error answer is an *apiError inside an *exitError of 2.
+func (c *Client) Call(ctx context.Context, method, path string, query url.Values, body any) (*Response, error) {
+	var payload []byte
+	if body != nil {
+		var err error
+		if payload, err = json.Marshal(body); err != nil {
+			return nil, fmt.Errorf("encoding the request: %w", err)
+		}
+	}
+	target, err := c.url(path, query)
+	if err != nil {
+		return nil, err
+	}
+	wrap := c.wrapTTLFor(method, path)
+	for try := 1; ; try++ {
+		a, err := c.callOnce(ctx, method, target, payload, wrap)
+		if a == nil || a.status != http.StatusServiceUnavailable || try == cmp.Or(c.maxAttempts, DefaultRetries+1) {
+			return a, err
+		}
+		select {
+		case <-time.After(a.retryAfter):
+		case <-ctx.Done():
+			return a, err
+		}
+	}
+}
+
+func (c *Client) url(below string, query url.Values) (string, error) {
+	u, err := url.Parse(c.Addr)
+	if err != nil {
+		return "", fmt.Errorf("address %q: %w", c.Addr, err)
+	}
+	u.Path = path.Join("/", u.Path, "v1", below) // the server has no path that is not clean
+	u.RawQuery = query.Encode()
+	return u.String(), nil
+}
+
+func (c *Client) callOnce(ctx context.Context, method, target string, payload []byte, wrap string) (*Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(payload))
+	if err != nil {
+		return nil, fmt.Errorf("request: %w", err)
+	}
+	c.setAuthHeaders(req)
+	if c.idempotencyKey != "" && method != http.MethodGet && method != "LIST" {
+		req.Header.Set("Idempotency-Key", c.idempotencyKey)
+	}
+	if wrap != "" {
+		req.Header.Set("X-Vault-Wrap-TTL", wrap)
+	}
+	if len(payload) > 0 {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	resp, err := c.send(c.http, req)
+	if err != nil {
+		return nil, err
+	}
+	return readResponse(resp, method, target)
+}
+
+// explainConnectionError adds what to do to the errors that newcomers meet.
+func explainConnectionError(err error) error {
+	var record tls.RecordHeaderError
+	switch {
+	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"): // no type for that
+		return fmt.Errorf("cannot reach the server: %w\n\nIt speaks plain HTTP: use -address=http://… or VAULT_ADDR=http://…", err)
+	}
+	return fmt.Errorf("cannot reach the server: %w", err)
+}
+
+// wrapPath wraps what it is sent, and does nothing else: who writes there means it.
+const (
+	wrapPath       = "sys/wrapping/wrap"
+	defaultWrapTTL = "5m"
+)
+
+// wrapTTLFor is the wrapping TTL that a request asks for, "" for none.
+func (c *Client) wrapTTLFor(method, path string) string {
+	if c.WrapTTL == "" && strings.Trim(path, "/") == wrapPath && (method == "PUT" || method == "POST") {
+		return defaultWrapTTL
+	}
+	return c.WrapTTL
+}
+
+func (c *Client) setAuthHeaders(req *http.Request) {
+	req.Header.Set("X-Vault-Request", "true")
+	if c.Token != "" {
+		req.Header.Set("X-Vault-Token", c.Token)
+	}
+}

@@ -1,0 +1,110 @@
+package client
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// Flags are what every client command takes.
+type Flags struct {
+	connection     ConnectionFlags
+	idempotencyKey string
+	wrapTTL        string
+	namespace      string
+	headers        []string
+	noRedirects    bool // follow no redirect
+	curl           bool // print the request
+}
+
+// Register adds the flags to a command.
+func (f *Flags) Register(c *cobra.Command) {
+	f.connection.Register(c)
+	fl := c.Flags()
+	fl.StringVar(&f.connection.agent, "agent-address", "", "agent or proxy to ask instead of the server; also VAULT_AGENT_ADDR")
+	fl.StringVar(&f.idempotencyKey, "idempotency-key", "", "send this Idempotency-Key with the write, so that the command may be run again within 24 h")
+	fl.StringVar(&f.wrapTTL, "wrap-ttl", "", "have the answer wrapped for that long, and print its wrapping token; also GROVE_WRAP_TTL or VAULT_WRAP_TTL")
+	fl.StringArrayVar(&f.headers, "header", nil, "NAME=VALUE that is sent along; repeatable")
+	fl.BoolVar(&f.noRedirects, "disable-redirects", false, "do not follow a redirect; also VAULT_DISABLE_REDIRECTS")
+	fl.BoolVar(&f.curl, "output-curl-string", false, "print the request as a curl command, and do not send it")
+	f.registerCompatibility(c)
+}
+
+// registerCompatibility adds what scripts for the reference may have, and what has no effect here. Help
+// does not show it.
+func (f *Flags) registerCompatibility(c *cobra.Command) {
+	fl := c.Flags()
+	const use = "accepted for scripts"
+	fl.StringVar(&f.namespace, "namespace", "", use)
+	fl.StringVar(&f.namespace, "ns", "", use)
+	fl.StringArray("mfa", nil, use)
+	fl.String("unlock-key", "", use)
+	fl.Bool("policy-override", false, use)
+	for _, name := range []string{"namespace", "ns", "mfa", "unlock-key", "policy-override"} {
+		fl.Lookup(name).Hidden = true
+	}
+}
+
+// NewClient makes the client that flags and environment ask for.
+func (f *Flags) NewClient(env *process.Env) (*Client, error) {
+	name := env.Setting(f.namespace, "NAMESPACE")
+	if ns := strings.Trim(strings.TrimSpace(name), "/"); ns != "" && ns != "root" {
+		return nil, fmt.Errorf("namespace %q: there is only the root namespace", name)
+	}
+	t, err := f.connection.TLSConfig(env)
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{http: newHTTPClient(t), idempotencyKey: f.idempotencyKey, WrapTTL: env.Setting(f.wrapTTL, "WRAP_TTL")}
+	for _, set := range []func(*process.Env, *Client) error{f.connection.setAddress, f.setHeaders, setTimeoutAndRetries} {
+		if err := set(env, c); err != nil {
+			return nil, err
+		}
+	}
+	if c.noRedirects, err = env.BoolSetting(f.noRedirects, "DISABLE_REDIRECTS"); err != nil {
+		return nil, err
+	}
+	if f.curl {
+		c.http.Transport = &curlPrinter{env.Stdout, f.connection.curlOptions(env)}
+	}
+	c.Token, err = FindToken(env)
+	return c, err
+}
+
+// setHeaders gives the client the headers of the command line.
+func (f *Flags) setHeaders(_ *process.Env, c *Client) error {
+	c.header = http.Header{}
+	for _, h := range f.headers {
+		name, value, ok := strings.Cut(h, "=")
+		if !ok || name == "" || strings.HasPrefix(http.CanonicalHeaderKey(name), "X-Vault-") {
+			return fmt.Errorf("-header=%s: want NAME=VALUE, and none of the API's own (X-Vault-…)", h)
+		}
+		c.header.Add(name, value)
+	}
+	return nil
+}
+
+// setTimeoutAndRetries tells the client how long to wait and how often to try.
+func setTimeoutAndRetries(env *process.Env, c *Client) error {
+	if text := env.Setting("", "CLIENT_TIMEOUT"); text != "" {
+		d, err := process.ParseDuration(text)
+		if err != nil || d < 0 {
+			return fmt.Errorf("CLIENT_TIMEOUT=%q: want a time, for example 60s", text)
+		}
+		c.http.Timeout = cmp.Or(d, DefaultTimeout)
+	}
+	if text := env.Setting("", "MAX_RETRIES"); text != "" {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 0 {
+			return fmt.Errorf("MAX_RETRIES=%q: want a number", text)
+		}
+		c.maxAttempts = n + 1
+	}
+	return nil
+}

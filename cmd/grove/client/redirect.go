@@ -1,0 +1,50 @@
+package client
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// send sends a request, and once more where it is redirected to, whole: net/http would make a read
+// of a write, which succeeds without having done anything.
+func (c *Client) send(h *http.Client, rq *http.Request) (*http.Response, error) {
+	maps.Copy(rq.Header, c.header)
+	for first := true; ; first = false {
+		rs, err := h.Do(rq)
+		if err != nil {
+			return nil, process.Exit(2, explainConnectionError(err))
+		}
+		if rs.StatusCode < 300 || rs.StatusCode >= 400 {
+			return rs, nil
+		}
+		rs.Body.Close()
+		if !first {
+			return nil, process.Exit(2, fmt.Errorf("%s %s: redirected again, with %s", rq.Method, rq.URL, rs.Status))
+		}
+		if rq, err = c.redirectedRequest(rq, rs); err != nil {
+			return nil, process.Exit(2, err)
+		}
+	}
+}
+
+// redirectedRequest is the request for the place that an answer names.
+func (c *Client) redirectedRequest(rq *http.Request, rs *http.Response) (*http.Request, error) {
+	to, err := rs.Location()
+	known := slices.Contains([]int{http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect}, rs.StatusCode)
+	switch {
+	case err != nil || !known || c.noRedirects:
+		return nil, fmt.Errorf("%s %s: nothing was done, the answer is %s", rq.Method, rq.URL, rs.Status)
+	case rq.URL.Scheme == "https" && to.Scheme != "https":
+		return nil, fmt.Errorf("%s %s: redirected to %s, without TLS", rq.Method, rq.URL, to)
+	}
+	again := rq.Clone(rq.Context())
+	again.URL, again.Host = to, to.Host
+	if rq.GetBody != nil {
+		again.Body, err = rq.GetBody()
+	}
+	return again, err
+}

@@ -1,0 +1,106 @@
+package client
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// Response is a response of the server.
+type Response struct {
+	status     int
+	Fields     map[string]any // numbers are json.Number
+	Body       []byte
+	retryAfter time.Duration // before the next try, for a 503
+	// Revoked is how many tokens a revocation met, without those below them; "": none, or the
+	// server does not say.
+	Revoked string
+}
+
+// APIError is an error answer, shown as the reference's CLI shows it.
+type APIError struct {
+	method, url string
+	Status      int
+	Messages    []string
+}
+
+// Error implements error.
+func (e *APIError) Error() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Error making API request.\n\nURL: %s %s\nCode: %d. Errors:\n", e.method, e.url, e.Status)
+	for _, t := range e.Messages {
+		fmt.Fprintf(&b, "\n* %s", t)
+	}
+	return b.String()
+}
+
+// decode reports whether the body is empty or a JSON object.
+func (a *Response) decode() bool {
+	d := json.NewDecoder(bytes.NewReader(a.Body))
+	d.UseNumber()
+	return len(bytes.TrimSpace(a.Body)) == 0 || d.Decode(&a.Fields) == nil
+}
+
+func (a *Response) apiError(method, target string) *APIError {
+	e := &APIError{method: method, url: target, Status: a.status}
+	list, ok := a.Fields["errors"].([]any)
+	for _, t := range list {
+		e.Messages = append(e.Messages, fmt.Sprint(t))
+	}
+	if text := strings.TrimSpace(string(a.Body)); !ok && text != "" {
+		e.Messages = []string{text}
+	}
+	return e
+}
+
+// IsEmpty reports whether the answer says nothing besides that the request was done, and warnings.
+func (a *Response) IsEmpty() bool {
+	_, enveloped := a.Fields["request_id"]
+	return len(a.Fields) == 0 || enveloped && a.Fields["data"] == nil && a.Fields["auth"] == nil && a.Fields["wrap_info"] == nil
+}
+
+// Data is what most answers hold their content in.
+func (a *Response) Data() map[string]any {
+	data, _ := a.Fields["data"].(map[string]any)
+	return data
+}
+
+func retryAfter(h http.Header) time.Duration {
+	n, err := strconv.Atoi(h.Get("Retry-After"))
+	if err != nil || n < 0 {
+		return time.Second
+	}
+	return min(time.Duration(n)*time.Second, maxRetryAfter)
+}
+
+// WrapInfo is what an answer says of its wrapping token, nil if it is not wrapped.
+func (a *Response) WrapInfo() map[string]any {
+	info, _ := a.Fields["wrap_info"].(map[string]any)
+	return info
+}
+
+// readResponse reads and closes the body. For an error status it returns both the response and an
+// error that names method and target.
+func readResponse(resp *http.Response, method, target string) (*Response, error) {
+	defer resp.Body.Close()
+	a := &Response{status: resp.StatusCode, retryAfter: retryAfter(resp.Header), Revoked: resp.Header.Get("X-Grove-Revoked")}
+	var err error
+	if a.Body, err = io.ReadAll(io.LimitReader(resp.Body, MaxResponseBytes)); err != nil {
+		return nil, process.Exit(2, fmt.Errorf("reading the answer: %w", err))
+	}
+	isJSON := a.decode()
+	switch {
+	case a.status >= 400:
+		return a, process.Exit(2, a.apiError(method, target))
+	case !isJSON:
+		return nil, process.Exit(2, fmt.Errorf("%s %s: the answer is no JSON object: is it a Grove server?", method, target))
+	}
+	return a, nil
+}

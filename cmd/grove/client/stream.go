@@ -1,0 +1,80 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// transfer sends one request whose body or answer is a file. It takes as long as it takes. An error
+// answer is an *apiError inside an *exitError of 2, as from call.
+func (c *Client) Stream(ctx context.Context, method, path string, body func() (io.ReadCloser, error), size int64) (*http.Response, error) {
+	target, err := c.url(path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req, err := http.NewRequestWithContext(ctx, method, target, nil)
+	if err != nil {
+		return nil, fmt.Errorf("request: %w", err)
+	}
+	c.setAuthHeaders(req)
+	if body != nil {
+		if req.Body, err = body(); err != nil {
+			return nil, err
+		}
+		req.GetBody, req.ContentLength = body, size
+		req.Header.Set("Expect", "100-continue") // who may not is told before the file is sent
+		req.Header.Set("Content-Type", "application/octet-stream")
+	}
+	noTimeout := *c.http
+	noTimeout.Timeout = 0
+	resp, err := c.send(&noTimeout, req)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode < 400 {
+		return resp, nil
+	}
+	_, err = readResponse(resp, method, target)
+	return nil, err
+}
+
+// Upload posts a file with Stream and reads the JSON response.
+func (c *Client) Upload(ctx context.Context, path string, body func() (io.ReadCloser, error), size int64) (*Response, error) {
+	resp, err := c.Stream(ctx, http.MethodPost, path, body, size)
+	if err != nil {
+		return nil, err
+	}
+	return readResponse(resp, http.MethodPost, resp.Request.URL.String())
+}
+
+// post is answered with a page, not with JSON.
+func (c *Client) PostForm(ctx context.Context, path string, form url.Values) error {
+	target, err := c.url(path, nil)
+	if err != nil {
+		return err
+	}
+	rq, err := http.NewRequestWithContext(ctx, http.MethodPost, target, strings.NewReader(form.Encode()))
+	if err != nil {
+		return fmt.Errorf("request: %w", err)
+	}
+	rq.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	rs, err := c.send(c.http, rq)
+	if err != nil {
+		return err
+	}
+	defer rs.Body.Close()
+	if rs.StatusCode >= 400 {
+		return process.Exit(2, fmt.Errorf("the server refuses what the provider posted: %s", rs.Status))
+	}
+	if _, err := io.Copy(io.Discard, io.LimitReader(rs.Body, 1<<20)); err != nil {
+		return process.Exit(2, errors.Join(errors.New("reading the answer"), err))
+	}
+	return nil
+}

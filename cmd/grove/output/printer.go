@@ -1,0 +1,189 @@
+// Package output prints API responses as tables, JSON or YAML, in the layouts of Vault's CLI.
+package output
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"sort"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// Printer shows answers in the chosen format.
+type Printer struct {
+	out, err io.Writer
+	format   string // table, json or yaml
+	Field    string // only this one
+	terminal bool   // out is one
+}
+
+// NewPrinter returns a printer for the values of the flags -format and -field.
+func NewPrinter(env *process.Env, format, field string) (*Printer, error) {
+	p := &Printer{out: env.Stdout, err: env.Stderr, terminal: env.StdoutIsTerminal, format: strings.ToLower(env.Setting(format, "FORMAT")), Field: field}
+	switch p.format {
+	case "":
+		p.format = "table"
+	case "yml":
+		p.format = "yaml"
+	case "table", "json", "yaml":
+	default:
+		return nil, fmt.Errorf("format %q: table, json and yaml are allowed", p.format)
+	}
+	return p, nil
+}
+
+// IsTable reports whether the format is table, as opposed to JSON or YAML.
+func (p *Printer) IsTable() bool { return p.format == "table" }
+
+// ForHumans reports whether the output may contain messages and free layouts: the format is table
+// and no single field is selected.
+func (p *Printer) ForHumans() bool { return p.IsTable() && p.Field == "" }
+
+// Response prints an answer: whole in JSON and YAML, its content as a table.
+func (p *Printer) Response(a *client.Response) error {
+	switch {
+	case p.Field != "":
+		return p.FieldValue(fieldOf(a, p.Field))
+	case p.format == "json":
+		return p.IndentedJSON(a.Body)
+	case p.format == "yaml":
+		return p.Encode(a.Fields)
+	}
+	return p.rows(responseRows(a))
+}
+
+// Object prints what the client put together itself.
+func (p *Printer) Object(whole map[string]any, rows []Row) error {
+	if p.Field != "" {
+		return p.FieldValue(whole[p.Field])
+	}
+	if p.format != "table" {
+		return p.Encode(whole)
+	}
+	return p.rows(rows)
+}
+
+// rows prints two columns, or nothing when there are no rows.
+func (p *Printer) rows(rows []Row) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	cells := make([][]string, len(rows))
+	for i, r := range rows {
+		cells[i] = []string{r.Key, Text(r.Value)}
+	}
+	return WriteTable(p.out, []string{"Key", "Value"}, cells)
+}
+
+// List prints texts, below a head unless that is empty.
+func (p *Printer) List(keys any, head string) error {
+	if p.format != "table" {
+		return p.Encode(keys)
+	}
+	list, _ := keys.([]any)
+	lines := make([]string, len(list))
+	for i, k := range list {
+		lines[i] = EscapeControls(Text(k))
+	}
+	if head != "" {
+		sort.Strings(lines)
+		lines = append([]string{head, strings.Repeat("-", len(head))}, lines...)
+	}
+	for _, l := range lines {
+		if _, err := fmt.Fprintln(p.out, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Warnings says what the server warned of; JSON and YAML have that in the answer.
+func (p *Printer) Warnings(raw map[string]any) error {
+	ws, _ := raw["warnings"].([]any)
+	if len(ws) == 0 || !p.ForHumans() {
+		return nil
+	}
+	text := "WARNING! The following warnings were returned from the server:\n\n"
+	for _, w := range ws {
+		text += fmt.Sprintf("  * %s\n\n", EscapeControls(Text(w)))
+	}
+	_, err := io.WriteString(p.err, text)
+	return err
+}
+
+// FieldValue prints one field bare: a script gets the value and not even a line end.
+func (p *Printer) FieldValue(v any) error {
+	if v == nil {
+		return fmt.Errorf("field %q is not in the answer", p.Field)
+	}
+	if p.format != "table" {
+		return p.Encode(v)
+	}
+	text := Text(v)
+	if p.terminal && text != "" {
+		text += "\n"
+	}
+	_, err := io.WriteString(p.out, text)
+	return err
+}
+
+// IndentedJSON prints JSON in the order of the server.
+func (p *Printer) IndentedJSON(body []byte) error {
+	if len(bytes.TrimSpace(body)) == 0 {
+		return nil
+	}
+	var b bytes.Buffer
+	if err := json.Indent(&b, bytes.TrimSpace(body), "", "  "); err != nil {
+		return fmt.Errorf("the answer: %w", err)
+	}
+	b.WriteByte('\n')
+	_, err := p.out.Write(b.Bytes())
+	return err
+}
+
+// Encode prints v as YAML if that is the format, and otherwise as JSON.
+func (p *Printer) Encode(v any) error {
+	if p.format == "yaml" {
+		e := yaml.NewEncoder(p.out)
+		e.SetIndent(2)
+		return errors.Join(e.Encode(convertNumbers(v)), e.Close())
+	}
+	e := json.NewEncoder(p.out)
+	e.SetIndent("", "  ")
+	e.SetEscapeHTML(false)
+	return e.Encode(v)
+}
+
+// convertNumbers turns JSON numbers into what YAML prints as numbers.
+func convertNumbers(v any) any {
+	switch v := v.(type) {
+	case json.Number:
+		if n, err := v.Int64(); err == nil {
+			return n
+		}
+		if f, err := v.Float64(); err == nil {
+			return f
+		}
+		return v.String()
+	case map[string]any:
+		out := make(map[string]any, len(v))
+		for k, e := range v {
+			out[k] = convertNumbers(e)
+		}
+		return out
+	case []any:
+		out := make([]any, len(v))
+		for i, e := range v {
+			out[i] = convertNumbers(e)
+		}
+		return out
+	}
+	return v
+}

@@ -1,0 +1,130 @@
+package output
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+)
+
+// responseRows are what the reference's CLI shows of an answer: the lease, then the token that
+// was issued, then the data.
+func responseRows(a *client.Response) []Row {
+	if info := a.WrapInfo(); info != nil {
+		return wrapRows(info)
+	}
+	rows := leaseRows(a.Fields)
+	if auth, ok := a.Fields["auth"].(map[string]any); ok {
+		rows = append(rows, authRows(auth)...)
+	}
+	data := a.Data()
+	if data == nil && a.Fields["auth"] == nil {
+		data = bareFields(a.Fields)
+	}
+	for _, k := range slices.Sorted(maps.Keys(data)) {
+		v := data[k]
+		if isDuration(k) {
+			v = formatSeconds(v)
+		}
+		rows = append(rows, Row{k, v})
+	}
+	return rows
+}
+
+// bareFields is the content of an answer that has no envelope, as those of sys/health.
+func bareFields(raw map[string]any) map[string]any {
+	for _, k := range []string{"request_id", "lease_id", "data"} {
+		if _, enveloped := raw[k]; enveloped {
+			return nil
+		}
+	}
+	return raw
+}
+
+func leaseRows(raw map[string]any) []Row {
+	n, _ := raw["lease_duration"].(json.Number)
+	if seconds, err := n.Int64(); err != nil || seconds <= 0 {
+		return nil
+	}
+	if raw["lease_id"] == "" || raw["lease_id"] == nil {
+		return []Row{{"refresh_interval", formatSeconds(n)}}
+	}
+	return []Row{{"lease_id", raw["lease_id"]}, {"lease_duration", formatSeconds(n)}, {"lease_renewable", raw["renewable"]}}
+}
+
+func authRows(auth map[string]any) []Row {
+	var life any = "∞" // a root token's
+	if n, ok := auth["lease_duration"].(json.Number); ok && n != "0" {
+		life = formatSeconds(n)
+	}
+	rows := []Row{
+		{"token", auth["client_token"]}, {"token_accessor", auth["accessor"]}, {"token_duration", life}, {"token_renewable", auth["renewable"]},
+		{"token_policies", quotedList(auth["token_policies"])}, {"identity_policies", quotedList(auth["identity_policies"])}, {"policies", quotedList(auth["policies"])},
+	}
+	meta, _ := auth["metadata"].(map[string]any)
+	for _, k := range slices.Sorted(maps.Keys(meta)) {
+		rows = append(rows, Row{"token_meta_" + k, meta[k]})
+	}
+	return rows
+}
+
+// authFields are the names that -field has for what an answer says of a new token.
+var authFields = map[string]string{
+	"token": "client_token", "token_accessor": "accessor", "token_duration": "lease_duration", "token_renewable": "renewable",
+	"token_policies": "token_policies", "identity_policies": "identity_policies", "policies": "policies",
+}
+
+// fieldOf finds what -field asks for; nil if it is not there. Durations stay numbers.
+func fieldOf(a *client.Response, name string) any {
+	if info, key := a.WrapInfo(), wrapFields[name]; info != nil && key != "" {
+		return info[key]
+	}
+	auth, ok := a.Fields["auth"].(map[string]any)
+	if key := authFields[name]; ok && key != "" {
+		return auth[key]
+	}
+	data := a.Data()
+	if data == nil {
+		data = bareFields(a.Fields)
+	}
+	if v, ok := data[name]; ok {
+		return v
+	}
+	switch name {
+	case "refresh_interval":
+		return a.Fields["lease_duration"]
+	case "lease_duration", "lease_id", "renewable", "request_id", "data":
+		return a.Fields[name]
+	}
+	return nil
+}
+
+// wrapFields are the names under which -field finds what is in wrap_info.
+var wrapFields = map[string]string{
+	"wrapping_token": "token", "wrapping_accessor": "accessor", "wrapping_token_ttl": "ttl", "wrapping_token_creation_time": "creation_time",
+	"wrapping_token_creation_path": "creation_path", "wrapped_accessor": "wrapped_accessor",
+}
+
+func wrapRows(info map[string]any) []Row {
+	ttl, _ := info["ttl"].(json.Number)
+	rows := []Row{
+		{"wrapping_token:", info["token"]}, {"wrapping_accessor:", info["accessor"]}, {"wrapping_token_ttl:", formatSeconds(ttl)},
+		{"wrapping_token_creation_time:", creationTime(info["creation_time"])}, {"wrapping_token_creation_path:", info["creation_path"]},
+	}
+	if accessor := info["wrapped_accessor"]; accessor != nil {
+		rows = append(rows, Row{"wrapped_accessor:", accessor})
+	}
+	return rows
+}
+
+// creationTime shows a time as the reference's CLI does here.
+func creationTime(v any) any {
+	text, _ := v.(string)
+	t, err := time.Parse(time.RFC3339Nano, text)
+	if err != nil {
+		return v
+	}
+	return t.String()
+}

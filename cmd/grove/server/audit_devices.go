@@ -1,0 +1,61 @@
+package server
+
+import (
+	"context"
+	"hash/crc32"
+	"io"
+	"time"
+
+	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm"
+	table "github.com/tokengrove/grove/fsm/audit"
+)
+
+// auditSyncInterval is how long a device that another node has enabled may stay closed here while no
+// request asks for it: a request has it opened at once.
+const auditSyncInterval = time.Second
+
+// newAuditBroker makes the audit devices of a node, none yet. What they fail at goes to the log.
+func (in *instance) newAuditBroker(stdout io.Writer, p *audit.Permissions) *audit.Broker {
+	return audit.New(audit.Config{Stdout: stdout, Permissions: p, Report: func(path string, err error) {
+		if err != nil {
+			in.log.Error("an audit device FAILS", "device", path, "error", err)
+			return
+		}
+		in.log.Info("the audit device works", "device", path)
+	}})
+}
+
+// syncAuditDevices keeps the devices those of the replicated table, until the node stops.
+func (in *instance) syncAuditDevices() {
+	t := time.NewTicker(auditSyncInterval)
+	defer t.Stop()
+	for {
+		in.auditBroker.Sync(in.auditTable)
+		select {
+		case <-t.C:
+		case <-in.done:
+			return
+		}
+	}
+}
+
+// recordDeaths writes down who has died, until the node stops.
+func (in *instance) recordDeaths() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	in.running.Go(func() {
+		<-in.done
+		cancel()
+	})
+	d := audit.DeathRecorder{
+		Broker: in.auditBroker, Store: in.node, Leads: func() bool { return in.node.Status().IsLeader },
+		Patience: 5*time.Second + time.Duration(crc32.ChecksumIEEE([]byte(in.node.ID()))%5000)*time.Millisecond,
+	}
+	d.Run(ctx)
+}
+
+func (in *instance) auditTable() (t *table.Table) {
+	in.node.View(func(m *fsm.Machine) { t = m.Audit() })
+	return t
+}

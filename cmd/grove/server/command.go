@@ -1,0 +1,222 @@
+// Package server implements `grove server` and `grove validate`. It reads configuration files in
+// the format of Vault's integrated storage, assembles a node from the packages cluster, engine and
+// httpapi, and runs the node until a signal arrives or the replica fails.
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// serverFlags are the flags of `grove server`.
+type serverFlags struct {
+	dev       bool
+	devNodes  int
+	devRoot   string
+	devListen string
+	devData   string
+	config    []string
+	logLevel  string
+	logFormat string
+}
+
+// NewCommand returns the command `grove server`.
+func NewCommand(env *process.Env) *cobra.Command {
+	var f serverFlags
+	c := &cobra.Command{
+		Use: "server", Short: "Run a node", Args: cobra.NoArgs,
+		Long: "Run a node of a cluster from configuration files, or, with -dev, a whole cluster in this process.",
+		RunE: func(cmd *cobra.Command, _ []string) error { return serve(cmd.Context(), &f, env) },
+	}
+	fl := c.Flags()
+	fl.BoolVar(&f.dev, "dev", false, "run on loopback, initialized, for development")
+	fl.IntVar(&f.devNodes, "dev-nodes", 1, "nodes of a development cluster: 1, 3 or 5")
+	fl.StringVar(&f.devRoot, "dev-root-token-id", "", "root token of a development cluster, also VAULT_DEV_ROOT_TOKEN_ID (default a random one)")
+	fl.StringVar(&f.devListen, "dev-listen-address", "", "API of the first node, the next ones are 10 ports further each; also VAULT_DEV_LISTEN_ADDRESS (default 127.0.0.1:8200)")
+	fl.Bool("dev-no-store-token", false, "accepted for scripts: the root token is never stored")
+	fl.StringVar(&f.devData, "dev-data", "", "keep the state of a development cluster in this folder")
+	fl.StringArrayVar(&f.config, "config", nil, "configuration file (HCL or JSON) or folder of such; repeatable")
+	fl.StringVar(&f.logLevel, "log-level", "", "trace, debug, info, warn or error")
+	fl.StringVar(&f.logFormat, "log-format", "", "standard or json")
+	return c
+}
+
+func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
+	if env.IgnoreBrokenPipe != nil {
+		env.IgnoreBrokenPipe()
+	}
+	var hangup <-chan os.Signal
+	if env.NotifyHangup != nil {
+		hangup = env.NotifyHangup() // one that came during the start would end the process
+	}
+	switch {
+	case f.dev && len(f.config) > 0:
+		return errors.New("-dev and -config exclude each other")
+	case f.dev:
+		return serveDev(ctx, f, env, hangup)
+	case len(f.config) == 0:
+		return errors.New("a node needs -config=FILE, or -dev for a development cluster")
+	}
+	return serveConfig(ctx, f, env, hangup)
+}
+
+// serveConfig runs one node until ctx ends or the node fails.
+func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <-chan os.Signal) error {
+	c, warnings, err := loadConfig(f.config, env)
+	if err != nil {
+		return err
+	}
+	log, err := newLogger(env, cmp.Or(f.logLevel, c.LogLevel), cmp.Or(f.logFormat, c.LogFormat))
+	if err != nil {
+		return err
+	}
+	nc, err := c.nodeConfig(log)
+	if err != nil {
+		return err
+	}
+	limitMemory(log)
+	nc.cluster.Now = clock(env, log)
+	nc.cluster.Advertise.Version = env.Version
+	nc.stdout = env.Stdout
+	nc.transferLeadership, nc.leave = true, c.Process.LeaveOnTerminate
+	in, err := startNodeInterruptibly(ctx, *nc)
+	if in == nil {
+		return err
+	}
+	for _, w := range warnings {
+		log.Warn(w)
+	}
+	removePID, err := writePID(c.Process.PIDFile)
+	if err != nil {
+		return errors.Join(err, in.stop())
+	}
+	defer removePID()
+	announceReady(env, in, c.Storage)
+	return waitAndStop(ctx, env, hangup, func() { f.reload(env, in, log) }, in)
+}
+
+// announceReady tells the log, tests and systemd that the node serves.
+func announceReady(env *process.Env, in *instance, storage *storageBlock) {
+	in.log.Info("serving", "api", in.addrs, "cluster", in.node.Addr(), "node", in.node.ID(), "data", storage.Path)
+	if !in.node.Status().Initialized && len(storage.Joins) == 0 {
+		in.log.Info("this node is in no cluster yet: `grove operator init` makes one of it, `grove operator raft join` joins another's")
+	}
+	if env.OnReady != nil {
+		env.OnReady(in.addrs, "")
+	}
+	if err := notifySystemd(env, "READY=1"); err != nil {
+		in.log.Warn("the start", "error", err)
+	}
+}
+
+// limitMemory has the garbage collector keep the process below nine tenths of its container's
+// memory limit. GOMEMLIMIT wins.
+func limitMemory(log hclog.Logger) {
+	if _, err := memlimit.Set(); err != nil {
+		log.Debug("the garbage collector does not know the container's memory limit", "error", err)
+	}
+}
+
+// startNodeInterruptibly is startNode, which reads the whole state. When ctx ends before, there is no instance
+// and no error: what has been started is left behind with the process, as by a crash, and stopped
+// should the process go on.
+func startNodeInterruptibly(ctx context.Context, c nodeConfig) (*instance, error) {
+	type start struct {
+		in  *instance
+		err error
+	}
+	done := make(chan start, 1)
+	go func() {
+		in, err := startNode(c)
+		done <- start{in, err}
+	}()
+	select {
+	case s := <-done:
+		return s.in, s.err
+	case <-ctx.Done():
+		go func() {
+			if s := <-done; s.err == nil {
+				s.in.stop()
+			}
+		}()
+		return nil, nil
+	}
+}
+
+// reload reads the certificates and the log level again. What is wrong is not taken.
+func (f *serverFlags) reload(env *process.Env, in *instance, log hclog.Logger) {
+	in.reload()
+	c, _, err := loadConfig(f.config, env)
+	if err != nil {
+		log.Error("the log level in use stays", "error", err)
+		return
+	}
+	level, err := logLevel(cmp.Or(f.logLevel, c.LogLevel))
+	if err != nil {
+		log.Error("the log level in use stays", "error", err)
+		return
+	}
+	log.SetLevel(level)
+	log.Info("log level read again", "level", level)
+}
+
+// writePID writes the process ID, and returns what removes it again.
+func writePID(file string) (func(), error) {
+	if file == "" {
+		return func() {}, nil
+	}
+	if err := os.WriteFile(file, []byte(strconv.Itoa(os.Getpid())+"\n"), 0o644); err != nil {
+		return nil, fmt.Errorf("pid_file: %w", err)
+	}
+	return func() { os.Remove(file) }, nil
+}
+
+// waitAndStop returns when ctx ends or one of the nodes fails, after all were stopped. onHangup runs at
+// every SIGHUP.
+func waitAndStop(ctx context.Context, env *process.Env, hangup <-chan os.Signal, onHangup func(), ins ...*instance) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	failed := make(chan error, len(ins))
+	for _, in := range ins {
+		go func() {
+			select {
+			case err := <-in.failed:
+				failed <- fmt.Errorf("node %s FAILED and stops: %w", in.node.ID(), err)
+			case <-ctx.Done():
+			}
+		}()
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return errors.Join(notifySystemd(env, "STOPPING=1"), stopAll(ins))
+		case err := <-failed:
+			return errors.Join(err, stopAll(ins))
+		case <-hangup:
+			onHangup()
+		}
+	}
+}
+
+// stopAll stops the nodes side by side: one that waits for a quorum does not keep the others.
+func stopAll(ins []*instance) error {
+	errs := make(chan error, len(ins))
+	for _, in := range ins {
+		go func() { errs <- in.stop() }()
+	}
+	var all error
+	for range ins {
+		all = errors.Join(all, <-errs)
+	}
+	return all
+}

@@ -1,0 +1,171 @@
+package server
+
+import (
+	"fmt"
+
+	"github.com/tokengrove/grove/httpapi"
+)
+
+// Options of the reference that have nothing to decide here: accepted, with a warning.
+var (
+	ignoredTop = []string{
+		"disable_mlock", "ui", "enable_ui", "telemetry", "seal", "kms", "hsm", "raw_storage_endpoint", "disable_cache", "cache_size",
+		"plugin_directory", "plugin_tmpdir", "plugin_file_uid", "plugin_file_permissions", "introspection_endpoint",
+		"enable_response_header_hostname", "enable_response_header_raft_node_id", "service_registration", "entropy", "license_path",
+		"disable_clustering", "disable_performance_standby", "disable_sealwrap", "disable_indexing", "disable_printable_check",
+		"disable_sentinel_trace", "user_lockout", "log_file", "log_rotate_bytes", "log_rotate_duration", "log_rotate_max_files",
+		"log_requests_level", "detect_deadlocks", "imprecise_lease_role_tracking", "experiments", "enable_unauthenticated_access",
+		"administrative_namespace_path", "reporting", "unsafe_cross_namespace_identity", "cluster_cipher_suites", "ha_storage",
+		"default_max_request_duration", "enable_post_unseal_trace", "post_unseal_trace_directory",
+		"request_limiter", "adaptive_overload_protection", "initialize", "audit", "observations", "remove_irrevocable_lease_after",
+		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior", "plugin_oci_auth", "ha_backend", "cloud",
+	}
+	ignoredListener = []string{
+		// which says nothing without a behavior
+		"tls_prefer_server_cipher_suites", "proxy_protocol_authorized_addrs",
+		"x_forwarded_for_client_cert_header", "x_forwarded_for_client_cert_header_decoders", "max_request_size", "max_request_duration",
+		"max_request_json_complexity", "max_request_json_memory", "max_request_json_strings", "max_json_depth", "max_json_token", "max_token_header_size",
+		"max_json_string_value_length", "max_json_object_entry_count", "max_json_array_element_count",
+		"cors_enabled", "cors_allowed_origins", "cors_allowed_headers", "disable_unauthed_rekey_endpoints", "disable_unauthed_generate_root_endpoints",
+		"tls_acme_cache_path", "tls_acme_ca_directory", "tls_acme_test_ca_directory", "tls_acme_ca_root", "tls_acme_eab_key_id", "tls_acme_eab_mac_key",
+		"tls_acme_key_type", "tls_acme_email", "tls_acme_domains", "tls_acme_disable_http_challenge", "tls_acme_disable_alpn_challenge",
+		"require_request_header", "telemetry", "profiling", "inflight_requests_logging", "custom_response_headers", "redact_version",
+		"redact_addresses", "redact_cluster_name", "disable_replication_status_endpoints", "disable_request_limiter", "chroot_namespace",
+		"purpose", "role", "type", "agent_api", "proxy_api",
+	}
+	ignoredStorage = []string{
+		"max_entry_size", "max_mount_and_namespace_table_entry_size",
+		"autopilot_reconcile_interval", "autopilot_update_interval", "autopilot_redundancy_zone", "autopilot_upgrade_version",
+		"raft_wal", "raft_log_verifier_enabled", "raft_log_verification_interval", "max_transaction_size",
+	}
+	ignoredJoin = []string{"auto_join_scheme", "auto_join_port"}
+)
+
+// ignoredOptionHints says what the server lacks without an option that protects it, and what to do instead.
+var ignoredOptionHints = map[string]string{
+	"seal":         ": keys are stored in the data directory, which has to be on an encrypted disk",
+	"audit":        ": nothing is recorded until `grove audit enable` is run on the cluster",
+	"initialize":   ": run `grove operator init`",
+	"user_lockout": ": the defaults hold, and `grove auth tune -user-lockout-…` changes them for a login method",
+}
+
+// topLevelDecoder decodes a file.
+func (c *config) topLevelDecoder(warnings *[]string) *decoder {
+	d := &decoder{ignored: ignoredTop, warnings: warnings, values: map[string]any{
+		"api_addr": &c.APIAddr, "cluster_addr": &c.ClusterAddr, "cluster_name": &c.ClusterName, "log_level": &c.LogLevel,
+		"log_format": &c.LogFormat, "default_lease_ttl": &c.DefaultTTL, "max_lease_ttl": &c.MaxTTL, "pid_file": &c.Process.PIDFile, "leave_on_terminate": &c.Process.LeaveOnTerminate,
+		"cluster_key": &c.Join.Key, "cluster_key_file": &c.Join.KeyFile, "seal_key_file": &c.Join.SealKeyFile, "join_token": &c.Join.Token,
+		"max_requests": &c.Limits.Requests, "max_requests_waiting": &c.Limits.Waiting, "max_request_wait": &c.Limits.Wait,
+		"audit_directory": &c.Process.Audit.Directory, "allow_audit_log_raw": &c.Process.Audit.Raw, "allow_audit_log_prefixing": &c.Process.Audit.Prefix,
+		"max_body_memory": &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate, "max_stale_age": &c.Limits.StaleAge,
+	}}
+	storage := func(it item) error { return c.decodeStorage(it, warnings) }
+	d.blocks = map[string]func(item) error{
+		"listener": func(it item) error { return c.decodeListener(it, warnings) },
+		"storage":  storage,
+		"backend":  storage,
+	}
+	return d
+}
+
+func (c *config) decodeListener(it item, warnings *[]string) error {
+	if it.label() != "tcp" {
+		return it.errorf("listener %q: only listener \"tcp\" is supported", it.label())
+	}
+	l := listenerBlock{Address: "127.0.0.1:8200", Proxies: httpapi.Proxies{RejectNotPresent: true, RejectNotAuthorized: true}}
+	d := &decoder{where: `listener "tcp"`, ignored: ignoredListener, warnings: warnings, values: map[string]any{
+		"address": &l.Address, "cluster_address": &l.ClusterAddress,
+		"tls_disable": &l.TLS.Disable, "tls_cert_file": &l.TLS.CertFile, "tls_key_file": &l.TLS.KeyFile,
+		"tls_min_version": &l.TLS.MinVersion, "tls_max_version": &l.TLS.MaxVersion, "tls_cipher_suites": &l.TLS.CipherSuites,
+		"tls_client_ca_file": &l.TLS.ClientCAFile, "tls_require_and_verify_client_cert": &l.TLS.RequireClient,
+		"tls_disable_client_certs": &l.TLS.NoClient,
+		"http_read_header_timeout": &l.Timeouts.ReadHeader, "http_read_timeout": &l.Timeouts.Read,
+		"http_write_timeout": &l.Timeouts.Write, "http_idle_timeout": &l.Timeouts.Idle,
+		"max_connections": &l.Connections.Total, "max_connections_per_client": &l.Connections.PerClient,
+		"x_forwarded_for_authorized_addrs": &l.Proxies.Addresses, "x_forwarded_for_hop_skips": &l.Proxies.HopSkips,
+		"x_forwarded_for_reject_not_present": &l.Proxies.RejectNotPresent, "x_forwarded_for_reject_not_authorized": &l.Proxies.RejectNotAuthorized,
+	}, blocks: map[string]func(item) error{"proxy_protocol_behavior": rejectProxyProtocol}}
+	if err := d.decodeBlock(it); err != nil {
+		return err
+	}
+	if err := resolveTemplates(&l.Address, &l.ClusterAddress); err != nil {
+		return it.errorf("listener: %v", err)
+	}
+	if err := l.validate(); err != nil {
+		return it.errorf("%v", err)
+	}
+	c.Listeners = append(c.Listeners, l)
+	return nil
+}
+
+func (l *listenerBlock) validate() error {
+	if err := checkAddress(l.Address); err != nil {
+		return fmt.Errorf("listener: %w", err)
+	}
+	if err := checkAddress(l.ClusterAddress); l.ClusterAddress != "" && err != nil {
+		return fmt.Errorf("listener %s: cluster_%w", l.Address, err)
+	}
+	if err := l.Connections.validate(); err != nil {
+		return fmt.Errorf("listener %s: %w", l.Address, err)
+	}
+	if err := l.Proxies.Validate(); err != nil {
+		return fmt.Errorf("listener %s: %w", l.Address, err)
+	}
+	if err := l.TLS.check(); err != nil {
+		return fmt.Errorf("listener %s: %w", l.Address, err)
+	}
+	return nil
+}
+
+// rejectProxyProtocol refuses what cannot be ignored: what a load balancer then sends first is no
+// request.
+func rejectProxyProtocol(it item) error {
+	if it.value == "" { // off
+		return nil
+	}
+	return it.errorf("option %q: the PROXY protocol is not supported, have the load balancer send X-Forwarded-For (x_forwarded_for_authorized_addrs)", it.keys[0])
+}
+
+func (c *config) decodeStorage(it item, warnings *[]string) error {
+	if it.label() != "raft" {
+		return it.errorf("storage %q: only storage \"raft\" is supported", it.label())
+	}
+	if c.Storage != nil {
+		return it.errorf("a second storage block")
+	}
+	s := &storageBlock{}
+	d := &decoder{where: `storage "raft"`, ignored: ignoredStorage, warnings: warnings, values: map[string]any{
+		"path": &s.Path, "node_id": &s.NodeID, "performance_multiplier": &s.Multiplier, "retry_join_as_non_voter": &s.NonVoter, "non_voter": &s.NonVoter,
+		"snapshot_threshold": &s.Snapshots.Threshold, "trailing_logs": &s.Snapshots.Trailing, "snapshot_interval": &s.Snapshots.Interval,
+		"max_clock_skew": &s.ClockSkew, "state_check_interval": &s.CheckInterval,
+	}}
+	d.blocks = map[string]func(item) error{"retry_join": func(j item) error { return s.decodeRetryJoin(j, warnings) }}
+	if err := d.decodeBlock(it); err != nil {
+		return err
+	}
+	c.Storage = s
+	return nil
+}
+
+func (s *storageBlock) decodeRetryJoin(it item, warnings *[]string) error {
+	var j joinBlock
+	d := &decoder{where: "retry_join", ignored: ignoredJoin, warnings: warnings, values: map[string]any{
+		"leader_api_addr": &j.APIAddr, "leader_tls_servername": &j.ServerName, "auto_join": &j.AutoJoin,
+		"leader_ca_cert_file": &j.CAFile, "leader_client_cert_file": &j.CertFile, "leader_client_key_file": &j.KeyFile,
+		"leader_ca_cert": &j.CAText, "leader_client_cert": &j.CertText, "leader_client_key": &j.KeyText,
+	}}
+	if err := d.decodeBlock(it); err != nil {
+		return err
+	}
+	if j.AutoJoin != "" {
+		return it.errorf("retry_join: auto_join is not supported, name the members with leader_api_addr")
+	}
+	if j.APIAddr == "" {
+		return it.errorf("retry_join needs leader_api_addr")
+	}
+	if err := checkURL("leader_api_addr", j.APIAddr); err != nil {
+		return it.errorf("retry_join: %v", err)
+	}
+	s.Joins = append(s.Joins, j)
+	return nil
+}

@@ -1,0 +1,71 @@
+package server
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/httpapi"
+)
+
+// listenerConfig is one API listener.
+type listenerConfig struct {
+	address     string
+	tls         *listenerTLS // nil: plain
+	timeouts    timeouts
+	connections connectionLimits
+	proxies     httpapi.Proxies
+}
+
+// Times of every API server, unless its listener says otherwise.
+const (
+	readHeaderTimeout = 10 * time.Second
+	readTimeout       = 60 * time.Second
+	writeTimeout      = 60 * time.Second
+	idleTimeout       = 5 * time.Minute
+	drainTimeout      = 5 * time.Second
+	// maxHeaderBytes bounds the memory of a client that sends headers without end.
+	maxHeaderBytes = 64 << 10
+)
+
+func (in *instance) listen(cs []listenerConfig) ([]net.Listener, error) {
+	var ls []net.Listener
+	for _, c := range cs {
+		l, err := net.Listen("tcp", c.address)
+		if err != nil {
+			for _, l := range ls {
+				l.Close()
+			}
+			return nil, fmt.Errorf("listener %s: %w", c.address, ExplainStartError(err))
+		}
+		in.addrs = append(in.addrs, l.Addr().String())
+		limited := limitListener(l, c.connections, c.tls == nil, in.log)
+		limited.proxies, l = c.proxies, limited
+		if c.tls != nil {
+			l = tls.NewListener(l, c.tls.config())
+			in.tlsListeners = append(in.tlsListeners, c.tls)
+		}
+		ls = append(ls, l)
+	}
+	return ls, nil
+}
+
+func (in *instance) serve(l net.Listener, h http.Handler, t timeouts) {
+	s := &http.Server{
+		Handler: h, ReadHeaderTimeout: cmp.Or(t.ReadHeader, readHeaderTimeout), ReadTimeout: cmp.Or(t.Read, readTimeout),
+		WriteTimeout: cmp.Or(t.Write, writeTimeout), IdleTimeout: cmp.Or(t.Idle, idleTimeout),
+		MaxHeaderBytes: maxHeaderBytes, ErrorLog: in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+	}
+	in.servers = append(in.servers, s)
+	in.running.Go(func() {
+		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			in.failed <- fmt.Errorf("serving %s: %w", l.Addr(), err)
+		}
+	})
+}

@@ -1,0 +1,117 @@
+package server
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// tlsVersions are the allowed ones. Older versions are not.
+var tlsVersions = map[string]uint16{"": 0, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13}
+
+// check looks at what can be checked without opening a file.
+func (t *tlsBlock) check() error {
+	if t.Disable {
+		return nil
+	}
+	if t.CertFile == "" || t.KeyFile == "" {
+		return errors.New("tls_cert_file and tls_key_file are needed, or tls_disable = true")
+	}
+	least, ok := tlsVersions[t.MinVersion]
+	if !ok {
+		return fmt.Errorf("tls_min_version %q: tls12 and tls13 are allowed", t.MinVersion)
+	}
+	most, ok := tlsVersions[t.MaxVersion]
+	if !ok {
+		return fmt.Errorf("tls_max_version %q: tls12 and tls13 are allowed", t.MaxVersion)
+	}
+	if most != 0 && most < least {
+		return fmt.Errorf("tls_max_version %q is below tls_min_version %q", t.MaxVersion, t.MinVersion)
+	}
+	if t.RequireClient && t.NoClient {
+		return errors.New("tls_require_and_verify_client_cert and tls_disable_client_certs exclude each other")
+	}
+	_, err := cipherSuites(t.CipherSuites)
+	return err
+}
+
+func cipherSuites(names []string) ([]uint16, error) {
+	known := map[string]uint16{}
+	for _, s := range tls.CipherSuites() {
+		known[s.Name] = s.ID
+	}
+	var ids []uint16
+	for _, name := range names {
+		id, ok := known[name]
+		if !ok {
+			return nil, fmt.Errorf("tls_cipher_suites: %q is unknown or insecure", name)
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+// listenerTLS is the TLS of a listener, whose files can be read again while it is in use.
+type listenerTLS struct {
+	options tlsBlock
+	current atomic.Pointer[tls.Config]
+}
+
+// load reads the files; after an error the former ones count. A certificate never gives way to one
+// that has ended.
+func (l *listenerTLS) load() error {
+	o := &l.options
+	cert, err := textfile.ReadKeyPair(o.CertFile, o.KeyFile)
+	if err != nil {
+		return fmt.Errorf("certificate %s with key %s: %w", o.CertFile, o.KeyFile, err)
+	}
+	if end := cert.Leaf.NotAfter; l.current.Load() != nil && time.Now().After(end) {
+		return fmt.Errorf("certificate %s has ended at %s", o.CertFile, end.Format(time.RFC3339))
+	}
+	suites, err := cipherSuites(o.CipherSuites)
+	if err != nil {
+		return err
+	}
+	c := &tls.Config{
+		MinVersion: max(tlsVersions[o.MinVersion], tls.VersionTLS12), MaxVersion: tlsVersions[o.MaxVersion], CipherSuites: suites,
+		Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"},
+		ClientAuth: tls.RequestClientCert, // without a look at it: the login method "cert" verifies
+	}
+	var cas *x509.CertPool
+	if o.ClientCAFile != "" {
+		if cas, err = textfile.ReadCertPool(o.ClientCAFile); err != nil {
+			return fmt.Errorf("tls_client_ca_file: %w", err)
+		}
+	}
+	switch {
+	case o.RequireClient:
+		c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, cas
+	case o.NoClient:
+		c.ClientAuth = tls.NoClientCert
+	}
+	l.current.Store(c) // with new session tickets: nobody gets in by one of before
+	return nil
+}
+
+// config returns the configuration of the listener's connections. Each uses the files as they were
+// read last.
+func (l *listenerTLS) config() *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12, NextProtos: l.current.Load().NextProtos,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return l.current.Load(), nil },
+	}
+}
+
+// open reads the files; it returns nil for a listener without TLS.
+func (t *tlsBlock) open() (*listenerTLS, error) {
+	if t.Disable {
+		return nil, nil
+	}
+	l := &listenerTLS{options: *t}
+	return l, l.load()
+}

@@ -1,0 +1,141 @@
+package server
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/httpapi"
+)
+
+// nodeConfig turns the files into what wiring needs. It reads certificates, the cluster key and the
+// seal key, and nothing else.
+func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
+	client, err := c.Storage.httpClient()
+	if err != nil {
+		return nil, err
+	}
+	key, err := c.Join.key(log)
+	if err != nil {
+		return nil, err
+	}
+	sealKey, err := readSealKey(c.Join.SealKeyFile)
+	if err != nil {
+		return nil, err
+	}
+	n := &nodeConfig{
+		cluster: cluster.Config{
+			DataDir: c.Storage.Path, NodeID: c.Storage.NodeID, Multiplier: c.Storage.Multiplier, Logger: log, SealKey: sealKey,
+			Join: cluster.Join{HTTP: client, NonVoter: c.Storage.NonVoter, Key: key, Token: c.Join.Token},
+			Tune: cluster.Tuning{
+				SnapshotThreshold: uint64(c.Storage.Snapshots.Threshold), TrailingLogs: uint64(c.Storage.Snapshots.Trailing),
+				SnapshotInterval: c.Storage.Snapshots.Interval, ClockSkew: c.Storage.ClockSkew, CheckInterval: c.Storage.CheckInterval,
+			},
+		},
+		api: httpapi.Config{Logger: log, Genesis: httpapi.Genesis{ClusterName: c.ClusterName}, DefaultTTL: c.DefaultTTL, MaxTTL: c.MaxTTL, Limits: c.Limits},
+	}
+	n.permissions = &audit.Permissions{Directory: c.Process.Audit.Directory, DataDir: c.Storage.Path, Raw: c.Process.Audit.Raw, Prefix: c.Process.Audit.Prefix}
+	if n.api.Limits.StaleAge == 0 {
+		n.api.Limits.StaleAge = -1
+	}
+	for _, j := range c.Storage.Joins {
+		n.cluster.Join.Addresses = append(n.cluster.Join.Addresses, strings.TrimRight(j.APIAddr, "/"))
+	}
+	for _, l := range c.Listeners {
+		t, err := l.TLS.open()
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: %w", l.Address, err)
+		}
+		n.listeners = append(n.listeners, listenerConfig{address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies})
+	}
+	n.cluster.ClusterAddr, err = c.clusterBind()
+	if err != nil {
+		return nil, err
+	}
+	return n, c.advertise(n)
+}
+
+// clusterBind is the first cluster_address of a listener, else the port after the first API port.
+func (c *config) clusterBind() (string, error) {
+	for _, l := range c.Listeners {
+		if l.ClusterAddress != "" {
+			return l.ClusterAddress, nil
+		}
+	}
+	addr, err := nextPort(c.Listeners[0].Address)
+	if err != nil {
+		return "", fmt.Errorf("listener: %w", err)
+	}
+	return addr, nil
+}
+
+// advertise says how others reach the node. Without cluster_addr, it is the host of api_addr.
+func (c *config) advertise(n *nodeConfig) error {
+	n.cluster.Advertise.API = strings.TrimRight(c.APIAddr, "/")
+	if c.ClusterAddr != "" {
+		u, err := url.Parse(c.ClusterAddr)
+		if err != nil {
+			return fmt.Errorf("cluster_addr: %w", err)
+		}
+		n.cluster.Advertise.Cluster = u.Host
+		if u.Port() == "" {
+			_, port, err := net.SplitHostPort(n.cluster.ClusterAddr)
+			if err != nil {
+				return fmt.Errorf("cluster_addr: %w", err)
+			}
+			n.cluster.Advertise.Cluster = net.JoinHostPort(u.Hostname(), port)
+		}
+		return nil
+	}
+	host := ""
+	if u, err := url.Parse(c.APIAddr); err == nil {
+		host = u.Hostname()
+	}
+	if addr := reachableAddress(n.cluster.ClusterAddr, host); addr != n.cluster.ClusterAddr {
+		n.cluster.Advertise.Cluster = addr
+	}
+	return nil
+}
+
+// key is the cluster key, from its file if it has one.
+func (j *joinSecrets) key(log hclog.Logger) (string, error) {
+	if j.KeyFile == "" {
+		return j.Key, nil
+	}
+	text, err := textfile.Read(j.KeyFile)
+	if err != nil {
+		return "", fmt.Errorf("cluster_key_file: %w", err)
+	}
+	if st, err := os.Stat(j.KeyFile); err == nil && st.Mode().Perm()&0o007 != 0 {
+		log.Warn("everybody on this machine may read the cluster key", "file", j.KeyFile, "mode", fmt.Sprintf("%04o", st.Mode().Perm()))
+	}
+	key := strings.TrimSpace(text)
+	if key == "" {
+		return "", fmt.Errorf("cluster_key_file: %s is empty", j.KeyFile)
+	}
+	return key, nil
+}
+
+// readSealKey reads the file of the option seal_key_file; "" is none.
+func readSealKey(file string) (seal.Key, error) {
+	if file == "" {
+		return seal.Key{}, nil
+	}
+	text, err := textfile.Read(file)
+	if err != nil {
+		return seal.Key{}, fmt.Errorf("seal_key_file: %w", err)
+	}
+	k, err := seal.ParseKey(text)
+	if err != nil {
+		return k, fmt.Errorf("seal_key_file %s: %w", file, err)
+	}
+	return k, nil
+}

@@ -1,0 +1,61 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/freeport"
+)
+
+func TestNodeFailureEndsTheServer(t *testing.T) {
+	t.Parallel()
+	// API and cluster; one that is free anyway could be taken by an outgoing connection when the
+	// node has gone
+	p, err := freeport.Get(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &config{Listeners: []listenerBlock{{Address: fmt.Sprintf("127.0.0.1:%d", p), TLS: tlsBlock{Disable: true}}}, Storage: &storageBlock{Path: t.TempDir(), NodeID: "n"}}
+	n, err := c.nodeConfig(hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	in, err := startNode(*n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in.failed <- errors.New("diverged")
+	err = waitAndStop(context.Background(), cmdtest.Env(nil), nil, nil, in)
+	if err == nil || !strings.Contains(err.Error(), "node n FAILED and stops: diverged") {
+		t.Errorf("got %v, want the node's failure", err)
+	}
+	if l, err := net.Listen("tcp", in.addrs[0]); err != nil {
+		t.Errorf("the listener is still there: %v", err)
+	} else {
+		l.Close()
+	}
+}
+
+func TestDevShape(t *testing.T) {
+	t.Parallel()
+	one, moved, three := devLayout{1, "a:1"}, devLayout{1, "a:2"}, devLayout{3, "a:2"}
+	file := filepath.Join(t.TempDir(), "dev.json")
+	for _, s := range []devLayout{one, one, moved, three, three} {
+		if err := s.checkAndSave(file); err != nil {
+			t.Fatalf("%+v: %v", s, err)
+		}
+	}
+	for _, s := range []devLayout{one, moved, {3, "a:1"}, {5, "a:2"}} {
+		if err := s.checkAndSave(file); err == nil || !strings.Contains(err.Error(), "-dev-nodes=3 -dev-listen-address=a:2") {
+			t.Errorf("%+v over a cluster of three: %v, want a refusal", s, err)
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package server
+
+import (
+	"fmt"
+	"net"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// notifySystemd tells systemd what the server does ("READY=1", "STOPPING=1"), if it was started by it.
+func notifySystemd(env *process.Env, state string) error {
+	name := env.Getenv("NOTIFY_SOCKET")
+	if name == "" {
+		return nil
+	}
+	if name[0] == '@' {
+		name = "\x00" + name[1:] // of Linux's abstract names
+	}
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: name, Net: "unixgram"})
+	if err != nil {
+		return fmt.Errorf("telling systemd %s: %w", state, err)
+	}
+	defer conn.Close()
+	if _, err := conn.Write([]byte(state)); err != nil {
+		return fmt.Errorf("telling systemd %s: %w", state, err)
+	}
+	return nil
+}

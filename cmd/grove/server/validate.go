@@ -1,0 +1,39 @@
+package server
+
+import (
+	"fmt"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// NewValidateCommand returns the command `grove validate`.
+func NewValidateCommand(env *process.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "validate PATH...", Short: "Check the configuration of a server without starting it", Args: cobra.MinimumNArgs(1),
+		Long: "Read configuration files or folders as the server does, with the certificates and keys that they name. Nothing is started, written or sent. " +
+			"Options without an effect are shown; an error ends the command with exit code 1.",
+		Example: "  grove validate /etc/grove",
+		RunE: func(_ *cobra.Command, args []string) error {
+			c, warnings, err := loadConfig(args, env)
+			if err != nil {
+				return err
+			}
+			if _, err := c.nodeConfig(hclog.NewNullLogger()); err != nil {
+				return err
+			}
+			if _, err := newLogger(env, c.LogLevel, c.LogFormat); err != nil {
+				return err
+			}
+			for _, w := range warnings {
+				if _, err := fmt.Fprintln(env.Stderr, "Warning:", w); err != nil {
+					return err
+				}
+			}
+			_, err = fmt.Fprintln(env.Stdout, "Success! The configuration is valid.")
+			return err
+		},
+	}
+}
