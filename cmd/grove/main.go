@@ -1,17 +1,12 @@
-// Command grove is the server and the client of a clustered token store.
+// Command grove is the server and the command line client of a replicated token store.
 //
-// `grove server` runs a node of a cluster from configuration files as they are written for
-// Vault's integrated storage, or, with -dev, a whole cluster in one process. All other
-// commands are clients of the HTTP API, with the names, flags, environment variables and
-// exit codes of Vault's: 0 success, 1 a wrong call or a server that fails, 2 an error that the API
-// answered.
+// Package server implements `grove server`. Package cli implements the client commands, which
+// mirror Vault's CLI, with the packages client (HTTP) and output (formatting). Package bench is the
+// load generator.
 //
-// Invariants: nothing but main reads the process's arguments, environment and standard streams,
-// so that tests run the same run; every error is printed once, on standard error; a token is
-// printed only where the user asked for one, and never logged.
-//
-// `grove token tree` shows the largest branches and not the first levels, because operators look
-// for leaking jobs and for the reach of a revocation.
+// Only main accesses the process's arguments, environment and standard streams, so tests can run
+// any command through cli.Run. Every error is printed once, to standard error. Tokens are printed
+// only on request and never logged.
 package main
 
 import (
@@ -29,7 +24,7 @@ var version = "0.1.0"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C kills
+	context.AfterFunc(ctx, stop) // a second Ctrl-C kills the process
 	env := &process.Env{
 		Version: version, Getenv: os.Getenv,
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,

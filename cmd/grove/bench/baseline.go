@@ -16,9 +16,9 @@ import (
 	"time"
 )
 
-// BaselineHandler answers the requests of all comparable workloads with bodies of the usual size and
-// does no work behind them: what net/http and encoding/json reach on a machine is the ceiling for a
-// server made of them.
+// BaselineHandler serves the comparable workloads with fixed responses of realistic size. It does
+// no other work, so its throughput is the upper bound for a server built on net/http and
+// encoding/json.
 func BaselineHandler() http.Handler {
 	mux := http.NewServeMux()
 	issued := envelope("auth", map[string]any{
@@ -45,7 +45,7 @@ const (
 	baselineAccessor = "AAAAAQAAAAEAAAABAAAAAQAA"
 )
 
-// envelope is what every answer of the token API is wrapped in.
+// envelope returns the standard response of the token API with content in the field part.
 func envelope(part string, content any) map[string]any {
 	e := map[string]any{
 		"request_id": "00000000-0000-0000-0000-000000000000", "lease_id": "", "renewable": false, "lease_duration": 0,
@@ -55,7 +55,8 @@ func envelope(part string, content any) map[string]any {
 	return e
 }
 
-// staticResponse decodes the request and encodes the answer each time, as a server has to; nil: 204.
+// staticResponse decodes the request and encodes content on every call, as a real server must. Nil
+// content gives status 204.
 func staticResponse(content any) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxResponseBytes))
@@ -73,8 +74,8 @@ func staticResponse(content any) http.HandlerFunc {
 	}
 }
 
-// ServeBaseline serves the null handler on a TCP address until ctx is done, over TLS if t is not nil.
-// ready gets the server's URL.
+// ServeBaseline serves BaselineHandler on a TCP address until ctx is done, over TLS if t is not
+// nil. It calls ready with the server's URL.
 func ServeBaseline(ctx context.Context, address string, t *tls.Config, ready func(url string) error) error {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -86,7 +87,7 @@ func ServeBaseline(ctx context.Context, address string, t *tls.Config, ready fun
 		l = tls.NewListener(l, t)
 	}
 	s := &http.Server{Handler: BaselineHandler(), ReadHeaderTimeout: 10 * time.Second}
-	defer context.AfterFunc(ctx, func() { s.Close() })() // Serve says so
+	defer context.AfterFunc(ctx, func() { s.Close() })() // makes Serve return
 	if err := ready(url); err != nil {
 		return errors.Join(err, l.Close())
 	}
@@ -96,9 +97,9 @@ func ServeBaseline(ctx context.Context, address string, t *tls.Config, ready fun
 	return nil
 }
 
-// BaselineProcess is a Config.Null that runs a command which serves null: a process of its own, as the
-// servers it is compared with are. The first line that the command prints ends with the server's
-// URL.
+// BaselineProcess returns a Config.StartBaseline that runs a command, so that the baseline server
+// has its own process like the server under test. The command's first output line must end with the
+// server's URL.
 func BaselineProcess(name string, args ...string) func(context.Context) (string, func() error, error) {
 	return func(ctx context.Context) (string, func() error, error) {
 		cmd := exec.CommandContext(ctx, name, args...)

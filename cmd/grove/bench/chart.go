@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/drawing"
 )
 
-// Chart draws results: throughput over time, and below it latency by percentile. Each result is a
-// line of one color in both.
+// Chart draws two plots: throughput over time and latency by percentile. Each result has the same
+// color in both.
 type Chart struct {
 	file    *drawing.File
 	results []Result
@@ -62,7 +62,7 @@ func (c *Chart) draw(dc draw.Canvas) error {
 	}
 	over.Y.Max *= 1.3 // room for the legends
 	by.Y.Max *= 4
-	by.Y.Min = max(by.Y.Min, 0.001) // no latency is shorter, and a logarithmic axis has no zero
+	by.Y.Min = max(by.Y.Min, 0.001) // a logarithmic axis cannot start at zero
 	tiles := draw.Tiles{Rows: 2, Cols: 1, PadY: vg.Centimeter, PadTop: vg.Points(5), PadBottom: vg.Points(5), PadLeft: vg.Points(5), PadRight: vg.Points(10)}
 	canvases := plot.Align([][]*plot.Plot{{over}, {by}}, tiles, dc)
 	over.Draw(canvases[0][0])
@@ -70,7 +70,7 @@ func (c *Chart) draw(dc draw.Canvas) error {
 	return nil
 }
 
-// widenEmptyAxis gives an axis on which there is nothing, or all at one place, some length.
+// widenEmptyAxis gives an axis a positive length if it has fewer than two distinct values.
 func widenEmptyAxis(a *plot.Axis) {
 	if !(a.Min < a.Max) || math.IsInf(a.Min, 0) || math.IsInf(a.Max, 0) {
 		if math.IsInf(a.Min, 0) {
@@ -102,11 +102,10 @@ func throughput(t Timeline) plotter.XYs {
 	return points
 }
 
-// nines is the place of a percentile on an axis where each nine more is one step: 0.9 is at 1, 0.99
-// at 2.
+// nines maps a quantile to its number of nines: 0.9 to 1, 0.99 to 2.
 func nines(part float64) float64 { return -math.Log10(1 - part) }
 
-// percentiles leaves out the last point, of the whole: it has infinitely many nines.
+// percentiles returns the latency curve without the 100th percentile, which nines maps to infinity.
 func percentiles(l Latency) plotter.XYs {
 	var points plotter.XYs
 	for _, q := range l.curve {

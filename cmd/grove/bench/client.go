@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// failure is a request that did not succeed. Its class is a status, or "timeout", "connection" or
-// "answer" for one that nobody understands.
+// failure is the error of a request. Its class is an HTTP status or one of the constants below.
 type failure struct {
 	class string
 	text  string
@@ -27,14 +26,14 @@ const (
 	classMalformed  = "answer"
 )
 
-// client is one of the clients of a load, for one goroutine.
+// client is one simulated API client. It is not safe for concurrent use.
 type client struct {
 	id      int
-	node    int     // its node
-	conns   []*conn // by node
+	node    int     // index of the current node
+	conns   []*conn // one per node
 	timeout time.Duration
-	random  *rand.Rand // the same in every run
-	created []string   // by mixed, for its revocations
+	random  *rand.Rand // fixed seed, so runs are repeatable
+	created []string   // tokens that the mixed workload may revoke
 }
 
 func newClient(id int, nodes []*node, timeout time.Duration) *client {
@@ -51,11 +50,11 @@ func (c *client) close() {
 	}
 }
 
-// nextNode makes the client go to the next node.
+// nextNode switches the client to the next node.
 func (c *client) nextNode() { c.node = (c.node + 1) % len(c.conns) }
 
-// send sends a request to the client's node. The body is valid until the next request there; the
-// error is a *failure.
+// send sends a request to the current node. The returned body is valid until the next request to
+// that node. An error is a *failure.
 func (c *client) send(ctx context.Context, q *request) ([]byte, error) {
 	return c.sendTo(ctx, c.node, q)
 }
@@ -91,7 +90,7 @@ func classOf(err error) string {
 	return classMalformed
 }
 
-// isRefusal reports whether a server has looked at the token and does not let it pass.
+// isRefusal reports whether the server rejected the token, as opposed to failing to check it.
 func isRefusal(err error) bool {
 	class := classOf(err)
 	return class == "403" || class == "404"
@@ -106,7 +105,7 @@ const (
 	pathRevokeSelf = "/v1/auth/token/revoke-self"
 )
 
-// create makes a token with a prepared body. The ID is valid until the next request.
+// create creates a child of parent. The returned ID is valid until the next request.
 func (c *client) create(ctx context.Context, parent string, body []byte) ([]byte, error) {
 	got, err := c.send(ctx, &request{method: "POST", path: pathCreate, token: parent, body: body})
 	if err != nil {
@@ -134,7 +133,7 @@ func (c *client) revokeSelf(ctx context.Context, id string) error {
 	return err
 }
 
-// revoke revokes a token and its tree with the right of another.
+// revoke revokes the token id and its descendants, authenticated with the token by.
 func (c *client) revoke(ctx context.Context, by, id string) error {
 	_, err := c.send(ctx, &request{method: "POST", path: pathRevoke, token: by, body: revokeBody(id)})
 	return err
@@ -142,11 +141,11 @@ func (c *client) revoke(ctx context.Context, by, id string) error {
 
 var emptyBody = []byte("{}")
 
-// revokeBody: an ID is plain text, see plainText.
+// revokeBody does not escape id: all IDs have passed needsNoEscaping.
 func revokeBody(id string) []byte { return []byte(`{"token":"` + id + `"}`) }
 
-// tokenBody is the prepared body of a create: of the default policy, of unlimited uses if uses is
-// 0.
+// tokenBody returns the create request for a token with the default policy. Zero uses means
+// unlimited.
 func tokenBody(ttl time.Duration, uses int) []byte {
 	b := fmt.Sprintf(`{"policies":["default"],"ttl":"%ds","meta":{"svc":"bench"}`, int64(ttl/time.Second))
 	if uses > 0 {
@@ -155,7 +154,7 @@ func tokenBody(ttl time.Duration, uses int) []byte {
 	return []byte(b + "}")
 }
 
-// childBody is the body of a token with the policies of its parent.
+// childBody returns the create request for a token that inherits its parent's policies.
 func childBody(ttl time.Duration) []byte {
 	return fmt.Appendf(nil, `{"ttl":"%ds","display_name":"bench"}`, int64(ttl/time.Second))
 }

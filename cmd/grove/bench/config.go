@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// Config says what to run, and against which servers.
+// Config selects the workloads and the servers of a run.
 type Config struct {
-	Addresses []string    // http:// or https:// URLs; clients are spread over them in turn
-	Token     string      // may make tokens, and revoke them
+	Addresses []string    // server URLs, assigned to clients round-robin
+	Token     string      // must be allowed to create and revoke tokens
 	TLS       *tls.Config // for https:// addresses; nil: the system's roots
 	Workloads []string    // names; see Workloads
 
@@ -24,58 +24,58 @@ type Config struct {
 	Failover Failover
 
 	Keep bool // do not revoke the tokens of the run at the end
-	// StartBaseline, if set, starts a null server for each workload that can be compared with one. Run
-	// calls stop when the workload has been measured there.
+	// StartBaseline, if set, starts a baseline server for each comparable workload. Run calls stop
+	// after it has measured the baseline.
 	StartBaseline func(ctx context.Context) (address string, stop func() error, err error)
-	// Progress, if set, is a terminal: it shows a line that changes once a second.
+	// Progress, if set, is a terminal for a status line that is updated every second.
 	Progress io.Writer
 }
 
-// Load says how hard and how long. Zero values are 32 clients, 10 s, unlimited, no fixed rate, no
-// warm-up, 10 s a request.
+// Load sets the intensity and length of a workload. The zero value runs 32 clients at full speed
+// for 10 s, without warm-up and with a request timeout of 10 s.
 type Load struct {
 	Clients  int
-	Duration time.Duration // of the measured part
+	Duration time.Duration // length of the measured phase
 	Count    int           // measured requests; 0: as many as the duration allows
-	Rate     float64       // requests per second of all clients; 0: each sends when it is answered
-	Warmup   time.Duration // load before the measured part, not counted
-	Timeout  time.Duration // of one request
+	Rate     float64       // total requests per second; 0: as fast as the servers respond
+	Warmup   time.Duration // unmeasured phase before the measured one
+	Timeout  time.Duration // per request
 }
 
-// Tokens says what the tokens of a run are.
+// Tokens configures the tokens that a run creates.
 type Tokens struct {
-	PoolSize int           // made before lookup, use, renew, mixed (1000) and revoke (10000)
-	TTL      time.Duration // 1 h
+	PoolSize int           // tokens created in advance; 0: 1000, or 10000 for revoke
+	TTL      time.Duration // 0: one hour
 }
 
-// Tree is the shape of the workload tree: below one parent a chain of Depth tokens, and the
-// children below the last of them.
+// Tree configures the tree workload: a parent, a chain of Depth tokens below it, and Children
+// tokens below the end of the chain.
 type Tree struct {
 	Children int
 	Depth    int
 }
 
-// Failover names what the workload failover kills.
+// Failover configures the process that the failover workload kills.
 type Failover struct {
-	KillPID   int           // 0: the operator does it
+	KillPID   int           // 0: the operator kills a node
 	KillAfter time.Duration // since the start of the load
 }
 
-// What the command asks for, unless it is told otherwise. Zero values of Config mean at once.
+// Defaults of the command's flags. In a Config, zero means no delay.
 const (
 	DefaultWarmup    = time.Second
 	DefaultKillAfter = 3 * time.Second
 )
 
-// Defaults.
+// Defaults for zero values of Config.
 const (
 	defaultClients  = 32
 	defaultDuration = 10 * time.Second
 	defaultTimeout  = 10 * time.Second
 	defaultTTL      = time.Hour
 	defaultPoolSize = 1000
-	revokePoolSize  = 10000 // one request uses one up
-	fillCount       = 10000 // where nothing else bounds it
+	revokePoolSize  = 10000 // each request consumes one token
+	fillCount       = 10000 // if neither a duration nor a count is set
 )
 
 // Limits of a run.
@@ -85,7 +85,7 @@ const (
 	maxTimeout = 10 * time.Minute
 )
 
-// Validate returns what is wrong with the configuration, in the names of the command's flags.
+// Validate checks the configuration. Its errors use the names of the command's flags.
 func (c *Config) Validate() error {
 	if len(c.Addresses) == 0 {
 		return errors.New("no address")
@@ -120,7 +120,7 @@ func (l *Load) validate() error {
 		return fmt.Errorf("-duration=%s: must not be negative", l.Duration)
 	case l.Count < 0:
 		return fmt.Errorf("-count=%d: must not be negative", l.Count)
-	case !(l.Rate >= 0 && l.Rate <= maxRate): // NaN is neither
+	case !(l.Rate >= 0 && l.Rate <= maxRate): // also rejects NaN
 		return fmt.Errorf("-rate=%g: 0 to %g are allowed", l.Rate, maxRate)
 	case l.Warmup < 0:
 		return fmt.Errorf("-warmup=%s: must not be negative", l.Warmup)
@@ -149,7 +149,7 @@ func (c *Config) validateShape() error {
 	return nil
 }
 
-// withDefaults fills in what is zero.
+// withDefaults replaces zero values with their defaults.
 func (c Config) withDefaults() Config {
 	or := func(d *time.Duration, fallback time.Duration) {
 		if *d == 0 {
@@ -167,7 +167,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// bounded is the load with a default duration, if it has no other end.
+// bounded sets the default duration if the load has neither a duration nor a count.
 func (l Load) bounded() Load {
 	if l.Duration == 0 && l.Count == 0 {
 		l.Duration = defaultDuration
@@ -175,7 +175,7 @@ func (l Load) bounded() Load {
 	return l
 }
 
-// poolSize is how many tokens to make beforehand.
+// poolSize returns the number of tokens to create in advance.
 func (c *Config) poolSize() int {
 	if c.Tokens.PoolSize > 0 {
 		return c.Tokens.PoolSize

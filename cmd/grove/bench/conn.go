@@ -12,34 +12,34 @@ import (
 	"time"
 )
 
-// maxIdle is how long a connection may rest before it is made anew: servers close idle ones,
-// and a request that meets the end of its connection would count as failed.
+// maxIdle is the idle time after which a client reconnects. Servers close idle connections, and a
+// request on a closed connection would count as failed.
 const maxIdle = 20 * time.Second
 
-// request is one call of the API. Its body is never written to.
+// request is one API call. Its body is read-only.
 type request struct {
-	method, path string // path: from /v1/ on
+	method, path string // path starts with /v1/
 	token        string
 	body         []byte
 }
 
-// conn is a kept-alive HTTP/1.1 connection to a node, for one goroutine. It takes a fraction
-// of the processor time of net/http's client, which hands every request to two goroutines more:
-// client and server often share a machine.
+// conn is a keep-alive HTTP/1.1 connection to a node, used by one goroutine. It needs much less CPU
+// than net/http's client, which passes each request through two more goroutines. That matters when
+// client and server share a machine.
 type conn struct {
 	node      *node
 	raw       net.Conn // nil: not connected
 	in        *bufio.Reader
-	out, body []byte // kept for the next request
+	out, body []byte // reused buffers
 	lastUsed  time.Time
 	unhook    func() bool
 }
 
 func newConn(n *node) *conn { return &conn{node: n} }
 
-// do sends a request and returns the status and body of its answer; the body is valid until the
-// next do. After an error the connection is closed, and the next do makes another. ctx is the same
-// in all calls.
+// do sends a request and returns the response's status and body. The body is valid until the next
+// call. An error closes the connection, and the next call reconnects. All calls must pass the same
+// ctx.
 func (c *conn) do(ctx context.Context, timeout time.Duration, q *request) (int, []byte, error) {
 	now := time.Now()
 	deadline := now.Add(timeout)
@@ -63,7 +63,7 @@ func (c *conn) exchange(ctx context.Context, deadline time.Time, q *request) (in
 	if err := c.raw.SetDeadline(deadline); err != nil {
 		return 0, nil, false, fmt.Errorf("deadline: %w", err)
 	}
-	if err := ctx.Err(); err != nil { // after SetDeadline, which may have undone the hook's
+	if err := ctx.Err(); err != nil { // SetDeadline may have overwritten a cancellation
 		return 0, nil, false, err
 	}
 	c.out = q.appendTo(c.out[:0], c.node)
@@ -87,7 +87,7 @@ func (c *conn) connect(ctx context.Context, deadline time.Time) error {
 		hello, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		if err := t.HandshakeContext(hello); err != nil {
-			raw.Close() // what counts is the error before
+			raw.Close() // the handshake error is the one to report
 			return fmt.Errorf("TLS to %s: %w", c.node.dial, err)
 		}
 		raw = t
@@ -98,7 +98,7 @@ func (c *conn) connect(ctx context.Context, deadline time.Time) error {
 	} else {
 		c.in.Reset(raw)
 	}
-	// A request under way ends with ctx: its deadline is moved to the past.
+	// Cancellation interrupts a pending request by moving its deadline into the past.
 	c.unhook = context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	return nil
 }
@@ -108,7 +108,7 @@ func (c *conn) close() {
 		return
 	}
 	c.unhook()
-	c.raw.Close() // nothing is lost: every answer wanted has been read
+	c.raw.Close() // no response is pending, so an error is harmless
 	c.raw = nil
 }
 
@@ -136,7 +136,7 @@ func (q *request) appendTo(b []byte, n *node) []byte {
 type node struct {
 	url  string
 	dial string      // host:port
-	host string      // of the Host header
+	host string      // value of the Host header
 	base string      // path before /v1/
 	tls  *tls.Config // nil: plain HTTP
 }

@@ -9,45 +9,45 @@ import (
 	"time"
 )
 
-// FailoverFigures are what the workload failover saw beside its creates, which are the counts and
-// latencies of the result.
+// FailoverFigures are the additional measurements of the failover workload. The counts and
+// latencies of its Result cover the create requests.
 type FailoverFigures struct {
-	LongestGap    float64 `json:"longest_gap_ms"` // between acknowledged writes of any client
+	LongestGap    float64 `json:"longest_gap_ms"` // between acknowledged writes
 	GapAt         float64 `json:"longest_gap_at_seconds"`
-	KilledAt      float64 `json:"killed_at_seconds,omitempty"` // by the run itself
-	Acknowledged  int     `json:"acknowledged"`                // writes
-	Lost          int     `json:"lost"`                        // of those, how many tokens are not there afterwards: must be 0
-	Unverified    int     `json:"unverified"`                  // of those, how many no node would tell
-	Checks        int     `json:"checks"`                      // lookups of acknowledged tokens meanwhile, on every node
+	KilledAt      float64 `json:"killed_at_seconds,omitempty"` // only with -kill-pid
+	Acknowledged  int     `json:"acknowledged"`                // successful creates
+	Lost          int     `json:"lost"`                        // missing afterwards; must be 0
+	Unverified    int     `json:"unverified"`                  // no node answered the lookup
+	Checks        int     `json:"checks"`                      // lookups during the load
 	ChecksFailed  int     `json:"checks_failed"`
-	ChecksRefused int     `json:"checks_refused"` // by nodes that did not know the token
+	ChecksRefused int     `json:"checks_refused"` // the node did not know the token
 
 	killErr error
 }
 
 const (
-	checkPause  = 10 * time.Millisecond // of a checker between two lookups
-	verifyTries = 20                    // for one token, each at the next node
+	checkPause  = 10 * time.Millisecond // between two lookups on one node
+	verifyTries = 20                    // per token, each on the next node
 	verifyPause = 250 * time.Millisecond
 )
 
-// failoverRun is the workload failover under way: what was acknowledged, and when.
+// failoverRun is the state of a running failover workload.
 type failoverRun struct {
 	r       *run
 	parent  string
 	body    []byte
-	process *os.Process // to kill; nil: the operator does that
+	process *os.Process // process to kill; nil: the operator kills a node
 	start   time.Time
 
 	mu   sync.Mutex
 	ids  []string
-	last time.Duration // when a write was acknowledged
+	last time.Duration // time of the latest acknowledged write
 	fig  FailoverFigures
 }
 
-// runFailover makes tokens all the time and looks some of them up on every node. It does not try a
-// request again, but goes to the next node when nobody answers, as clients behind a load balancer
-// do.
+// runFailover creates tokens continuously and looks some of them up on every node. A client never
+// retries a request. After a timeout or connection error it switches to the next node, as it would
+// behind a load balancer.
 func runFailover(ctx context.Context, r *run) (Result, error) {
 	g := &failoverRun{r: r, body: tokenBody(r.cfg.Tokens.TTL, 0)}
 	if pid := r.cfg.Failover.KillPID; pid > 0 {
@@ -61,7 +61,7 @@ func runFailover(ctx context.Context, r *run) (Result, error) {
 		return Result{}, err
 	}
 	l := r.cfg.Load.bounded()
-	l.Warmup = 0 // a write of the warm-up can be lost like any other
+	l.Warmup = 0 // every write can be lost, so every write must be counted
 	g.start = time.Now()
 	res := r.runLoad(ctx, "failover", l, plan{op: g.create, background: g.checkAndKill})
 	g.acknowledge("", time.Duration(res.Figures.Seconds*float64(time.Second)))
@@ -73,7 +73,7 @@ func runFailover(ctx context.Context, r *run) (Result, error) {
 	return res, nil
 }
 
-// findProcess finds a process that could be killed.
+// findProcess returns the process, and an error unless it exists and may be signaled.
 func findProcess(pid int) (*os.Process, error) {
 	p, err := os.FindProcess(pid)
 	if err != nil {
@@ -94,7 +94,8 @@ func (g *failoverRun) create(ctx context.Context, c *client) error {
 	return nil
 }
 
-// acknowledge notes a token; without one, only that the run has come to this instant.
+// acknowledge records a created token and updates the longest gap. With an empty id it only updates
+// the gap.
 func (g *failoverRun) acknowledge(id string, at time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -110,7 +111,7 @@ func (g *failoverRun) acknowledge(id string, at time.Duration) {
 
 func millisOf(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// checkAndKill checks on every node, and kills when it is time.
+// checkAndKill runs check for every node and kills the process after the configured delay.
 func (g *failoverRun) checkAndKill(ctx context.Context, _ *schedule) {
 	var wg sync.WaitGroup
 	for i := range g.r.nodes {
@@ -125,7 +126,7 @@ func (g *failoverRun) checkAndKill(ctx context.Context, _ *schedule) {
 	wg.Wait()
 }
 
-// check looks up at one node what was acknowledged last, until ctx is done.
+// check repeatedly looks up the newest acknowledged token on one node, until ctx is done.
 func (g *failoverRun) check(ctx context.Context, node int) {
 	c := newClient(node, g.r.nodes, g.r.cfg.Load.Timeout)
 	defer c.close()
@@ -156,18 +157,18 @@ func (g *failoverRun) check(ctx context.Context, node int) {
 	}
 }
 
-// verify looks up everything that was acknowledged.
+// verify looks up all acknowledged tokens and counts the lost and unverified ones.
 func (g *failoverRun) verify(ctx context.Context) {
 	g.r.progress.setLine(fmt.Sprintf("failover: looking for %d tokens", len(g.ids)))
 	defer g.r.progress.setLine("")
 	missing := make([]error, len(g.ids))
 	for i := range missing {
-		missing[i] = context.DeadlineExceeded // until it was looked up
+		missing[i] = context.DeadlineExceeded // replaced by the result of the lookup
 	}
 	g.r.forEach(ctx, len(g.ids), func(ctx context.Context, c *client, i int) error {
 		missing[i] = g.lookupWithRetry(ctx, c, g.ids[i])
 		return nil
-	}) // an end of ctx leaves the rest unverified
+	}) // if ctx ends, the remaining tokens count as unverified
 	for _, err := range missing {
 		switch {
 		case err == nil:
@@ -179,7 +180,7 @@ func (g *failoverRun) verify(ctx context.Context) {
 	}
 }
 
-// lookupWithRetry looks for a node that says whether the token is there.
+// lookupWithRetry tries the nodes in turn until one accepts or rejects the token.
 func (g *failoverRun) lookupWithRetry(ctx context.Context, c *client, id string) error {
 	for try := 1; ; try++ {
 		err := c.lookupSelf(ctx, id)

@@ -14,11 +14,10 @@ import (
 // fakeToken is a token of a fake server.
 type fakeToken struct {
 	parent string
-	uses   int // left; 0: unlimited
+	uses   int // remaining; 0: unlimited
 }
 
-// fake is a token store in memory that serves one or more addresses, with whatever faults a test
-// wants.
+// fake is an in-memory token store with one or more addresses and injectable faults.
 type fake struct {
 	addresses []string
 
@@ -74,7 +73,7 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.tokens[child] = fakeToken{parent: id, uses: in.NumUses}
 		fmt.Fprintf(w, `{"auth": {"client_token": %q, "accessor": "a%d"}}`, child, f.made)
 	case "GET " + pathLookupSelf, "POST " + pathRenewSelf:
-		fmt.Fprintf(w, `{"data":{"id":%q,"path":%q}}`, id, strings.Repeat("x", 3000)) // long: it comes in chunks
+		fmt.Fprintf(w, `{"data":{"id":%q,"path":%q}}`, id, strings.Repeat("x", 3000)) // forces chunking
 	case "POST " + pathRevoke:
 		f.revoke(in.Token)
 		w.WriteHeader(http.StatusNoContent)
@@ -107,8 +106,8 @@ func (f *fake) revoke(id string) {
 	}
 }
 
-// waitForBothNodes is a fault that has everybody but the first wait until each of two nodes was asked: a
-// client that is quick, or a server that is slow, would leave nothing to do at one of them.
+// waitForBothNodes returns a fault that, after the first create, delays requests until both nodes
+// have received one. Otherwise a fast client could finish the load on one node.
 func (f *fake) waitForBothNodes() func(http.ResponseWriter, *http.Request) bool {
 	both := make(chan struct{})
 	return func(http.ResponseWriter, *http.Request) bool {
@@ -124,14 +123,14 @@ func (f *fake) waitForBothNodes() func(http.ResponseWriter, *http.Request) bool 
 			defer f.mu.Lock()
 			select {
 			case <-both:
-			case <-time.After(time.Minute): // the test sees why
+			case <-time.After(time.Minute): // the test's assertions report the failure
 			}
 		}
 		return false
 	}
 }
 
-// liveTokens is how many tokens there are beside the root.
+// liveTokens counts the tokens other than the root.
 func (f *fake) liveTokens() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()

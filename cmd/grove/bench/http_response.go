@@ -10,25 +10,25 @@ import (
 	"strconv"
 )
 
-// maxResponseBytes bounds the body of an answer.
+// maxResponseBytes limits the size of a response body.
 const maxResponseBytes = 16 << 20
 
-// errMalformed is what is no HTTP/1.x.
+// errMalformed reports a response that is not valid HTTP/1.x.
 var errMalformed = errors.New("the answer is not HTTP")
 
-// response reads one HTTP/1.x response, and of its header only what frames the body.
+// response parses one HTTP/1.x response. It ignores all headers that do not frame the body.
 type response struct {
 	in        *bufio.Reader
 	status    int
-	body      []byte // read is appended to it
+	body      []byte // reused buffer
 	keepAlive bool   // the connection may be used again
 
-	length  int64 // -1: not given
+	length  int64 // Content-Length; -1 if absent
 	chunked bool
 }
 
 func (a *response) read() error {
-	for { // 1xx come before the answer
+	for { // skip 1xx responses
 		if err := a.readHeader(); err != nil {
 			return fmt.Errorf("reading the answer: %w", err)
 		}
@@ -66,7 +66,7 @@ func (a *response) readHeader() error {
 	}
 }
 
-// parseDigits is a text of digits, or -1.
+// parseDigits returns the value of decimal digits, or -1 for any other input.
 func parseDigits(digits []byte) int {
 	n := 0
 	for _, d := range digits {
@@ -83,7 +83,7 @@ func (a *response) parseField(line []byte) error {
 	if !ok {
 		return errMalformed
 	}
-	switch len(name) { // most fields need no look
+	switch len(name) { // skip most headers without comparing names
 	case len("Connection"), len("Content-Length"), len("Transfer-Encoding"):
 	default:
 		return nil
@@ -145,7 +145,7 @@ func (a *response) readAll(r io.Reader) error {
 	return err
 }
 
-// readLine is the next line without its end, valid until the next read.
+// readLine returns the next line without its terminator. The line is valid until the next read.
 func (a *response) readLine() ([]byte, error) {
 	line, err := a.in.ReadSlice('\n')
 	if err == io.EOF {

@@ -6,11 +6,13 @@ import (
 	"strings"
 )
 
-// findStringField finds the first field in a JSON object, at any depth, whose value is a text without
-// escapes. It does not parse. In valid JSON a quote that is not escaped begins or ends a text, and
-// what follows an end is no letter; so name, with an unescaped quote before it and one behind, is a
-// whole text, and with a colon it is a key. (Without a look at the escape, a key that itself begins
-// with a quote would do: {"\"client_token":…}.)
+// findStringField returns the value of the first field with the given name, at any depth, that is a
+// string without escapes.
+//
+// It searches instead of parsing. In valid JSON, an unescaped quote opens or closes a string, and a
+// letter never follows a closing quote. So the name between two unescaped quotes is a complete
+// string, and it is a key if a colon follows. The check for a backslash excludes keys such as
+// "\"client_token".
 func findStringField(body, quotedName []byte) ([]byte, bool) {
 	for {
 		i := bytes.Index(body, quotedName)
@@ -35,7 +37,7 @@ func findStringField(body, quotedName []byte) ([]byte, bool) {
 
 const space = " \t\r\n"
 
-// needsNoEscaping reports whether the text may stand in a header and in JSON as it is.
+// needsNoEscaping reports whether text is non-empty and can be used verbatim in headers and JSON.
 func needsNoEscaping(text []byte) bool {
 	for _, b := range text {
 		if b <= ' ' || b > '~' || b == '"' || b == '\\' {
@@ -45,7 +47,7 @@ func needsNoEscaping(text []byte) bool {
 	return len(text) > 0
 }
 
-// errorMessage is what an error answer says, short.
+// errorMessage extracts a short, single-line message from an error response.
 func errorMessage(body []byte) string {
 	var in struct {
 		Errors []string `json:"errors"`

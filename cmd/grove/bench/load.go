@@ -7,26 +7,25 @@ import (
 	"time"
 )
 
-// operation is one request of a client, with whatever it needs prepared. A failure is counted;
-// errSpent ends the client.
+// operation sends one request. errExhausted stops the client; other errors count as failures.
 type operation func(ctx context.Context, c *client) error
 
-// errExhausted says that the tokens made for the load are used up.
+// errExhausted reports that the workload has no more requests to send.
 var errExhausted = errors.New("no tokens left")
 
-// plan is what a load consists of.
+// plan defines the requests of a load.
 type plan struct {
 	op operation
-	// for the warm-up, where op would use something up; nil: op
+	// warm, if set, replaces op during the warm-up. It is needed if op consumes tokens.
 	warm operation
-	// runs beside the load until ctx is done; nil: nothing
+	// background, if set, runs concurrently with the load until ctx is done.
 	background func(ctx context.Context, p *schedule)
 }
 
-// failurePause keeps a client whose request failed from doing nothing but fail.
+// failurePause is the delay after a failed request. It prevents a busy loop of failures.
 const failurePause = 10 * time.Millisecond
 
-// runLoad puts a plan on the servers and measures it.
+// runLoad runs a plan against the servers and measures it.
 func (r *run) runLoad(ctx context.Context, name string, l Load, p plan) Result {
 	if p.warm == nil {
 		p.warm = p.op
@@ -54,7 +53,7 @@ func (r *run) runLoad(ctx context.Context, name string, l Load, p plan) Result {
 
 	last := sched.until
 	if res.Interrupted = ctx.Err() != nil; res.Interrupted {
-		last = sched.now() // requests under way end at once then
+		last = sched.now() // an interruption aborts pending requests immediately
 	} else if sched.early.Load() || sched.until == 0 {
 		last = rec.end()
 	}
@@ -65,7 +64,7 @@ func (r *run) runLoad(ctx context.Context, name string, l Load, p plan) Result {
 	return res
 }
 
-// runClient is the life of a client.
+// runClient sends and records one client's requests until the load ends.
 func runClient(ctx context.Context, c *client, p plan, sched *schedule, rec *recorder) {
 	b := batch{to: rec}
 	defer b.flush()
@@ -84,7 +83,7 @@ func runClient(ctx context.Context, c *client, p plan, sched *schedule, rec *rec
 			return
 		}
 		if ctx.Err() != nil {
-			return // the request was cut short, or may have been
+			return // the request may have been aborted, so it is not recorded
 		}
 		if !t.warm {
 			b.add(sample{due: t.due, end: sched.now(), err: err})

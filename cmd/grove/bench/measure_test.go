@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// scheduleStartedAgo is a pace whose load began so long ago.
+// scheduleStartedAgo returns a schedule that started the given time ago.
 func scheduleStartedAgo(l Load, ago time.Duration) *schedule {
 	p := newSchedule(l)
 	p.start = p.start.Add(-ago)
@@ -19,7 +19,7 @@ func scheduleStartedAgo(l Load, ago time.Duration) *schedule {
 func TestScheduleIsKept(t *testing.T) {
 	t.Parallel()
 	p := scheduleStartedAgo(Load{Rate: 10, Duration: time.Hour}, 10*time.Second)
-	for i := range 50 { // all are late, and due when they were due
+	for i := range 50 { // overdue turns keep their scheduled times
 		got, ok := p.next(t.Context())
 		if want := time.Duration(i) * 100 * time.Millisecond; !ok || got.due != want || got.warm {
 			t.Fatalf("turn %d: %+v, %v; want due %s", i, got, ok, want)
@@ -89,7 +89,7 @@ func TestRecorder(t *testing.T) {
 	ms := time.Millisecond
 	r := newRecorder(100*ms, 1100*ms)
 	b := batch{to: r}
-	for i := range 200 { // due at 100, 105 …; each takes 10 ms; the last two end after the end
+	for i := range 200 { // due every 5 ms, 10 ms each; the last two finish after the phase
 		due := 100*ms + time.Duration(i)*5*ms
 		b.add(sample{due: due, end: due + 10*ms})
 	}

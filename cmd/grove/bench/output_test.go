@@ -212,7 +212,7 @@ func TestServeNull(t *testing.T) {
 
 func TestServeNullTLS(t *testing.T) {
 	t.Parallel()
-	// for its certificate and a client that trusts it
+	// This server only provides a certificate and a client that trusts it.
 	like := httptest.NewTLSServer(http.NotFoundHandler())
 	defer like.Close()
 	ctx, cancel := context.WithCancel(t.Context())

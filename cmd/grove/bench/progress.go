@@ -8,14 +8,13 @@ import (
 	"time"
 )
 
-// progress is the last line of a terminal, or nothing.
+// progress is a status line on a terminal.
 type progress struct {
 	mu sync.Mutex
-	to io.Writer // nil: nothing
+	to io.Writer // nil: disabled
 }
 
-// setLine replaces what is shown; an empty text clears it. That a terminal is gone is no fault of the
-// run.
+// setLine replaces the status line; an empty text clears it. Write errors do not fail the run.
 func (p *progress) setLine(text string) {
 	if p.to == nil {
 		return
@@ -25,7 +24,7 @@ func (p *progress) setLine(text string) {
 	fmt.Fprintf(p.to, "\r\x1b[K%s", text)
 }
 
-// watch shows once a second what the last one brought, until ctx is done.
+// watch shows the statistics of the past second, every second, until ctx is done.
 func (p *progress) watch(ctx context.Context, name string, sched *schedule, rec *recorder) {
 	if p.to == nil {
 		return
@@ -43,7 +42,7 @@ func (p *progress) watch(ctx context.Context, name string, sched *schedule, rec 
 	}
 }
 
-// statusLine is the line at an instant of the load.
+// statusLine formats the progress of a load at the time now.
 func statusLine(name string, sched *schedule, now time.Duration, g recentStats) string {
 	if now < sched.from {
 		return fmt.Sprintf("%s: warming up", name)

@@ -102,13 +102,13 @@ func TestTextOf(t *testing.T) {
 	}
 }
 
-// FuzzTextOf: whatever stands in other fields, the field is found.
+// FuzzTextOf checks that other fields cannot confuse findStringField.
 func FuzzTextOf(f *testing.F) {
 	f.Add("k", `"client_token":"x"`)
 	f.Add(`"client_token`, `\":"client_token"`)
 	f.Fuzz(func(t *testing.T, key, value string) {
 		if key == "client_token" {
-			return // that would be another such field
+			return // a duplicate key is a valid match
 		}
 		body, err := json.Marshal(struct {
 			Meta  map[string]string `json:"a"`
@@ -199,7 +199,7 @@ func TestConnectionIsKept(t *testing.T) {
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.Proto) }))
-	// it tells of every handshake that a client refuses
+	// Silence the expected handshake errors.
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.StartTLS()
 	defer s.Close()

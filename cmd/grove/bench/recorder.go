@@ -8,21 +8,20 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// sample is a request that was measured: when it was due and when its answer was there, since the
-// start of the load.
+// sample is one measured request. Its times are relative to the start of the load.
 type sample struct {
 	due, end time.Duration
 	err      error
 }
 
-// batch gathers the samples of one client, so that clients rarely meet at the recorder.
+// batch buffers one client's samples to reduce contention on the recorder's lock.
 type batch struct {
 	to      *recorder
 	samples [64]sample
 	n       int
 }
 
-// batchAge is how long a sample may wait, for the progress line.
+// batchAge limits how long a sample is buffered, so that the status line stays current.
 const batchAge = 100 * time.Millisecond
 
 func (b *batch) add(s sample) {
@@ -38,7 +37,7 @@ func (b *batch) flush() {
 	b.n = 0
 }
 
-// The histograms count microseconds, to three digits.
+// The histograms count microseconds with three significant digits.
 const (
 	maxLatency = time.Hour
 	digits     = 3
@@ -48,25 +47,25 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(1, maxLatency.Microseconds(), digits)
 }
 
-// recordLatency counts a latency; one beyond the histogram's range counts as the longest in it.
+// recordLatency records d, clamped to the histogram's range.
 func recordLatency(h *hdrhistogram.Histogram, d time.Duration) {
-	// fails only out of range
+	// RecordValue fails only for values out of range.
 	h.RecordValue(min(max(d.Microseconds(), 1), maxLatency.Microseconds()))
 }
 
-// recorder puts together what the clients of a load have seen. Safe for several goroutines.
+// recorder aggregates the samples of all clients. It is safe for concurrent use.
 type recorder struct {
-	from, until time.Duration // the measured part, as in pace
+	from, until time.Duration // the measured phase, as in schedule
 
 	mu           sync.Mutex
 	all          *hdrhistogram.Histogram // latencies of successes
 	inTime       int64                   // successes that ended within the measured part
 	failures     map[string]int64        // by class
-	firstError   string                  // failure
-	last         time.Duration           // end of a sample
+	firstError   string
+	last         time.Duration // end of the latest sample
 	timeline     timeline
-	recent       *hdrhistogram.Histogram // since the last look
-	recentErrors int64                   // likewise
+	recent       *hdrhistogram.Histogram // latencies since the last takeRecent
+	recentErrors int64                   // failures since the last takeRecent
 }
 
 func newRecorder(from, until time.Duration) *recorder {
@@ -102,13 +101,13 @@ func (r *recorder) record(samples []sample) {
 	}
 }
 
-// recentStats is what a progress line shows.
+// recentStats are the numbers in the status line.
 type recentStats struct {
 	count, errors int64
 	p99           time.Duration
 }
 
-// takeRecent returns what has come since the last look.
+// takeRecent returns the statistics since its previous call.
 func (r *recorder) takeRecent() recentStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,14 +117,15 @@ func (r *recorder) takeRecent() recentStats {
 	return g
 }
 
-// end is when the last answer came.
+// end returns the time of the last response.
 func (r *recorder) end() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last
 }
 
-// figures sums up. end is when the measured part ended: rates are of what was answered until then.
+// figures summarizes the samples. end is the end of the measured phase; the rate excludes later
+// responses.
 func (r *recorder) figures(end time.Duration) (Figures, Latency, Timeline) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,8 +148,8 @@ const (
 	maxSlices  = 300
 )
 
-// timeline counts successes and failures by when they ended. It holds a bounded number of slices:
-// when a load outgrows them, each two become one of twice the width.
+// timeline counts successes and failures per time slice. When a load needs more than maxSlices,
+// adjacent slices are merged in pairs.
 type timeline struct {
 	width   time.Duration
 	ok, bad []int64

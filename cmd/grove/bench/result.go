@@ -9,23 +9,23 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Result is what one workload measured. Its JSON form is what -format=json prints.
+// Result holds the measurements of one workload.
 type Result struct {
 	Workload    string
 	Nodes       []string // addresses
-	Clients     int      // at the same time
-	TargetRate  float64  // per second; 0: each client sends when it is answered
+	Clients     int      // concurrent clients
+	TargetRate  float64  // requests per second; 0: as fast as the servers respond
 	Started     time.Time
-	Interrupted bool     // the load ended before its bounds
-	Figures     Figures  // of the measured requests
-	Latency     Latency  // of successes
-	Timeline    Timeline // of answers
+	Interrupted bool // the load was canceled
+	Figures     Figures
+	Latency     Latency // successful requests only
+	Timeline    Timeline
 	Baseline    *Baseline
 	Tree        *TreeFigures
 	Failover    *FailoverFigures
 }
 
-// WriteJSON writes a result as one line. It defines the output of -format=json, which has the figures at the top level.
+// WriteJSON writes a result as one line of -format=json, with the figures at the top level.
 func WriteJSON(w io.Writer, r Result) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
@@ -50,13 +50,13 @@ func WriteJSON(w io.Writer, r Result) error {
 
 // Figures are the counts of a load.
 type Figures struct {
-	Seconds       float64          `json:"seconds"` // the measured part
+	Seconds       float64          `json:"seconds"` // length of the measured phase
 	Count         int64            `json:"count"`   // successes
-	Rate          float64          `json:"rate"`    // successes per second that were answered within the measured part
+	Rate          float64          `json:"rate"`    // successes/s in that phase
 	Errors        int64            `json:"errors"`
-	ErrorsByClass map[string]int64 `json:"errors_by_status,omitempty"` // a status, or timeout, connection, answer
+	ErrorsByClass map[string]int64 `json:"errors_by_status,omitempty"` // see failure
 	FirstError    string           `json:"first_error,omitempty"`
-	Unsent        int64            `json:"unsent"` // due by the schedule, but the load ended before a client was free
+	Unsent        int64            `json:"unsent"` // due, but no client was free
 }
 
 // Latency is a distribution in milliseconds.
@@ -71,29 +71,28 @@ type Latency struct {
 	curve []quantile
 }
 
-// quantile is a point of a distribution: that part of the requests took at most so long.
+// quantile is a point of a distribution: the fraction part of the requests took at most ms.
 type quantile struct{ part, ms float64 }
 
-// Timeline counts the answers by when they came, in slices of one width since the start of
-// the measured part.
+// Timeline counts responses in equal time slices from the start of the measured phase.
 type Timeline struct {
 	SliceSeconds float64 `json:"slice_seconds"`
 	Counts       []int64 `json:"counts"`
 	Errors       []int64 `json:"errors"`
 }
 
-// Baseline is the same load on a server that has nothing to do.
+// Baseline is the result of the same load on the baseline server.
 type Baseline struct {
 	Rate  float64 `json:"rate"`
 	P99   float64 `json:"p99_ms"`
-	Ratio float64 `json:"ratio"` // the workload's rate to that of null
+	Ratio float64 `json:"ratio"` // the workload's rate divided by the baseline's
 }
 
-// invalid returns why nothing should be concluded from the result, or nil.
+// invalid returns an error if the result does not allow conclusions.
 func (r *Result) invalid() error {
 	switch {
 	case r.Interrupted && r.Figures.Count+r.Figures.Errors == 0:
-		return nil // there was no time for any; the interruption is reported
+		return nil // Run reports the interruption
 	case r.Figures.Count == 0 && r.Figures.FirstError == "":
 		return fmt.Errorf("%s: no request was measured", r.Workload)
 	case r.Figures.Count == 0:
@@ -101,7 +100,7 @@ func (r *Result) invalid() error {
 	case r.Failover != nil && r.Failover.Unverified > 0:
 		return fmt.Errorf("failover: no node says whether %d acknowledged tokens are there", r.Failover.Unverified)
 	case r.Failover != nil:
-		return r.Failover.killErr // failed requests are what it counts
+		return r.Failover.killErr // failed requests are expected in a failover
 	case r.Tree != nil && r.Tree.Unverified > 0:
 		return fmt.Errorf("tree: %d lookups after the revocation got no answer", r.Tree.Unverified)
 	case r.Figures.Errors > r.Figures.Count:
@@ -110,7 +109,7 @@ func (r *Result) invalid() error {
 	return nil
 }
 
-// violation returns the promise that the servers broke, or nil.
+// violation returns an error if the servers violated a guarantee.
 func (r *Result) violation() error {
 	switch {
 	case r.Tree != nil && r.Tree.Alive > 0:
@@ -121,7 +120,7 @@ func (r *Result) violation() error {
 	return nil
 }
 
-// latencyOf takes the distribution out of a histogram of microseconds.
+// latencyOf summarizes a histogram of microseconds.
 func latencyOf(h *hdrhistogram.Histogram) Latency {
 	if h.TotalCount() == 0 {
 		return Latency{}

@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-// ErrInterrupted is what Run returns when ctx ended it: the last result is of a shorter run.
+// ErrInterrupted reports that Run was canceled. The last result then covers a shortened load.
 var ErrInterrupted = errors.New("interrupted: the results are of a shorter run than was asked for")
 
-// cleanupTimeout bounds what a run does when it is over: its checks and its clean-up.
+// cleanupTimeout limits the final verification and the cleanup.
 const cleanupTimeout = 2 * time.Minute
 
-// parentTTL bounds the life of what a run that was killed leaves behind.
+// parentTTL limits the lifetime of tokens that a killed run leaves behind.
 const parentTTL = 24 * time.Hour
 
-// run is a set of workloads under way against some nodes.
+// run is the state that the workloads of one Run share.
 type run struct {
 	cfg      Config
 	nodes    []*node
 	progress *progress
-	parent   string // token that all others of the run descend from; "": not made yet
-	accessor string // its
+	parent   string // ancestor of the run's tokens; "" until it is created
+	accessor string // accessor of parent
 }
 
 func newRun(cfg Config, addresses []string) (*run, error) {
@@ -39,9 +39,8 @@ func newRun(cfg Config, addresses []string) (*run, error) {
 	return r, nil
 }
 
-// Run runs the workloads in turn and gives each result to emit, also that of a workload which
-// ctx or failures cut short. It returns what makes results invalid, what promises the servers
-// broke, and what could not be cleaned up.
+// Run runs the workloads in order and passes each result to emit, including partial results. The
+// returned error joins invalid results, violated guarantees and cleanup failures.
 func Run(ctx context.Context, cfg Config, emit func(Result) error) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -57,7 +56,7 @@ func Run(ctx context.Context, cfg Config, emit func(Result) error) error {
 		res, err := r.runWorkload(ctx, w)
 		if err != nil {
 			if ctx.Err() != nil {
-				err = ErrInterrupted // and whatever failed did so because of that
+				err = ErrInterrupted // the cancellation caused the failure
 			}
 			faults = append(faults, err)
 			break
@@ -75,7 +74,7 @@ func Run(ctx context.Context, cfg Config, emit func(Result) error) error {
 	return errors.Join(append(faults, r.cleanUp(ctx))...)
 }
 
-// runWorkload runs a workload, on a baseline server first if that is wanted.
+// runWorkload runs a workload, first on a baseline server if one is configured.
 func (r *run) runWorkload(ctx context.Context, w *workload) (Result, error) {
 	var baseline *Baseline
 	if r.cfg.StartBaseline != nil && w.comparable {
@@ -97,7 +96,7 @@ func (r *run) runWorkload(ctx context.Context, w *workload) (Result, error) {
 	return res, nil
 }
 
-// runOnBaseline runs a workload on a baseline server of its own.
+// runOnBaseline runs a workload on a fresh baseline server.
 func (r *run) runOnBaseline(ctx context.Context, w *workload) (*Baseline, error) {
 	address, stop, err := r.cfg.StartBaseline(ctx)
 	if err != nil {
@@ -122,8 +121,8 @@ func (r *run) newResult(name string, l Load) Result {
 	return res
 }
 
-// parentToken returns the token that the run's tokens descend from, and makes it when it is first needed:
-// one request undoes the whole run then.
+// parentToken returns the ancestor of the run's tokens and creates it on first use. Revoking this
+// token cleans up the whole run.
 func (r *run) parentToken(ctx context.Context) (string, error) {
 	if r.parent != "" {
 		return r.parent, nil
@@ -132,7 +131,7 @@ func (r *run) parentToken(ctx context.Context) (string, error) {
 	defer c.close()
 	var body []byte
 	var err error
-	for range r.nodes { // one of them may be down: failover
+	for range r.nodes { // a node may be down after a failover
 		if body, err = c.send(ctx, &request{method: "POST", path: pathCreate, token: r.cfg.Token, body: childBody(parentTTL)}); err == nil || classOf(err) != classConnection {
 			break
 		}
@@ -171,12 +170,12 @@ func (r *run) cleanUp(ctx context.Context) error {
 	return fmt.Errorf("the tokens of the run are left behind, for %s at most: revoking their parent (accessor %s): %w", parentTTL, r.accessor, err)
 }
 
-// cleanupContext is the context of what must happen though ctx is done.
+// cleanupContext returns a context with cleanupTimeout that survives the cancellation of ctx.
 func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 }
 
-// forEach does n jobs with the clients of the load, and stops at the first error.
+// forEach distributes n jobs over concurrent clients and stops at the first error.
 func (r *run) forEach(ctx context.Context, n int, do func(ctx context.Context, c *client, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -197,7 +196,7 @@ func (r *run) forEach(ctx context.Context, n int, do func(ctx context.Context, c
 	return context.Cause(ctx)
 }
 
-// createTokens makes n tokens below parent.
+// createTokens creates n children of parent.
 func (r *run) createTokens(ctx context.Context, what string, n int, parent string, body []byte) ([]string, error) {
 	r.progress.setLine(fmt.Sprintf("%s: making %d tokens", what, n))
 	defer r.progress.setLine("")

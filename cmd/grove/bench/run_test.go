@@ -16,7 +16,7 @@ func TestSteadyWorkloads(t *testing.T) {
 		name string
 		load Load
 		path string
-		want int // requests of that path, with what is made beforehand
+		want int // requests to path, including setup
 	}{
 		{"create", Load{Count: 40}, pathCreate, 41},
 		{"create", Load{Count: 40, Rate: 1000}, pathCreate, 41},
@@ -117,8 +117,8 @@ func TestFaults(t *testing.T) {
 	n := 0
 	for name, c := range map[string]struct {
 		fault func(w http.ResponseWriter, r *http.Request) bool
-		want  string // of the error; "": none
-		class string // of failures; "": no result
+		want  string // substring of the error
+		class string // class of the failures; "": not checked
 		fails int64
 	}{
 		"no permission":          {respondWith(403, `{"errors":["permission denied"]}`), "lookup: making a token: 403: permission denied", "", 0},
@@ -171,7 +171,7 @@ func TestSomeFailuresAreAResult(t *testing.T) {
 func TestTimeout(t *testing.T) {
 	t.Parallel()
 	r, err := oneHangs(t, time.Second)
-	if err != nil { // a busy machine may keep any request for so long
+	if err != nil { // on a busy machine, other requests can time out too
 		r, err = oneHangs(t, 20*time.Second)
 	}
 	if err != nil || r.Figures.ErrorsByClass[classTimeout] == 0 || r.Figures.Count+r.Figures.Errors != 40 {
@@ -184,7 +184,7 @@ func oneHangs(t *testing.T, timeout time.Duration) (Result, error) {
 	t.Helper()
 	f := newFake(t, 1)
 	release := make(chan struct{})
-	// before the server is closed, which waits for its handlers
+	// This runs before the server's Close, which waits for its handlers.
 	t.Cleanup(func() { close(release) })
 	once := make(chan struct{}, 1)
 	once <- struct{}{}
@@ -335,9 +335,9 @@ func TestFailover(t *testing.T) {
 		died <- victim.Wait()
 		close(died)
 	}()
-	defer victim.Process.Kill() // it may live if the test fails
+	defer victim.Process.Kill() // in case the test fails
 	f.fault = func(_ http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path == pathCreate && f.made > 0 { // the load is not over before the process is
+		if r.URL.Path == pathCreate && f.made > 0 { // hold the load until the process is killed
 			f.mu.Unlock()
 			defer f.mu.Lock()
 			select {
@@ -409,7 +409,7 @@ func TestFailoverKillsNobody(t *testing.T) {
 func TestGaps(t *testing.T) {
 	t.Parallel()
 	g := &failoverRun{}
-	for _, at := range []time.Duration{10, 20, 500, 510, 500} { // the last came late to the ledger
+	for _, at := range []time.Duration{10, 20, 500, 510, 500} { // the last is out of order
 		g.acknowledge("x", at*time.Millisecond)
 	}
 	g.acknowledge("", 900*time.Millisecond)

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// schedule says when the next request of a load is to be sent. Instants are durations since the
-// start of the load: the warm-up comes first, then the measured part.
+// schedule decides when requests are sent. Times are relative to the start of the load, which has a
+// warm-up followed by a measured phase.
 type schedule struct {
 	start  time.Time
-	from   time.Duration // of the measured part
-	until  time.Duration // its end; 0: open
-	count  int64         // of measured requests; 0: unlimited
-	rate   float64       // per second; 0: as fast as they are answered
-	taken  atomic.Int64  // requests handed out: all of a schedule, else the measured ones
-	unsent atomic.Int64  // handed out too late to be sent
-	early  atomic.Bool   // the load has ended for want of requests, not of time
+	from   time.Duration // start of the measured phase
+	until  time.Duration // end of the measured phase; 0: unlimited
+	count  int64         // limit of measured requests; 0: unlimited
+	rate   float64       // requests per second; 0: as fast as the servers respond
+	taken  atomic.Int64  // turns handed out; includes the warm-up only at a fixed rate
+	unsent atomic.Int64  // turns handed out too late to be sent
+	early  atomic.Bool   // the load ran out of requests before it ran out of time
 }
 
 func newSchedule(l Load) *schedule {
@@ -32,11 +32,11 @@ func (p *schedule) now() time.Duration { return time.Since(p.start) }
 
 // turn is the permission to send a request.
 type turn struct {
-	due  time.Duration // by the schedule, or now
-	warm bool          // it is part of the warm-up
+	due  time.Duration // scheduled time; the current time if there is no fixed rate
+	warm bool          // the request belongs to the warm-up
 }
 
-// next waits for a client's next turn; false: the load is over.
+// next waits for a client's next turn. It returns false when the load is over.
 func (p *schedule) next(ctx context.Context) (turn, bool) {
 	if ctx.Err() != nil {
 		return turn{}, false
@@ -56,9 +56,9 @@ func (p *schedule) next(ctx context.Context) (turn, bool) {
 	return t, true
 }
 
-// scheduled hands out the instants of the schedule in turn, whether or not they have passed: a
-// request that no client was free to send in time is late, and its latency says so. Only the
-// warm-up is left behind when it is over, or the measured part would begin with its backlog.
+// scheduled hands out the turns of a fixed rate in order, even if they are overdue, so that the
+// wait for a free client counts as latency. Overdue warm-up turns are skipped after the warm-up;
+// otherwise the measured phase would start with a backlog.
 func (p *schedule) scheduled(ctx context.Context) (turn, bool) {
 	i := p.taken.Add(1) - 1
 	for w := p.warmups(); i < w && p.now() >= p.from; {
@@ -83,11 +83,11 @@ func (p *schedule) scheduled(ctx context.Context) (turn, bool) {
 	return t, true
 }
 
-// warmups is how many requests of the schedule are before the measured part.
+// warmups returns the number of scheduled warm-up requests.
 func (p *schedule) warmups() int64 { return int64(math.Ceil(p.from.Seconds() * p.rate)) }
 
-// missed is how many requests of the measured part were due and never sent, because the servers
-// were behind at its end.
+// missed returns the number of requests that were due in the measured phase but never sent, because
+// the servers were behind when the phase ended.
 func (p *schedule) missed() int64 {
 	if p.rate == 0 || p.until == 0 {
 		return 0
@@ -99,7 +99,7 @@ func (p *schedule) missed() int64 {
 	return p.unsent.Load() + max(0, planned-max(0, p.taken.Load()-p.warmups()))
 }
 
-// sleep waits, and reports whether ctx let it.
+// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

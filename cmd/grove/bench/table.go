@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// Table writes results for people, each as soon as it is there.
+// Table prints results as rows of a text table, as they arrive.
 type Table struct {
 	to            io.Writer
-	baseline      bool // with columns of the baseline server
-	headerWritten bool // is written
+	baseline      bool // include the baseline columns
+	headerWritten bool
 }
 
-// NewTable makes a table; baseline: with the figures of the baseline server beside.
+// NewTable returns a table, optionally with columns for the baseline server.
 func NewTable(w io.Writer, baseline bool) *Table { return &Table{to: w, baseline: baseline} }
 
-// Write adds a result, and below it what is special about it.
+// Write prints a result's row, followed by its notes.
 func (t *Table) Write(r Result) error {
 	var b strings.Builder
 	if !t.headerWritten {
@@ -46,7 +46,7 @@ func (t *Table) Write(r Result) error {
 	return err
 }
 
-// millis writes milliseconds with about three digits.
+// millis formats milliseconds with about three significant digits.
 func millis(ms float64) string {
 	switch {
 	case ms < 10:

@@ -8,38 +8,38 @@ import (
 	"time"
 )
 
-// TreeFigures are what the workload tree measured beside its bystanders, whose requests are the
-// counts and latencies of the result.
+// TreeFigures are the additional measurements of the tree workload. The counts and latencies of its
+// Result cover the bystanders: clients that look up tokens outside the tree.
 type TreeFigures struct {
-	Descendants  int     `json:"descendants"` // of the revoked parent
-	Depth        int     `json:"depth"`       // of the chain above the children
+	Descendants  int     `json:"descendants"` // tokens below the revoked parent
+	Depth        int     `json:"depth"`       // length of the chain above the children
 	BuildSeconds float64 `json:"build_seconds"`
-	RevokeMillis float64 `json:"revoke_ms"`  // until it was acknowledged
-	Sampled      int     `json:"sampled"`    // lookups of parent and descendants after that, on all nodes
-	Alive        int     `json:"alive"`      // of those, how many succeeded: must be 0
-	Unverified   int     `json:"unverified"` // of those, how many got no answer that says either
+	RevokeMillis float64 `json:"revoke_ms"`  // latency of the revocation
+	Sampled      int     `json:"sampled"`    // lookups of revoked tokens, on all nodes
+	Alive        int     `json:"alive"`      // lookups that succeeded; must be 0
+	Unverified   int     `json:"unverified"` // lookups without a definite response
 }
 
 const (
 	treeSample = 200 // tokens looked up on every node
-	// treeSettle is how long the bystanders go on: a server may answer first and tidy up then, but
-	// nobody should have to wait for that either.
+	// treeSettle is the minimum time that bystanders run after the revocation starts. A server may
+	// respond first and clean up later, and that work must not delay other clients either.
 	treeSettle = time.Second
-	// revokeTimeout is that of revoking the parent: some servers walk the tree first.
+	// revokeTimeout is long because some servers walk the whole tree before they respond.
 	revokeTimeout = 10 * time.Minute
 )
 
-// treeRun is the workload tree under way.
+// treeRun is the state of a running tree workload.
 type treeRun struct {
 	r       *run
 	revoker string   // token with the right to revoke
-	ids     []string // the parent first
+	ids     []string // tokens of the tree, the parent first
 	fig     TreeFigures
 	err     error
-	done    atomic.Bool // and the bystanders have seen enough
+	done    atomic.Bool // stops the bystanders
 }
 
-// runTree revokes a parent while one bystander a node looks up tokens that have nothing to do with it.
+// runTree revokes a large tree while one bystander per node looks up an unrelated token.
 func runTree(ctx context.Context, r *run) (Result, error) {
 	by, err := r.parentToken(ctx)
 	if err != nil {
@@ -89,7 +89,7 @@ func (f *treeRun) createTree(ctx context.Context) error {
 	return err
 }
 
-// revokeTree revokes the parent once the bystanders are warm, and looks at once for survivors.
+// revokeTree revokes the parent after the warm-up and immediately checks for surviving tokens.
 func (f *treeRun) revokeTree(ctx context.Context, p *schedule) {
 	defer f.done.Store(true)
 	if !sleep(ctx, p.from-p.now()) {
@@ -135,7 +135,7 @@ func (f *treeRun) checkSample(ctx context.Context) {
 	wg.Wait()
 }
 
-// sampleOf takes n of the texts, spread evenly, with the first and the last.
+// sampleOf returns n evenly spaced elements, including the first and the last.
 func sampleOf(all []string, n int) []string {
 	if len(all) <= n {
 		return all

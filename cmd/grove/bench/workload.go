@@ -5,14 +5,13 @@ import (
 	"sync/atomic"
 )
 
-// workload is a named way to load servers.
+// workload is a named request pattern.
 type workload struct {
 	name, about string
-	comparable  bool // with a null server
+	comparable  bool // can also run on the baseline server
 	run         func(ctx context.Context, r *run) (Result, error)
 }
 
-// workloads are all there are.
 var workloads = []workload{
 	{"create", "make tokens", true, steady("create", createPlan)},
 	{"lookup", "look up tokens with themselves", true, steady("lookup", lookupPlan)},
@@ -25,7 +24,7 @@ var workloads = []workload{
 	{"failover", "create while a node is killed; what was acknowledged must be there", false, runFailover},
 }
 
-// Workloads are the names of all workloads.
+// Workloads returns the names of all workloads.
 func Workloads() []string {
 	names := make([]string, len(workloads))
 	for i, w := range workloads {
@@ -34,7 +33,7 @@ func Workloads() []string {
 	return names
 }
 
-// Describe says in a line what a workload does.
+// Describe returns the one-line description of a workload.
 func Describe(name string) string {
 	if w := findWorkload(name); w != nil {
 		return w.about
@@ -51,10 +50,10 @@ func findWorkload(name string) *workload {
 	return nil
 }
 
-// prepare makes what a load needs.
+// prepare creates the tokens that a load needs and returns its plan.
 type prepare func(ctx context.Context, r *run, l Load) (plan, error)
 
-// steady is a workload that is nothing but load.
+// steady returns a workload that only prepares and runs a plan.
 func steady(name string, p prepare) func(context.Context, *run) (Result, error) {
 	return func(ctx context.Context, r *run) (Result, error) {
 		l := r.cfg.Load.bounded()
@@ -78,10 +77,10 @@ func createOperation(parent string, body []byte) operation {
 	}
 }
 
-// runFill makes children of the operator's own token, which outlive the run.
+// runFill creates children of the operator's token, so they outlive the run.
 func runFill(ctx context.Context, r *run) (Result, error) {
 	l := r.cfg.Load
-	l.Warmup = 0 // what it made would not be counted
+	l.Warmup = 0 // a warm-up would leave uncounted tokens
 	if l.Duration == 0 && l.Count == 0 {
 		l.Count = fillCount
 	}
@@ -92,7 +91,7 @@ func lookupPlan(ctx context.Context, r *run, _ Load) (plan, error) {
 	return poolPlan(ctx, r, "lookup", 0, (*client).lookupSelf)
 }
 
-// manyUses of uses: no load uses a token up.
+// manyUses is a use limit that no load exhausts.
 const manyUses = 100_000_000
 
 func usePlan(ctx context.Context, r *run, _ Load) (plan, error) {
@@ -103,7 +102,7 @@ func renewPlan(ctx context.Context, r *run, _ Load) (plan, error) {
 	return poolPlan(ctx, r, "renew", 0, (*client).renewSelf)
 }
 
-// poolPlan does something with one of many tokens, at random.
+// poolPlan creates a pool of tokens. Each request of the plan applies do to a random one.
 func poolPlan(ctx context.Context, r *run, what string, uses int, do func(*client, context.Context, string) error) (plan, error) {
 	parent, err := r.parentToken(ctx)
 	if err != nil {
@@ -115,7 +114,7 @@ func poolPlan(ctx context.Context, r *run, what string, uses int, do func(*clien
 	}}, err
 }
 
-// revokePlan warms up with creates: they take the same way through the servers, and use nothing up.
+// revokePlan warms up with creates, which exercise the same write path but consume no tokens.
 func revokePlan(ctx context.Context, r *run, l Load) (plan, error) {
 	parent, err := r.parentToken(ctx)
 	if err != nil {
@@ -134,7 +133,7 @@ func revokePlan(ctx context.Context, r *run, l Load) (plan, error) {
 	return plan{op: revoke, warm: createOperation(parent, body)}, err
 }
 
-// revocable is how many tokens a load can revoke at most, if that is known.
+// revocable returns the number of tokens to create for the revoke workload.
 func (r *run) revocable(l Load) int {
 	switch {
 	case r.cfg.Tokens.PoolSize > 0:
@@ -147,13 +146,9 @@ func (r *run) revocable(l Load) int {
 	return revokePoolSize
 }
 
-// mixedPlan is what a service asks of its token store: mostly whether tokens are good. Shares in
-// percent:
-//
-//	lookup 90, use 5, create 3, renew 1, revoke 1
-//
-// A client revokes tokens that it made itself, so there are three creates to a revocation; its
-// first revocations are creates as well, as long as it has made none.
+// mixedPlan imitates a service that mostly validates tokens: 90 % lookup, 5 % use, 3 % create, 1 %
+// renew and 1 % revoke. A client revokes only its own tokens; if it has none, it creates one
+// instead.
 func mixedPlan(ctx context.Context, r *run, _ Load) (plan, error) {
 	parent, err := r.parentToken(ctx)
 	if err != nil {
@@ -169,7 +164,7 @@ func mixedPlan(ctx context.Context, r *run, _ Load) (plan, error) {
 	return plan{op: m.sendRandom}, err
 }
 
-// mix is what the clients of the mixed workload share.
+// mix holds the tokens that the clients of the mixed workload share.
 type mix struct {
 	parent       string
 	body         []byte

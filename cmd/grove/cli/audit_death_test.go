@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// auditLog reads a file of records by the requests that they name.
+// auditLog holds the decoded records of an audit file.
 type auditLog []struct {
 	Type string
 	Auth struct {
@@ -31,7 +31,7 @@ func readAuditLog(t *testing.T, file string) (out auditLog) {
 	}
 	for line := range bytes.Lines(b) {
 		if !bytes.HasSuffix(line, []byte("\n")) {
-			break // it is being written
+			break // incomplete last line
 		}
 		out = append(out, auditLog{{}}...)
 		if err := json.Unmarshal(line, &out[len(out)-1]); err != nil {
@@ -41,9 +41,8 @@ func readAuditLog(t *testing.T, file string) (out auditLog) {
 	return out
 }
 
-// deaths returns what killed the tokens of a test case, one text a token: the reason, and the path
-// of the request. A death may be on record twice: another node steps in when the one that works is
-// slow.
+// deaths returns "reason path" for each ended token of a test case. It skips duplicate records,
+// which occur when a node takes over from a slow recorder.
 func (tr auditLog) deaths(which string) (out []string) {
 	paths := map[string]string{}
 	for _, e := range tr {
@@ -77,8 +76,8 @@ func mustIssueToken(t *testing.T, addr, token, path, body string) (id, accessor 
 	return out.Auth.ClientToken, out.Auth.Accessor
 }
 
-// TestEveryWayToDie: whatever kills a tree, each of its tokens has a record with the reason and the
-// request.
+// TestEveryWayToDie checks that each token of a revoked or expired tree gets an audit record with
+// the reason and the request.
 func TestEveryWayToDie(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
@@ -108,7 +107,7 @@ func TestEveryWayToDie(t *testing.T) {
 		"prefix":   {func(_, _ string) { do("PUT", s.root, "sys/leases/revoke-prefix/auth/one", "") }, "revoked sys/leases/revoke-prefix/auth/one", 2, "one"},
 		"force":    {func(_, _ string) { do("PUT", s.root, "sys/leases/revoke-force/auth/two", "") }, "revoked sys/leases/revoke-force/auth/two", 2, "two"},
 		"disable":  {func(_, _ string) { do("DELETE", s.root, "sys/auth/three", "") }, "revoked sys/auth/three", 2, "three"},
-		// not sooner: its children take a while to be made
+		// Shorten the TTL only now, because creating the children takes time.
 		"the parent's end": {func(id, _ string) {
 			do("POST", s.root, "auth/token/renew", `{"token":"`+id+`","increment":"1s"}`)
 		}, "expired", 3, ""},
@@ -117,7 +116,7 @@ func TestEveryWayToDie(t *testing.T) {
 			var id, accessor string
 			if c.by == "" {
 				id, accessor = mustIssueToken(t, s.addrs[0], s.root, "auth/token/create", fmt.Sprintf(`{"policies":"root-like","ttl":"1h","meta":{"case":%q}}`, name))
-			} else { // its own record has the metadata of the login
+			} else { // the parent has the login's metadata and is not counted
 				id, accessor = mustIssueToken(t, s.addrs[0], "", "auth/"+c.by+"/login/amy", `{"password":"wonderland"}`)
 			}
 			for range 2 {

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// smallDisk mounts a file system of a few pages, which only root may.
+// smallDisk mounts a tiny file system, which requires root.
 func smallDisk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -26,7 +26,7 @@ func smallDisk(t *testing.T) string {
 	return dir
 }
 
-// fillDisk takes all room that a disk has.
+// fillDisk writes a file that uses all free space.
 func fillDisk(t *testing.T, dir string) (file string) {
 	t.Helper()
 	file = filepath.Join(dir, "filler")
@@ -44,8 +44,7 @@ func fillDisk(t *testing.T, dir string) (file string) {
 	return file
 }
 
-// countRecords counts the records of each request in a file in which a full disk may have cut lines
-// off.
+// countRecords counts records by request ID and by type. It skips truncated lines.
 func countRecords(t *testing.T, file string) map[string]int {
 	t.Helper()
 	b, err := os.ReadFile(file)
@@ -66,9 +65,9 @@ func countRecords(t *testing.T, file string) map[string]int {
 	return out
 }
 
-// TestFullDisk: with a full disk under the only device, requests are refused, and nothing happens;
-// when there is room again they go on by themselves; with a second device closedPort notices. Whatever
-// was answered is on record.
+// TestFullDisk checks that requests fail while the only audit device's disk is full, and recover
+// when space is freed. With a second device they keep working. Every successful request is
+// recorded.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	disk, dir := smallDisk(t), t.TempDir()

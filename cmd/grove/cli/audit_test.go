@@ -18,7 +18,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// recordedPaths returns the paths of the requests that a file has, one a record.
+// recordedPaths returns "type path" for each record in an audit file.
 func recordedPaths(t *testing.T, file string) (paths []string) {
 	t.Helper()
 	b, err := os.ReadFile(file)
@@ -41,8 +41,7 @@ func recordedPaths(t *testing.T, file string) (paths []string) {
 	return paths
 }
 
-// callAPI returns the answer to a request, which is sent again while there is no leader, as by
-// served.
+// callAPI sends a request and retries while there is no leader.
 func callAPI(t *testing.T, addr, token, method, path, body string) (status int, content []byte) {
 	t.Helper()
 	eventually(t, "an answer of "+path, func() bool {
@@ -71,14 +70,14 @@ func callStatus(t *testing.T, addr, token, method, path, body string) int {
 	return status
 }
 
-// fileDevice is what enables a file device. It may take long: a busy machine may keep it waiting
-// for more than the usual 2 s. more are options.
+// fileDevice returns the request body that enables a file device, with more options appended. The
+// timeout is long because a busy machine can exceed the default of 2 s.
 func fileDevice(file, more string) string {
 	return fmt.Sprintf(`{"type":"file","options":{"file_path":%q,"write_timeout":"30s"%s}}`, file, more)
 }
 
-// TestAuditOnThreeNodes: what one node enables, all record from the next request on; the command
-// line does it.
+// TestAuditOnThreeNodes checks that a device enabled on one node records the next request on every
+// node.
 func TestAuditOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
@@ -133,7 +132,7 @@ func writeSingleNodeConfig(t *testing.T, dir string) string {
 	return config
 }
 
-// TestAuditRotation: SIGHUP opens a file again that was moved away; a restart opens all devices.
+// TestAuditRotation checks that SIGHUP and a restart reopen the audit file.
 func TestAuditRotation(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -164,9 +163,8 @@ func TestAuditRotation(t *testing.T) {
 	}
 }
 
-// TestRotationUnderLoad moves the file away and sends SIGHUP again and again while clients run:
-// every request that was answered has both of its lines, once, in one of the files, and each file
-// has the mode and the prefix that were asked for.
+// TestRotationUnderLoad rotates the audit file repeatedly under load. Every successful request must
+// have exactly two records, and every file the configured mode and prefix.
 func TestRotationUnderLoad(t *testing.T) {
 	t.Parallel()
 	hangup := make(chan os.Signal, 1)

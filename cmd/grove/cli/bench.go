@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// benchFlags are the flags of `grove bench` beside those of all client commands.
+// benchFlags are the flags of `grove bench`.
 type benchFlags struct {
 	connection      client.ConnectionFlags
 	format          string
@@ -25,10 +25,10 @@ type benchFlags struct {
 	compareBaseline bool
 }
 
-// baselineFlags are those of the null server.
+// baselineFlags configure the baseline server: -null, -null-cert and -null-key.
 type baselineFlags struct{ address, cert, key string }
 
-// tls is nil for a server without.
+// tls returns nil if no certificate is configured.
 func (f *baselineFlags) tls() (*tls.Config, error) {
 	if f.cert == "" && f.key == "" {
 		return nil, nil
@@ -120,7 +120,7 @@ func (f *benchFlags) run(ctx context.Context, env *process.Env, args []string) e
 		print := emit
 		emit = func(r bench.Result) error {
 			chart.Add(r)
-			// after each: nothing is lost when a later one fails
+			// Save after each workload, so that a later failure loses no results.
 			return errors.Join(print(r), chart.Save())
 		}
 	}
@@ -164,7 +164,7 @@ func (f *benchFlags) configure(env *process.Env, args []string) error {
 
 func isComma(r rune) bool { return r == ',' }
 
-// resultWriter returns what prints a result.
+// resultWriter returns a function that prints a result in the selected format.
 func (f *benchFlags) resultWriter(env *process.Env) (func(bench.Result) error, error) {
 	switch format := strings.ToLower(env.Setting(f.format, "FORMAT")); format {
 	case "json":

@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// benchResult is what the tests look at in the JSON of a result.
+// benchResult holds the checked fields of a JSON result.
 type benchResult struct {
 	Workload      string
 	Count, Errors int

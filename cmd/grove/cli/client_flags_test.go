@@ -16,7 +16,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
-// TestAcceptedFlags: what a script for the reference may have does not stop it.
+// TestAcceptedFlags checks that Vault flags without an effect are accepted.
 func TestAcceptedFlags(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{"data":{"id":"x"}}`))
@@ -51,8 +51,7 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-// TestWaysToTheServer: the variables that say where it is. Each one that is named here goes before
-// those above it.
+// TestWaysToTheServer checks the precedence of address settings: each overrides the previous ones.
 func TestWaysToTheServer(t *testing.T) {
 	t.Parallel()
 	const closedPort = "http://127.0.0.1:1"
@@ -83,7 +82,7 @@ func TestWaysToTheServer(t *testing.T) {
 
 func TestUnixSocket(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "g") // a short path: a socket's is limited
+	dir, err := os.MkdirTemp("", "g") // socket paths have a length limit
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +101,7 @@ func TestUnixSocket(t *testing.T) {
 	}
 }
 
-// TestLimits: a client waits as long and tries as often as it is told to.
+// TestLimits checks the variables for the timeout and for retries.
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, func(_ int, w http.ResponseWriter) {
@@ -127,7 +126,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestCertificatesInVariables: PEM itself, for who has no files.
+// TestCertificatesInVariables passes PEM text instead of file names.
 func TestCertificatesInVariables(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -159,7 +158,8 @@ func TestCertificatesInVariables(t *testing.T) {
 	}
 }
 
-// TestIdempotencyKeyIsSent with a write, again with its retry, and with nothing else.
+// TestIdempotencyKeyIsSent checks that the key is sent with a write and its retry, but not with a
+// read.
 func TestIdempotencyKeyIsSent(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -183,7 +183,7 @@ func TestIdempotencyKeyIsSent(t *testing.T) {
 	}
 }
 
-// TestPrintedRequest: what would be sent is printed, without the token, and nothing is sent.
+// TestPrintedRequest checks that -output-curl-string omits the token and sends nothing.
 func TestPrintedRequest(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{}`))

@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/snapshot"
 )
 
-// newBalancer sends everybody on to another server.
+// newBalancer returns a server that redirects every request.
 func newBalancer(t *testing.T, status int, to string) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", to+r.RequestURI)
@@ -25,8 +25,7 @@ func newBalancer(t *testing.T, status int, to string) *httptest.Server {
 	return s
 }
 
-// TestRedirectedWrite: a write that is redirected is sent there whole, and not as a read that
-// succeeds.
+// TestRedirectedWrite checks that a redirect preserves the method and the body.
 func TestRedirectedWrite(t *testing.T) {
 	t.Parallel()
 	var image bytes.Buffer
@@ -51,7 +50,7 @@ func TestRedirectedWrite(t *testing.T) {
 	}
 }
 
-// TestRedirectedForm: what a provider posts to the browser gets through as well.
+// TestRedirectedForm checks that an OIDC form survives a redirect.
 func TestRedirectedForm(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, "<html>"))
@@ -64,7 +63,7 @@ func TestRedirectedForm(t *testing.T) {
 	}
 }
 
-// TestRefusedRedirects: what does not arrive is an error.
+// TestRefusedRedirects checks that a redirect that is not followed is an error.
 func TestRefusedRedirects(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{}`))

@@ -20,7 +20,7 @@ import (
 // recordedRequest is a request as a fake server saw it.
 type recordedRequest struct{ method, uri, token, body string }
 
-// fakeServer is a server that gives one answer and notes what it was asked.
+// fakeServer sends prepared responses and records the last request.
 type fakeServer struct {
 	*httptest.Server
 	mu   sync.Mutex
@@ -59,7 +59,7 @@ func respondWith(status int, body string) func(int, http.ResponseWriter) {
 	}
 }
 
-// result is what a run left behind.
+// result is the exit code and output of a command.
 type result struct {
 	code        int
 	out, errOut string
@@ -144,8 +144,7 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// TestLooseArguments: what scripts leave around paths and tokens is not sent, and an argument that
-// is empty was not given.
+// TestLooseArguments checks that paths and tokens are trimmed and empty arguments are ignored.
 func TestLooseArguments(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -250,7 +249,7 @@ func TestUnreachable(t *testing.T) {
 	if r.code != 2 || !strings.Contains(r.errOut, "It speaks plain HTTP") {
 		t.Errorf("TLS to a plain server: %+v", r)
 	}
-	// the port of a server that was closed may be another's at once
+	// Use a fixed port, because another test could reuse the port of a closed server.
 	const closedPort = "http://127.0.0.1:1"
 	r = runCLI(t.Context(), map[string]string{"VAULT_ADDR": closedPort}, "", "token", "lookup")
 	if r.code != 2 || !strings.HasPrefix(r.errOut, "Error looking up token: cannot reach the server: ") {

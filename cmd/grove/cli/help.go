@@ -19,8 +19,8 @@ func markCommon(c *cobra.Command) {
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Annotations = map[string][]string{commonAnnotation: {"true"}} })
 }
 
-// printUsage prints how a command is called, its own flags before those that all have. Cobra puts them
-// in one list, in which the few that matter are lost.
+// printUsage lists a command's own flags before the common ones. Cobra's single list would hide the
+// few relevant flags.
 func printUsage(c *cobra.Command) error {
 	var b strings.Builder
 	b.WriteString("Usage:\n")
@@ -61,7 +61,7 @@ func splitFlags(c *cobra.Command) (own, shared *pflag.FlagSet) {
 	return own, shared
 }
 
-// examples are shown in the help of a command, by what follows "grove".
+// examples maps a command path, without "grove", to the example in its help.
 var examples = map[string]string{
 	"audit disable": "grove audit disable file",
 	"audit enable":  "grove audit enable file file_path=/var/log/grove/audit.log",
@@ -127,7 +127,7 @@ var examples = map[string]string{
 	"write":   "grove write auth/ci/role/deploy token_policies=ci token_ttl=15m",
 }
 
-// addExamples puts the examples into the commands below c.
+// addExamples sets the examples of all subcommands of c, recursively.
 func addExamples(c *cobra.Command, path string) {
 	for _, sub := range c.Commands() {
 		name := path + sub.Name()
@@ -138,8 +138,8 @@ func addExamples(c *cobra.Command, path string) {
 	}
 }
 
-// newMan writes the manual pages of all commands into a folder, for packages. They are dated with
-// SOURCE_DATE_EPOCH, if that is set.
+// newMan returns the hidden command that generates manual pages for packages. SOURCE_DATE_EPOCH, if
+// set, gives their date.
 func newMan(env *process.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "man DIR", Short: "Write the manual pages into a folder", Args: cobra.ExactArgs(1), Hidden: true,

@@ -11,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
-// TestExamples: every command has an example, with flags and as many arguments as it takes.
+// TestExamples checks that every command has an example with valid flags and arguments.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	root := newRoot(cmdtest.Env(nil))

@@ -16,14 +16,14 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
-// parseFields reads key=value arguments: key=@file takes the file, key=- standard input; a lone
-// "-" or @file is a whole JSON object. A key that comes again makes a list. Errors do not show the
-// arguments, which can be secrets.
+// parseFields parses key=value arguments. key=@file reads the value from a file and key=- from
+// standard input. A lone "-" or @file supplies a JSON object. A repeated key becomes a list. Errors
+// omit the values, which may be secrets.
 func (s *session) parseFields(args []string) (map[string]any, error) {
 	out := map[string]any{}
 	for i, a := range args {
 		if a == "" {
-			continue // a script's "$OPTIONAL"
+			continue // scripts pass unset variables as empty arguments
 		}
 		k, v, ok := strings.Cut(a, "=")
 		if a == "-" || isObjectFile(a) {
@@ -57,8 +57,8 @@ func (s *session) parseFields(args []string) (map[string]any, error) {
 	return out, nil
 }
 
-// isObjectFile reports whether an argument is @file. One with a = is a pair whose key begins with
-// @, unless there is such a file.
+// isObjectFile reports whether an argument has the form @file. An argument that contains "=" is a
+// key=value pair, unless a file of that name exists.
 func isObjectFile(a string) bool {
 	if !strings.HasPrefix(a, "@") {
 		return false
@@ -67,7 +67,7 @@ func isObjectFile(a string) bool {
 	return err == nil || !strings.Contains(a, "=")
 }
 
-// readJSONObject reads a JSON object into fields. Numbers stay as they are written.
+// readJSONObject merges the JSON object from "-" or @file into a map. Numbers keep their precision.
 func (s *session) readJSONObject(into map[string]any, arg string) error {
 	text, err := s.expand(arg)
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *session) readJSONObject(into map[string]any, arg string) error {
 	return nil
 }
 
-// parseQuery makes a query of key=value arguments, for requests without a body.
+// parseQuery parses key=value arguments as a URL query, for requests without a body.
 func (s *session) parseQuery(args []string) (url.Values, error) {
 	fields, err := s.parseFields(args)
 	if err != nil {
@@ -100,7 +100,8 @@ func (s *session) parseQuery(args []string) (url.Values, error) {
 	return q, nil
 }
 
-// expand reads what "-" and "@file" stand for; `\@` is a plain "@".
+// expand replaces "-" with standard input and "@file" with the file's content. `\@` escapes a
+// leading "@".
 func (s *session) expand(v string) (string, error) {
 	switch {
 	case v == "-":
@@ -117,8 +118,7 @@ func (s *session) expand(v string) (string, error) {
 	return v, nil
 }
 
-// withoutPath returns why a file cannot be read, without its name: what was taken for a name can be
-// a secret.
+// withoutPath removes the file name from an error. The name may be a secret that starts with "@".
 func withoutPath(err error) error {
 	var at *fs.PathError
 	if errors.As(err, &at) {
@@ -127,8 +127,8 @@ func withoutPath(err error) error {
 	return err
 }
 
-// isCredential reports whether a field is one that nobody would end with a line break: editors and
-// echo add it.
+// isCredential reports whether a field holds a credential. A trailing newline in such a field comes
+// from an editor or from echo, and is not part of the value.
 func isCredential(name string) bool {
 	for _, end := range []string{"password", "token", "jwt", "secret", "secret_id", "role_id", "bindpass"} {
 		if strings.HasSuffix(name, end) {

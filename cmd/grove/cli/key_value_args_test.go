@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
-// TestTextFiles: whatever the editor, a file means the same.
+// TestTextFiles checks the supported encodings of input files.
 func TestTextFiles(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(204, ""))
@@ -26,8 +26,7 @@ func TestTextFiles(t *testing.T) {
 	}
 }
 
-// TestCredentialsFromFiles: the line break behind a password is not a part of it, and that of other
-// values is.
+// TestCredentialsFromFiles checks that a trailing newline is removed from credentials only.
 func TestCredentialsFromFiles(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{"auth":{"client_token":"x"}}`))
@@ -49,7 +48,7 @@ func TestCredentialsFromFiles(t *testing.T) {
 	}
 }
 
-// TestErrorsShowNoSecrets: what was typed in the wrong place can be a password.
+// TestErrorsShowNoSecrets checks that errors do not repeat a misplaced password.
 func TestErrorsShowNoSecrets(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{"login -method=userpass username=amy password=@tulip-7", "login -method=userpass amy tulip-7", "login @tulip-7", "write a password=@tulip-7", "write a tulip-7", "unwrap @tulip-7"} {

@@ -40,7 +40,7 @@ func (f *loginFlags) run(s *session, args []string) error {
 	}
 	switch {
 	case !f.noStore:
-		s.client.WrapTTL = "" // a token that is kept here is not for somebody else
+		s.client.WrapTTL = "" // the token file needs the token itself, not a wrapping token
 	case s.client.WrapTTL != "" && f.tokenOnly:
 		s.print.Field = "wrapping_token"
 	}
@@ -65,12 +65,10 @@ func (f *loginFlags) run(s *session, args []string) error {
 	return s.print.Response(auth)
 }
 
-// loginMethod logs in with the fields that were given, below a mount, and returns the answer with
-// the token.
+// loginMethod logs in at the mount path at and returns the response that contains the token.
 type loginMethod func(s *session, at string, fields map[string]any) (*client.Response, error)
 
-// loginMethods are those that take fields, by the name of -method, which is also where they are
-// mounted if nothing else is said.
+// loginMethods returns all methods except "token" by name. The name is also the default mount path.
 func loginMethods() map[string]loginMethod {
 	return map[string]loginMethod{
 		"cert": loginCert, "github": loginGitHub, "jwt": loginJWT, "kubernetes": loginKubernetes, "ldap": loginPassword("ldap"), "oidc": loginOIDC, "userpass": loginPassword("userpass"),
@@ -83,7 +81,7 @@ func methodNames() string {
 	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
-// authenticate returns a token and the answer that is shown for it.
+// authenticate returns a token and the response to print for it.
 func (f *loginFlags) authenticate(s *session, args []string) (string, *client.Response, error) {
 	if f.method != "token" {
 		return f.loginWithMethod(s, args)
@@ -103,8 +101,8 @@ func (f *loginFlags) authenticate(s *session, args []string) (string, *client.Re
 	return t, auth, err
 }
 
-// readToken takes TOKEN or token=…, where - and @file stand for what they always do, or asks for
-// it. lookup=false: it is not to be looked up.
+// readToken returns the token from the argument TOKEN or token=…, with "-" and @file expanded, or
+// prompts for it. look is false if the arguments contain lookup=false.
 func (s *session) readToken(args []string) (t string, look bool, err error) {
 	if len(args) > 0 {
 		if name, _, _ := strings.Cut(args[0], "="); name != "token" && name != "lookup" {
@@ -129,7 +127,7 @@ func (s *session) readToken(args []string) (t string, look bool, err error) {
 	return t, look, nil
 }
 
-// loginWithMethod logs in with a method that takes fields.
+// loginWithMethod logs in with one of loginMethods.
 func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client.Response, error) {
 	login, ok := loginMethods()[f.method]
 	if !ok {
@@ -140,7 +138,7 @@ func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client
 		return "", nil, err
 	}
 	at := f.path
-	if text, ok := fields["mount"].(string); ok { // as the reference has it, too
+	if text, ok := fields["mount"].(string); ok { // Vault's alternative to -path
 		at = text
 		delete(fields, "mount")
 	}
@@ -164,7 +162,7 @@ func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client
 func loginPassword(method string) loginMethod {
 	return func(s *session, at string, fields map[string]any) (*client.Response, error) {
 		name, _ := fields["username"].(string)
-		if method == "ldap" { // as whom one is logged in here
+		if method == "ldap" { // default to the local user name
 			name = cmp.Or(name, s.env.Getenv("LOGNAME"), s.env.Getenv("USER"))
 		}
 		if name == "" {
@@ -181,8 +179,8 @@ func loginPassword(method string) loginMethod {
 	}
 }
 
-// loginCert logs in with the certificate of the connection: -client-cert and -client-key. name=…
-// asks for one entry.
+// loginCert logs in with the TLS client certificate from -client-cert and -client-key. name=…
+// selects a certificate role.
 func loginCert(s *session, at string, fields map[string]any) (*client.Response, error) {
 	return s.put("authenticating", at+"/login", fields)
 }
@@ -203,7 +201,7 @@ func loginKubernetes(s *session, at string, fields map[string]any) (*client.Resp
 	return loginJWT(s, at, fields)
 }
 
-// loginGitHub logs in with token=…, or what the variable has that the reference takes it from.
+// loginGitHub logs in with token=… or VAULT_AUTH_GITHUB_TOKEN.
 func loginGitHub(s *session, at string, fields map[string]any) (*client.Response, error) {
 	if text := s.env.Setting("", "AUTH_GITHUB_TOKEN"); text != "" && fields["token"] == nil {
 		fields["token"] = text
@@ -221,7 +219,7 @@ func (f *loginFlags) successMessage(env *process.Env) string {
 	return "Success! You are now authenticated. The token information displayed below\nis already stored in " + client.TokenFile(env) + ". You do NOT need to run \"grove login\"\nagain. Future requests of this user use this token.\n"
 }
 
-// warnOfTokenVariable: a token in the environment goes before the one just stored.
+// warnOfTokenVariable warns if an environment variable overrides the stored token.
 func (s *session) warnOfTokenVariable() {
 	for _, p := range process.VariablePrefixes {
 		if s.env.Getenv(p+"TOKEN") != "" {
@@ -231,7 +229,7 @@ func (s *session) warnOfTokenVariable() {
 	}
 }
 
-// loginResponse makes of the lookup of a token what a login method would have answered.
+// loginResponse converts a token lookup into the form of a login response.
 func loginResponse(t string, a *client.Response) (*client.Response, error) {
 	data := a.Data()
 	renewable, _ := data["renewable"].(bool)

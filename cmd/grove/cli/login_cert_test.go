@@ -13,8 +13,8 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// TestLoginByCertificate: the command line and the reference's client, over TLS, to a server with
-// nothing said of client certificates.
+// TestLoginByCertificate logs in with the CLI and with Vault's client, on a listener with default
+// TLS options.
 func TestLoginByCertificate(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

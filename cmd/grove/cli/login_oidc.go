@@ -19,18 +19,17 @@ const (
 	oidcWait = 2 * time.Minute
 	// oidcDrainTimeout is how long the browser may take to receive the result page.
 	oidcDrainTimeout = 5 * time.Second
-	// oidcPort is where the browser comes back to, as with the reference's CLI: providers know this
-	// redirect URI.
+	// oidcPort is the callback port of Vault's CLI, so registered redirect URIs keep working.
 	oidcPort     = "8250"
 	oidcCallback = "/oidc/callback"
 )
 
-// browserLogin is a login by browser under way. The browser comes back to a listener of its own.
+// browserLogin is a pending OIDC login. The provider redirects the browser to a local listener.
 type browserLogin struct {
 	s            *session
-	mount        string // "auth/oidc"
+	mount        string // for example "auth/oidc"
 	nonce, state string
-	done         chan browserResult // of one
+	done         chan browserResult // receives the first result
 }
 
 type browserResult struct {
@@ -38,11 +37,10 @@ type browserResult struct {
 	err error
 }
 
-// loginOIDC shows the URL at which the user logs in, and waits until the browser comes back. role=…
-// says as what; listenaddress=, port=, callbackhost=, callbackport= and callbackmethod= are those
-// of the reference's CLI.
+// loginOIDC prints the provider's login URL and waits for the browser's callback. It takes the
+// fields of Vault's CLI: role, listenaddress, port, callbackhost, callbackport and callbackmethod.
 func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, error) {
-	for name, v := range fields { // order: any will do
+	for name, v := range fields { // order: any invalid field may be reported
 		if _, ok := v.(string); !ok {
 			return nil, fmt.Errorf("%s=… is given more than once, or is no text", name)
 		}
@@ -74,7 +72,7 @@ func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, 
 	return b.wait(l)
 }
 
-// requestAuthURL asks the server for the URL.
+// requestAuthURL asks the server for the provider's login URL and saves its state parameter.
 func (b *browserLogin) requestAuthURL(role, redirectURI string) (string, error) {
 	body := map[string]any{"role": role, "redirect_uri": redirectURI, "client_nonce": b.nonce}
 	a, err := b.s.put("asking where to log in", b.mount+"/oidc/auth_url", body)
@@ -93,7 +91,7 @@ func (b *browserLogin) requestAuthURL(role, redirectURI string) (string, error) 
 	return target, nil
 }
 
-// wait serves the browser until the login is complete, or nobody has come.
+// wait serves the callback until the login completes or times out.
 func (b *browserLogin) wait(l net.Listener) (*client.Response, error) {
 	mux := http.NewServeMux()
 	mux.HandleFunc(oidcCallback, b.handleCallback)
@@ -101,7 +99,7 @@ func (b *browserLogin) wait(l net.Listener) (*client.Response, error) {
 	failed := make(chan error, 1)
 	go func() { failed <- srv.Serve(l) }()
 	defer func() {
-		// the browser still reads its page
+		// Let the browser receive the result page.
 		ctx, cancel := context.WithTimeout(context.Background(), oidcDrainTimeout)
 		defer cancel()
 		if srv.Shutdown(ctx) != nil {
@@ -122,8 +120,8 @@ func (b *browserLogin) wait(l net.Listener) (*client.Response, error) {
 	}
 }
 
-// handleCallback takes what the provider gives to the browser. What is not of this login is refused, and
-// waiting goes on.
+// handleCallback handles the provider's redirect. It rejects a request with another state
+// parameter, and the login keeps waiting.
 func (b *browserLogin) handleCallback(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
 	if err := r.ParseForm(); err != nil || r.Form.Get("state") != b.state {
@@ -138,11 +136,12 @@ func (b *browserLogin) handleCallback(w http.ResponseWriter, r *http.Request) {
 	}
 	select {
 	case b.done <- browserResult{a, err}:
-	default: // it was complete before
+	default: // an earlier callback has completed the login
 	}
 }
 
-// finish hands what came on to the server. What was posted is posted first.
+// finish forwards the callback's parameters to the server. In form_post mode it forwards the form
+// first.
 func (b *browserLogin) finish(r *http.Request) (*client.Response, error) {
 	q := url.Values{"client_nonce": {b.nonce}}
 	for _, name := range []string{"state", "code", "error", "error_description"} {

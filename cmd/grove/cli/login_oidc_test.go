@@ -16,15 +16,14 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// oidcServer is a server that lets a browser log in, and the browser that reads what the command
-// says.
+// oidcServer fakes both the API server and the user's browser.
 type oidcServer struct {
 	*testing.T
 	*httptest.Server
-	visit func(s *oidcServer, back, state string) // what the browser does
+	visit func(s *oidcServer, back, state string) // the browser's behavior
 
 	mu      sync.Mutex
-	nonce   string // the client's
+	nonce   string // client_nonce of the login
 	posted  url.Values
 	stderr  bytes.Buffer
 	visited bool
@@ -77,7 +76,7 @@ func (s *oidcServer) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Write takes what the command says on standard error, and goes where it says.
+// Write receives the command's standard error and starts the browser when the login URL appears.
 func (s *oidcServer) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,7 +108,7 @@ func (s *oidcServer) login(ctx context.Context, args ...string) (code int, out s
 	return code, stdout.String()
 }
 
-// get is a page that the browser sees.
+// get fetches a page as the browser.
 func (s *oidcServer) get(at string) (int, string) {
 	r, err := http.Get(at)
 	if err != nil {
@@ -124,7 +123,7 @@ func (s *oidcServer) get(at string) (int, string) {
 func TestLoginWithBrowser(t *testing.T) {
 	t.Parallel()
 	s := newOIDCServer(t, func(s *oidcServer, back, state string) {
-		for _, other := range []string{"?state=forged&code=x", ""} { // somebody else's page
+		for _, other := range []string{"?state=forged&code=x", ""} { // callbacks of other logins
 			if status, _ := s.get(back + other); status != http.StatusBadRequest {
 				s.Errorf("a request of another login: %d", status)
 			}
@@ -138,7 +137,7 @@ func TestLoginWithBrowser(t *testing.T) {
 	}
 }
 
-// TestLoginWithFormPost: what the provider has the browser post is posted on.
+// TestLoginWithFormPost checks that the provider's form is forwarded to the server.
 func TestLoginWithFormPost(t *testing.T) {
 	t.Parallel()
 	s := newOIDCServer(t, func(s *oidcServer, back, state string) {

@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// TestLoginToken: every way to name a token that there is.
+// TestLoginToken checks all ways to pass a token.
 func TestLoginToken(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{"data":{"id":"x","policies":["default"],"ttl":60}}`))
@@ -46,7 +46,7 @@ func TestLoginToken(t *testing.T) {
 	}
 }
 
-// TestLoginAsOneself: LDAP knows people by the name under which they are logged in.
+// TestLoginAsOneself checks that the LDAP user name defaults to the local one.
 func TestLoginAsOneself(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{"auth":{"client_token":"hvs.new"}}`))

@@ -12,13 +12,13 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// mountClass is one of the two kinds of what can be mounted, as the commands about them need it.
+// mountClass holds the differences between `grove auth` and `grove secrets`.
 type mountClass struct {
-	route     string // of the API
-	prefix    string // of the paths of mounts
-	vaultName string // in the reference's texts
-	helpName  string // in help
-	issues    string // with a mount
+	route     string // API path of the mount table
+	prefix    string // prefix of mount paths
+	vaultName string // name in messages that match Vault's
+	helpName  string // name in help texts
+	issues    string // "tokens" or "leases"
 }
 
 var (
@@ -137,7 +137,7 @@ func newMountMove(env *process.Env, m mountClass) *cobra.Command {
 // mountFlags are the flags of enable and tune.
 type mountFlags struct{ path, description string }
 
-// mountOptions are what a mount is tuned with: a flag each, and the field with underscores for
+// mountOptions are the tuning flags. Each API field has the flag's name with underscores for
 // dashes.
 var mountOptions = []struct {
 	name, use string
@@ -173,14 +173,14 @@ func (f *mountFlags) register(c *cobra.Command, m mountClass) {
 		}
 	}
 	if m.prefix != authClass.prefix {
-		return // nobody logs in there
+		return // user lockout applies to login methods only
 	}
 	for _, o := range lockoutOptions {
 		fl.String(o.flag, "", o.use)
 	}
 }
 
-// config is what was set on the command line.
+// config returns the API fields for the tuning flags that were set.
 func (f *mountFlags) config(c *cobra.Command) (map[string]any, error) {
 	config, lockout := map[string]any{}, map[string]any{}
 	fl := c.Flags()

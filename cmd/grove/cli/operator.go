@@ -40,7 +40,7 @@ func (f *initFlags) run(s *session, _ []string) error {
 		return err
 	}
 	root := a.Fields["root_token"]
-	if !s.print.ForHumans() { // the names of the reference's CLI
+	if !s.print.ForHumans() { // field names of Vault's CLI
 		return s.print.Object(map[string]any{
 			"root_token": root, "unseal_keys_b64": a.Fields["keys_base64"], "unseal_keys_hex": a.Fields["keys"],
 			"unseal_shares": f.shares, "unseal_threshold": f.threshold,
@@ -50,7 +50,7 @@ func (f *initFlags) run(s *session, _ []string) error {
 	return s.printLine("Initial Root Token: %v\n\nThe cluster is initialized. Grove is never sealed: there are no unseal keys. Keep the root\ntoken in a safe place: it is shown only this once.", root)
 }
 
-// initStatus exits with 1 on errors: 2 means something here.
+// initStatus exits with 1 on errors, because 2 means "not initialized".
 func (s *session) initStatus() error {
 	a, err := s.get("checking init status", "sys/init")
 	var exit *process.ExitError
@@ -63,7 +63,7 @@ func (s *session) initStatus() error {
 	done, _ := a.Fields["initialized"].(bool)
 	switch {
 	case !s.print.ForHumans():
-		err = s.print.Object(map[string]any{"Initialized": done}, nil) // the reference's name
+		err = s.print.Object(map[string]any{"Initialized": done}, nil) // Vault's field name
 	case done:
 		err = s.printLine("Vault is initialized")
 	default:
@@ -151,8 +151,7 @@ func newOperatorJoinToken(env *process.Env) *cobra.Command {
 	return c
 }
 
-// newOperatorSealKey reads the data directory of a node, and asks no server: no API gives this key
-// out.
+// newOperatorSealKey reads the key from a node's data directory, because no API exposes it.
 func newOperatorSealKey(env *process.Env) *cobra.Command {
 	var dir string
 	c := &cobra.Command{Use: "seal-key", Short: "Print the seal key of the cluster from a node's data directory", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {

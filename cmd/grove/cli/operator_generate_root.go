@@ -19,20 +19,20 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
-// generateRootFlags are the flags of `grove operator generate-root`: Grove's own, and those of the
-// reference.
+// generateRootFlags are the flags of `grove operator generate-root`. Grove adds dir and ttl to
+// Vault's.
 type generateRootFlags struct {
 	dir, ttl             string
 	init, status, cancel bool
 	decode, otp, nonce   string
 }
 
-// rootAttemptPath is where an attempt starts, is looked at and ends.
+// rootAttemptPath starts, reads and cancels a root generation attempt.
 const rootAttemptPath = "sys/generate-root/attempt"
 
-// newOperatorGenerateRoot is for operators who have lost every token with rights. The command
-// proves to a running node that it may read the node's disk: the node writes a key there, and the
-// command sends it back.
+// newOperatorGenerateRoot recovers access after all privileged tokens are lost. The command proves
+// that it can read a running node's data directory: the node writes a key there, and the command
+// sends the key back.
 func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
 	f := &generateRootFlags{}
 	var c *cobra.Command
@@ -75,7 +75,7 @@ func (f *generateRootFlags) run(s *session, args []string, addressed bool) error
 	return errors.New("-data-dir is needed: the path of the node's storage \"raft\"")
 }
 
-// generate takes all steps.
+// generate runs all steps of a root generation. addressed is true if -address was given.
 func (f *generateRootFlags) generate(s *session, addressed bool) error {
 	addr, err := cluster.APIAddr(f.dir)
 	if err != nil {
@@ -146,7 +146,7 @@ func (f *generateRootFlags) printDecoded(s *session) error {
 	return s.printLine("%s", token)
 }
 
-// printRootStatus prints what the server says of an attempt.
+// printRootStatus prints the status of an attempt, or returns err if it is not nil.
 func (s *session) printRootStatus(a *client.Response, err error) error {
 	if err != nil {
 		return err
@@ -168,7 +168,7 @@ func (s *session) printRootStatus(a *client.Response, err error) error {
 	return s.print.Object(a.Fields, rows)
 }
 
-// explainPermissionError says what helps against missing rights.
+// explainPermissionError adds a hint to a file permission error.
 func explainPermissionError(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w: run this command as root or as the user of the node", err)
@@ -176,7 +176,7 @@ func explainPermissionError(err error) error {
 	return err
 }
 
-// explain says what helps when the node does not answer, or has no quorum.
+// explain adds a hint if the node is unreachable or has no quorum.
 func (f *generateRootFlags) explain(err error) error {
 	var api *client.APIError
 	var exit *process.ExitError
@@ -189,7 +189,8 @@ func (f *generateRootFlags) explain(err error) error {
 	return err
 }
 
-// decodeRoot decodes a root token as the reference encodes it.
+// decodeRoot reverses Vault's encoding of a root token: XOR with the one-time password, then
+// base64.
 func decodeRoot(encoded, otp string) (string, error) {
 	b, err := base64.RawStdEncoding.DecodeString(encoded)
 	if err != nil || len(b) != len(otp) {

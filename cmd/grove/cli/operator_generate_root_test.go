@@ -15,8 +15,8 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
-// TestGenerateRoot: the reference's client and its single steps lead to a root token, as the one
-// command with the data directory does.
+// TestGenerateRoot generates a root token with -data-dir, with the individual steps, and with
+// Vault's client.
 func TestGenerateRoot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// rotatePoll is how often the progress of a rotation is asked for.
+// rotatePoll is the polling interval for the progress of a rotation.
 const rotatePoll = 300 * time.Millisecond
 
 // rotateFlags are the flags of `grove operator rotate-ca`.
@@ -54,7 +54,7 @@ func (f *rotateFlags) run(s *session, _ []string) error {
 	return s.printColumns(a.Data()["authorities"], []column{{"Authority", "fingerprint"}, {"Signs", "signs"}, {"Until", "expire_time"}})
 }
 
-// await returns the last answer, when the rotation is over.
+// await polls until the rotation is complete and returns the last response.
 func (f *rotateFlags) await(s *session, a *client.Response) (*client.Response, error) {
 	deadline := time.Now().Add(f.timeout)
 	tick := time.NewTicker(rotatePoll)

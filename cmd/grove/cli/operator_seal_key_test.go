@@ -9,7 +9,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-// TestSealKey: what a data directory holds is what another cluster is given.
+// TestSealKey reads the seal key from a data directory.
 func TestSealKey(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -10,7 +10,7 @@ const createResponse = `{"request_id":"r","lease_id":"","renewable":false,"lease
 
 const lookupResponse = `{"request_id":"r","lease_id":"","lease_duration":0,"data":{"accessor":"a","display_name":"","expire_time":null,"meta":null,"num_uses":0,"policies":["root"],"ttl":3661,"explicit_max_ttl":0,"creation_time":1700000000}}`
 
-// TestOutput compares with what the reference's CLI prints for the same answers.
+// TestOutput compares the output with that of Vault's CLI for the same responses.
 func TestOutput(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -150,7 +150,7 @@ func TestDurations(t *testing.T) {
 	}
 }
 
-// TestRevokedCount: the client tells how many tokens a revocation met, if the server says it.
+// TestRevokedCount checks that the number of revoked tokens is printed.
 func TestRevokedCount(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, func(_ int, w http.ResponseWriter) {

@@ -41,7 +41,7 @@ func newPolicyRead(env *process.Env) *cobra.Command {
 	})
 }
 
-// policyName is the name as the server keeps it.
+// policyName normalizes a name as the server does.
 func policyName(arg string) string { return strings.ToLower(strings.TrimSpace(arg)) }
 
 func newPolicyWrite(env *process.Env) *cobra.Command {

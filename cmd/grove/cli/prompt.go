@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 )
 
-// promptIfMissing reads a secret that was not given from standard input.
+// promptIfMissing prompts for the secret fields[name] unless the field is already set.
 func (s *session) promptIfMissing(fields map[string]any, name, prompt string) error {
 	if _, ok := fields[name]; ok {
 		return nil
@@ -28,7 +28,7 @@ func (s *session) promptIfMissing(fields map[string]any, name, prompt string) er
 	return nil
 }
 
-// readSecret reads a line. A terminal does not show it.
+// readSecret reads a line from standard input, without echo on a terminal.
 func (s *session) readSecret() (string, error) {
 	f, ok := s.env.Stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -38,15 +38,15 @@ func (s *session) readSecret() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// The first Ctrl-C ends only what heeds it, the second kills: the terminal must be as it was by
-	// then.
+	// The first Ctrl-C cancels ctx but does not interrupt ReadPassword, and the second kills the
+	// process. Restore the terminal at the first one.
 	defer context.AfterFunc(s.ctx, func() { term.Restore(int(f.Fd()), before) })()
 	text, err := term.ReadPassword(int(f.Fd()))
-	fmt.Fprintln(s.env.Stderr) // the one that was typed was not shown either
+	fmt.Fprintln(s.env.Stderr) // the typed newline was not echoed
 	return string(text), err
 }
 
-// readLine reads to the end of the line and not further: a terminal has no end.
+// readLine reads one line without reading ahead, because a terminal sends no EOF.
 func readLine(r io.Reader) (string, error) {
 	var line []byte
 	one := make([]byte, 1)

@@ -14,7 +14,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// newTerminal returns both ends of one: who types, and the program.
+// newTerminal returns both ends of a pseudo-terminal.
 func newTerminal(t *testing.T) (keyboard, program *os.File) {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -45,8 +45,7 @@ func echoEnabled(t *testing.T, terminal *os.File) bool {
 	return st.Lflag&unix.ECHO != 0
 }
 
-// TestPasswordIsNotShown: a password that is typed is sent, not shown, and the terminal is
-// afterwards as it was.
+// TestPasswordIsNotShown checks that the prompt turns echo off and restores it afterwards.
 func TestPasswordIsNotShown(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{"auth":{"client_token":"hvs.new"}}`))
@@ -60,7 +59,7 @@ func TestPasswordIsNotShown(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal("the terminal still shows what is typed")
 		}
-		time.Sleep(time.Millisecond) // until the next look
+		time.Sleep(time.Millisecond) // polling interval
 	}
 	if _, err := keyboard.WriteString("s3cret\n"); err != nil {
 		t.Fatal(err)

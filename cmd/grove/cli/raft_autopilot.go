@@ -93,7 +93,7 @@ func newAutopilotState(env *process.Env) *cobra.Command {
 	})
 }
 
-// autopilotText is the reference's layout.
+// autopilotText formats the autopilot state like Vault's CLI.
 func autopilotText(d map[string]any) string {
 	var b strings.Builder
 	line := func(indent, width int, key string, v any) {

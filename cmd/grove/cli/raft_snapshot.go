@@ -34,7 +34,7 @@ func newSnapshotSave(env *process.Env) *cobra.Command {
 	})
 }
 
-// saveSnapshot writes the file whole, verified and durable, or not at all.
+// saveSnapshot downloads and verifies a snapshot, then replaces file atomically and durably.
 func (s *session) saveSnapshot(file string) (info snapshot.Info, err error) {
 	resp, err := s.client.Stream(s.ctx, http.MethodGet, snapshotPath, nil, 0)
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *session) restoreSnapshot(file, path string) error {
 		return fmt.Errorf("restoring the snapshot: %w", err)
 	}
 	defer f.Close()
-	// First here: a file that is damaged is not sent.
+	// Verify locally first, so that a corrupt file is not uploaded.
 	if _, err := snapshot.Inspect(f); err != nil {
 		return fmt.Errorf("%s is not restored: %w", file, err)
 	}
@@ -94,7 +94,7 @@ func (s *session) restoreSnapshot(file, path string) error {
 		return fmt.Errorf("restoring the snapshot: %w", err)
 	}
 	bar := io.Discard
-	body := func() (io.ReadCloser, error) { // again from its start, when it is redirected
+	body := func() (io.ReadCloser, error) { // called again after a redirect
 		finishProgressBar(bar)
 		bar = s.newProgressBar(size, "restoring")
 		return io.NopCloser(io.TeeReader(io.NewSectionReader(f, 0, size), bar)), nil
@@ -110,7 +110,8 @@ func (s *session) restoreSnapshot(file, path string) error {
 	return s.print.Response(a)
 }
 
-// newProgressBar shows on a terminal how far a file is; size -1: unknown.
+// newProgressBar returns a writer that shows a transfer's progress on a terminal. size is -1 if
+// unknown.
 func (s *session) newProgressBar(size int64, what string) io.Writer {
 	if !s.env.StderrIsTerminal {
 		return io.Discard
@@ -119,7 +120,7 @@ func (s *session) newProgressBar(size int64, what string) io.Writer {
 		progressbar.OptionShowBytes(true), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish())
 }
 
-// finishProgressBar takes a progress off the terminal.
+// finishProgressBar clears the bar from the terminal.
 func finishProgressBar(bar io.Writer) {
 	if p, ok := bar.(*progressbar.ProgressBar); ok {
 		p.Finish()
@@ -132,10 +133,10 @@ func newSnapshotInspect(env *process.Env) *cobra.Command {
 	})
 }
 
-// kindNames are the rows of a snapshot as an operator knows them. Others are shown by number.
+// kindNames are the display names of snapshot row kinds. Other kinds are shown by number.
 var kindNames = map[int]string{2: "edge_sessions", 3: "policies", 4: "roles", 5: "mounts", 6: "members", 7: "changes", 8: "tokens", 30: "join_tokens", 31: "trust", 32: "autopilot", 33: "births", 50: "stored", 51: "failed_logins", 60: "audit_devices", 61: "audit_headers", 70: "lineage", 71: "automatic_snapshots", 90: "idempotent_answers"}
 
-// inspectSnapshot restores the file in memory: nothing less shows that it can be.
+// inspectSnapshot restores the file in memory, which is the only proof that it can be restored.
 func (s *session) inspectSnapshot(file string) error {
 	f, err := os.Open(file)
 	if err != nil {

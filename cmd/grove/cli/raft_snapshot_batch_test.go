@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestRestoreOfBatchTokens: batch tokens, which are stored nowhere, fare as all others do in a
-// restore: those of the snapshot work, revoked since or not, and those that were made since are
-// gone, also if nothing else has happened in between.
+// TestRestoreOfBatchTokens checks that a restore treats batch tokens like stored tokens. Tokens
+// older than the snapshot work, even if revoked later. Newer tokens are invalid, even if no write
+// came in between.
 func TestRestoreOfBatchTokens(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")

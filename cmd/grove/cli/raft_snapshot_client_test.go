@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/snapshot"
 )
 
-// TestSnapshotByReferenceClient: the reference's client takes what it saves for whole, and restores
-// it; so do our own commands, in that form and in the one that earlier releases saved.
+// TestSnapshotByReferenceClient saves a snapshot with Vault's client. That client and the CLI must
+// restore it, both as an archive and unpacked.
 func TestSnapshotByReferenceClient(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0")
@@ -54,7 +54,7 @@ func TestSnapshotByReferenceClient(t *testing.T) {
 	s.stopAndWait(t)
 }
 
-// vaultClient is one of the reference's, with the root token.
+// vaultClient returns Vault's API client with the root token.
 func vaultClient(t *testing.T, s *testServer) *api.Client {
 	t.Helper()
 	cfg := api.DefaultConfig()

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestRestoreOnAFreshCluster: a cluster that has just begun takes the snapshot of one with a longer
-// log, with all that is stored in it, and its nodes agree.
+// TestRestoreOnAFreshCluster restores a snapshot on a new cluster with a shorter log. All data must
+// be present, and the replicas must agree.
 func TestRestoreOnAFreshCluster(t *testing.T) {
 	t.Parallel()
 	from := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0")

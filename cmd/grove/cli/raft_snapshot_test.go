@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// inspectFile is what `inspect` says of a file.
+// inspectFile returns the JSON output of `snapshot inspect`.
 func inspectFile(t *testing.T, file string) map[string]any {
 	t.Helper()
 	var out map[string]any
@@ -21,7 +21,8 @@ func inspectFile(t *testing.T, file string) map[string]any {
 	return out
 }
 
-// TestSnapshotCommands: what was saved of one cluster is the state of another, through any node.
+// TestSnapshotCommands saves one cluster's state and restores it on another, through different
+// nodes.
 func TestSnapshotCommands(t *testing.T) {
 	t.Parallel()
 	from := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
@@ -65,7 +66,7 @@ func TestSnapshotCommands(t *testing.T) {
 	to.stopAndWait(t)
 }
 
-// checkCorruptFiles are refused by the commands, and by the API of every node.
+// checkCorruptFiles checks that the commands and the API reject damaged copies of file.
 func checkCorruptFiles(t *testing.T, addrs []string, root, file string) {
 	t.Helper()
 	b, err := os.ReadFile(file)
@@ -115,8 +116,8 @@ func postSnapshot(t *testing.T, addr, token string, body []byte) (int, string) {
 	return resp.StatusCode, string(text)
 }
 
-// TestHalfASnapshotIsNotSaved: an answer that ends early, or is none, leaves no file and the old
-// one.
+// TestHalfASnapshotIsNotSaved checks that a failed download keeps the old file and leaves no
+// temporary file.
 func TestHalfASnapshotIsNotSaved(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]func(int, http.ResponseWriter){

@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// trimPath is the path that an argument means.
+// trimPath removes surrounding spaces and slashes from a path argument.
 func trimPath(arg string) string { return strings.Trim(strings.TrimSpace(arg), "/") }
 
 func newRead(env *process.Env) *cobra.Command {
@@ -90,9 +90,9 @@ func newList(env *process.Env) *cobra.Command {
 // writeDetails writes a line for each key, with a column for each property that a key has in info.
 func writeDetails(w io.Writer, keys any, info map[string]any) error {
 	properties := map[string]bool{}
-	for _, of := range info { // order: a map of them
+	for _, of := range info { // order: the names are sorted below
 		m, _ := of.(map[string]any)
-		for name := range m { // order: likewise
+		for name := range m { // order: the names are sorted below
 			properties[name] = true
 		}
 	}

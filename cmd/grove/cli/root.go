@@ -19,7 +19,8 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/server"
 )
 
-// Run is the whole program: 0 is success, 1 a local error, 2 an error of the server.
+// Run runs the command in args and returns the exit code: 0 for success, 1 for a local error, 2 for
+// a failed API request.
 func Run(ctx context.Context, args []string, env *process.Env) int {
 	root := newRoot(env)
 	root.SetArgs(normalizeFlags(args))
@@ -38,8 +39,8 @@ func Run(ctx context.Context, args []string, env *process.Env) int {
 	return code
 }
 
-// capitalized makes a sentence of an error. One that begins with the name of a file, an option or a
-// field keeps it as it is.
+// capitalized upper-cases the first letter of an error message, unless the first word looks like
+// the name of a file, option or field.
 func capitalized(text string) string {
 	word, _, _ := strings.Cut(text, " ")
 	if strings.ContainsFunc(strings.TrimRight(word, ":,"), func(r rune) bool { return !unicode.IsLower(r) }) {
@@ -83,7 +84,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 	)
 }
 
-// group makes a command that only has others below it.
+// group returns a command that only holds subcommands.
 func group(use, short string, sub ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, RunE: func(c *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -95,8 +96,8 @@ func group(use, short string, sub ...*cobra.Command) *cobra.Command {
 	return c
 }
 
-// normalizeFlags turns the reference's long flags with one dash (-dev, -address=…) into those with
-// two. Single letters (-f), "-", numbers, and what follows "--" stay.
+// normalizeFlags rewrites Vault's single-dash flags (-dev) to the form that Cobra parses (--dev).
+// Short flags, "-", negative numbers and arguments after "--" are unchanged.
 func normalizeFlags(args []string) []string {
 	out := make([]string, 0, len(args))
 	for i, a := range args {
@@ -125,8 +126,8 @@ func newVersion(env *process.Env) *cobra.Command {
 	}
 }
 
-// commitOf returns " (COMMIT)" of a build: from a checkout, or by `go install` from a repository.
-// It is "" if the build does not know its commit.
+// commitOf returns " (COMMIT)" for a binary built in a checkout or by `go install`, or "" if the
+// commit is unknown.
 func commitOf(info *debug.BuildInfo) string {
 	commit, changed := "", ""
 	for _, s := range info.Settings {
@@ -137,7 +138,7 @@ func commitOf(info *debug.BuildInfo) string {
 			changed = ", changed"
 		}
 	}
-	// v0.0.0-TIME-COMMIT
+	// `go install` records a pseudo-version: v0.0.0-TIME-COMMIT.
 	if i := strings.LastIndexByte(info.Main.Version, '-'); commit == "" && i > 0 {
 		commit, _, _ = strings.Cut(info.Main.Version[i+1:], "+")
 	}

@@ -86,7 +86,7 @@ func TestConfiguredCluster(t *testing.T) {
 	joins := fmt.Sprintf("retry_join {\n leader_api_addr = %q\n leader_ca_cert_file = %q\n }", addr, cert)
 	b := start("b", joins, map[string]string{"GROVE_JOIN_TOKEN": token()}, nil)
 	eventually(t, "the second node joined by itself", voters(2))
-	c := start("c", "", nil, nil) // knows nothing of the others
+	c := start("c", "", nil, nil) // no retry_join
 	by := token()
 	onC := map[string]string{"VAULT_ADDR": "https://" + c.addrs[0], "VAULT_CACERT": cert}
 	join := []string{"operator", "raft", "join", "-join-token=-", addr}
@@ -173,12 +173,12 @@ func TestServerRefusesToStart(t *testing.T) {
 	}
 }
 
-// TestSignalsDuringTheStart: a node reads its whole state before it serves, which takes seconds.
-// SIGHUP must not end it meanwhile, and SIGTERM must, without waiting for the rest.
+// TestSignalsDuringTheStart checks signals while a node loads its state: SIGHUP must not stop it,
+// and SIGTERM must stop it immediately.
 func TestSignalsDuringTheStart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	// a pipe: it is not read to its end before the test closes it
+	// Reading this FIFO blocks the startup until the test closes it.
 	slow := filepath.Join(dir, "grove.json")
 	if err := syscall.Mkfifo(slow, 0o600); err != nil {
 		t.Fatal(err)
@@ -217,7 +217,7 @@ func TestSignalsDuringTheStart(t *testing.T) {
 	}
 }
 
-// TestValidate: the command says what a server would say, and starts none.
+// TestValidate checks that the command reports warnings and errors without starting a server.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
@@ -241,8 +241,8 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// TestStopAnswersFirst: a server that stops closes idle connections, and answers requests that it
-// has begun. Their clients may have closed the sending half of their connections.
+// TestStopAnswersFirst checks that shutdown closes idle connections and completes pending requests,
+// even on half-closed connections.
 func TestStopAnswersFirst(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0", "-log-level=error")

@@ -10,8 +10,8 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
-// TestClientsBehindAProxy: a token that is bound to an address is judged by what the proxy says, in
-// each request of a connection, whichever server reads it.
+// TestClientsBehindAProxy checks that bound CIDRs apply to X-Forwarded-For in each request of a
+// connection.
 func TestClientsBehindAProxy(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -54,7 +54,7 @@ func TestClientsBehindAProxy(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			io.Copy(io.Discard, resp.Body) // or the connection is not used again
+			io.Copy(io.Discard, resp.Body) // lets the client reuse the connection
 			resp.Body.Close()
 			if resp.StatusCode != want {
 				t.Errorf("%s from %q: %d, want %d", path, from, resp.StatusCode, want)

@@ -21,7 +21,7 @@ type testServer struct {
 	code   chan int
 }
 
-// startServer returns when the server serves.
+// startServer starts a server and waits until it is ready.
 func startServer(t *testing.T, vars map[string]string, hangup chan os.Signal, args ...string) *testServer {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -63,11 +63,11 @@ func (s *testServer) stopAndWait(t *testing.T) int {
 	}
 }
 
-// outcomeUnknown is in the answer to a write that met the end of a leader.
+// outcomeUnknown appears in the response to a write that was interrupted by a leader change.
 const outcomeUnknown = "is unknown"
 
-// runWithRetry runs a client command, again while there is no leader: a busy machine may have an election
-// at any time. What tests do that way may happen twice.
+// runWithRetry runs a client command and retries while there is no leader, because a busy machine
+// can cause an election at any time. The command may therefore take effect twice.
 func runWithRetry(t *testing.T, vars map[string]string, args ...string) (r result) {
 	t.Helper()
 	eventually(t, "an answer to grove "+args[0], func() bool {

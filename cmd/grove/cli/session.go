@@ -15,20 +15,20 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// session is one client command under way.
+// session is the state of a running client command.
 type session struct {
 	ctx    context.Context
 	env    *process.Env
 	client *client.Client
 	print  *output.Printer
 
-	nonInteractive bool // ask for nothing
+	nonInteractive bool // never prompt
 }
 
-// runFunc is what a client command does.
+// runFunc is the body of a client command.
 type runFunc func(s *session, args []string) error
 
-// clientCommand makes a client command with the flags that all have.
+// clientCommand returns a command that has the common flags and runs do with a new session.
 func clientCommand(env *process.Env, use, short string, args cobra.PositionalArgs, do runFunc) *cobra.Command {
 	f := &client.Flags{}
 	c := &cobra.Command{Use: use, Short: short, Args: args}
@@ -55,17 +55,17 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 	return c
 }
 
-// request is what a client command asks of the server.
+// request is an API request of a client command.
 type request struct {
-	action string // was tried, for the error: "looking up token"
+	action string // for error messages, such as "looking up token"
 	method string
 	path   string // below /v1/
 	query  url.Values
 	body   map[string]any // nil: none
 }
 
-// do calls the server, and names what was tried when that fails. A wrapped answer is printed, and
-// ends the command: there is nothing in it that it could go on with.
+// do sends a request and prints the response's warnings. If the response is wrapped, the command
+// cannot use its content: do then prints the wrapping token and returns an error with exit code 0.
 func (s *session) do(r request) (*client.Response, error) {
 	var body any
 	if r.body != nil {
@@ -88,30 +88,30 @@ func (s *session) do(r request) (*client.Response, error) {
 	return a, err
 }
 
-// put is do with a body.
+// put sends a PUT request.
 func (s *session) put(what, path string, body map[string]any) (*client.Response, error) {
 	return s.do(request{action: what, method: http.MethodPut, path: path, body: body})
 }
 
-// get is do without one.
+// get sends a GET request.
 func (s *session) get(what, path string) (*client.Response, error) {
 	return s.do(request{action: what, method: http.MethodGet, path: path})
 }
 
-// list asks for a list, whatever proxy is between.
+// list sends a GET request with list=true, because some proxies reject the LIST method.
 func (s *session) list(what, path string, query url.Values) (*client.Response, error) {
 	q := url.Values{"list": {"true"}}
 	maps.Copy(q, query)
 	return s.do(request{action: what, method: http.MethodGet, path: path, query: q})
 }
 
-// printLine prints a line for people.
+// printLine prints a message to standard output.
 func (s *session) printLine(format string, args ...any) error {
 	_, err := fmt.Fprintf(s.env.Stdout, format+"\n", args...)
 	return err
 }
 
-// printRevoked prints a line, and how many tokens were revoked if the server says it.
+// printRevoked prints a message and, if the server reports it, the number of revoked tokens.
 func (s *session) printRevoked(a *client.Response, format string, args ...any) error {
 	if a.Revoked != "" {
 		format += "\nTokens revoked: %s, and all below them"
@@ -120,13 +120,14 @@ func (s *session) printRevoked(a *client.Response, format string, args ...any) e
 	return s.printLine(format, args...)
 }
 
-// isNotFound reports whether the API said that there is nothing: an empty 404.
+// isNotFound reports whether err is a 404 response without error messages.
 func isNotFound(err error) bool {
 	var api *client.APIError
 	return errors.As(err, &api) && api.Status == http.StatusNotFound && len(api.Messages) == 0
 }
 
-// replaceNotFound says so plainly.
+// replaceNotFound replaces a not-found error with the given message and returns other errors
+// unchanged.
 func replaceNotFound(err error, format string, args ...any) error {
 	if isNotFound(err) {
 		return process.Exit(2, fmt.Errorf(format, args...))
@@ -134,10 +135,10 @@ func replaceNotFound(err error, format string, args ...any) error {
 	return err
 }
 
-// column is one of a table of objects: its head, and the key of its cells.
+// column is a table column: its heading and the JSON key of its values.
 type column struct{ head, key string }
 
-// printColumns prints a list of objects.
+// printColumns prints a list of JSON objects as a table.
 func (s *session) printColumns(list any, cs []column) error {
 	heads := make([]string, len(cs))
 	for i, c := range cs {

@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// newStatus exits as the reference's does: 0 in a cluster, 2 before that, 1 on errors.
+// newStatus uses Vault's exit codes: 0 for a cluster member, 2 before init or join, 1 on errors.
 func newStatus(env *process.Env) *cobra.Command {
 	var health bool
 	c := clientCommand(env, "status", "Show the node and its cluster", cobra.NoArgs, func(s *session, _ []string) error {
@@ -37,8 +37,8 @@ func newStatus(env *process.Env) *cobra.Command {
 	return c
 }
 
-// checkHealth judges a status: a node that waits for init or join does what it should, one that was
-// taken out of its cluster or knows no leader cannot serve.
+// checkHealth fails for a node that was removed from its cluster or knows no leader. A node that
+// waits for init or join is healthy.
 func checkHealth(status map[string]any) error {
 	removed, _ := status["removed_from_cluster"].(bool)
 	sealed, _ := status["sealed"].(bool)

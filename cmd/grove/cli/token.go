@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// tokenArg is the token or accessor that a command is given, "" for none.
+// tokenArg returns the token or accessor argument, or "" if there is none.
 func tokenArg(args []string) string {
 	if len(args) == 0 {
 		return ""
@@ -96,7 +96,7 @@ func newTokenRevoke(env *process.Env) *cobra.Command {
 	return c
 }
 
-// request is the path and the body that the flags mean.
+// request returns the API path and body for the flags and arguments.
 func (f *revokeFlags) request(args []string) (string, map[string]any, error) {
 	id := tokenArg(args)
 	switch {
@@ -154,8 +154,8 @@ func newTokenCapabilities(env *process.Env) *cobra.Command {
 	return c
 }
 
-// createFlags are the flags of `grove token create`. texts and numbers are those that go
-// into the body as they are, by the name of the field.
+// createFlags are the flags of `grove token create`. texts maps request fields to string flags that
+// are sent unchanged.
 type createFlags struct {
 	texts              map[string]*string
 	role               string

@@ -18,23 +18,24 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// treeStats is what sys/grove/forest says.
+// treeStats is the response of sys/grove/forest. It lists the largest branches instead of the top
+// levels, because operators look for jobs that leak tokens and for the reach of a revocation.
 type treeStats struct {
 	Tokens   int64
 	Trees    int64
 	Branches []*branch // a parent comes before its children
 }
 
-// branch is a token with what hangs from it.
+// branch is a token and its descendants.
 type branch struct {
 	Accessor    string
 	Children    int64
 	DisplayName string     `json:"display_name"`
 	ExpireTime  *time.Time `json:"expire_time"`
-	Parent      string     // the accessor, if that is shown, too
+	Parent      string     // the parent's accessor; "" if the parent is not listed
 	Path        string
 	Tokens      int64
-	subBranches []*branch // that are shown
+	subBranches []*branch // listed children
 }
 
 // treeFlags are the flags of `grove token tree`.
@@ -54,8 +55,8 @@ func newTokenTree(env *process.Env) *cobra.Command {
 	return c
 }
 
-// accessorOf returns the accessor of a token that was given in place of one: a token must not stand
-// in a URL, which proxies log.
+// accessorOf returns arg, or its accessor if arg is a token. Proxies log URLs, so a token must not
+// appear in one.
 func (s *session) accessorOf(arg string) (string, error) {
 	if !strings.HasPrefix(arg, "hv") && !strings.HasPrefix(arg, "s.") {
 		return arg, nil
@@ -116,7 +117,7 @@ func (f *treeFlags) query(s *session, args []string) (url.Values, error) {
 	return query, nil
 }
 
-// parseTreeStats reads an answer and hangs the branches from each other.
+// parseTreeStats decodes a response and links each branch to its parent.
 func parseTreeStats(a *client.Response) (*treeStats, error) {
 	var body struct{ Data treeStats }
 	if err := json.Unmarshal(a.Body, &body); err != nil {
@@ -146,14 +147,15 @@ func (v *treeStats) title() string {
 	return pluralize(v.Tokens, "token") + " in " + pluralize(v.Trees, "tree")
 }
 
-// text draws the forest with lines.
+// text renders the branches as a text tree.
 func (v *treeStats) text() string {
 	root := treeprint.NewWithRoot(v.title())
 	addBranches(root, v.roots(), v.Trees, v.Tokens)
 	return root.String()
 }
 
-// addBranches adds branches, and how many of all there are not among them.
+// addBranches adds bs to t recursively and summarizes their unlisted siblings. all and tokens are
+// the total numbers of branches and tokens below t.
 func addBranches(t treeprint.Tree, bs []*branch, all, tokens int64) {
 	for _, b := range bs {
 		addBranches(t.AddBranch(b.String()), b.subBranches, b.Children, b.Tokens-1)

@@ -12,26 +12,27 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/drawing"
 )
 
-// The picture is an icicle plot (Kruskal and Landwehr, 1983): a token is a box as wide as its tree
-// has tokens, below that of its parent.
+// The picture is an icicle plot (Kruskal and Landwehr, 1983). Each token is a box below its
+// parent's, with a width proportional to the size of its subtree.
 const (
 	plotWidth  = 30 * vg.Centimeter
-	plotLevel  = 18 // points
+	plotLevel  = 18 // height of a level in points
 	plotLevels = 100
 	plotMargin = 8
 )
 
-// palette are the light ones of ColorBrewer's "Paired" and "Set3", on which black text can be read.
+// palette has the light colors of ColorBrewer's "Paired" and "Set3", which keep black text
+// readable.
 var palette = []color.Color{
 	color.RGBA{0xa6, 0xce, 0xe3, 0xff}, color.RGBA{0xb2, 0xdf, 0x8a, 0xff}, color.RGBA{0xfd, 0xbf, 0x6f, 0xff}, color.RGBA{0xca, 0xb2, 0xd6, 0xff},
 	color.RGBA{0xfb, 0x9a, 0x99, 0xff}, color.RGBA{0x8d, 0xd3, 0xc7, 0xff}, color.RGBA{0xff, 0xff, 0xb3, 0xff}, color.RGBA{0xd9, 0xd9, 0xd9, 0xff},
 }
 
-// treePlot is a picture while it is drawn.
+// treePlot is the drawing state of the plot.
 type treePlot struct {
 	draw.Canvas
 	label  draw.TextStyle
-	mounts []string // that have issued what was drawn; each has the color of its place
+	mounts []string // mounts drawn so far; the index selects the color
 }
 
 // draw saves the picture of the forest.
@@ -59,7 +60,7 @@ func depth(bs []*branch) int {
 	return most
 }
 
-// boxes draws branches side by side from left on, below top; unit is the width of one token.
+// boxes draws branches side by side, starting at (left, top). unit is the width of one token.
 func (p *treePlot) boxes(bs []*branch, left, top, unit vg.Length, levels int) {
 	if levels == 0 {
 		return
@@ -75,7 +76,7 @@ func (p *treePlot) boxes(bs []*branch, left, top, unit vg.Length, levels int) {
 func (p *treePlot) box(b *branch, left, right, bottom vg.Length) {
 	corners := []vg.Point{{X: left, Y: bottom}, {X: right, Y: bottom}, {X: right, Y: bottom + plotLevel}, {X: left, Y: bottom + plotLevel}, {X: left, Y: bottom}}
 	p.FillPolygon(p.color(b.Path), corners)
-	if right-left > 1 { // an edge would hide what is narrower
+	if right-left > 1 { // a border would cover a narrower box
 		p.StrokeLines(draw.LineStyle{Color: color.White, Width: vg.Points(0.5)}, corners)
 	}
 	for _, text := range []string{b.DisplayName + ": " + pluralize(b.Tokens, "token"), b.DisplayName} {
@@ -86,7 +87,7 @@ func (p *treePlot) box(b *branch, left, right, bottom vg.Length) {
 	}
 }
 
-// color is the same for all that one mount has issued.
+// color returns the color of the mount that path belongs to.
 func (p *treePlot) color(path string) color.Color {
 	parts := strings.SplitN(path, "/", 3)
 	mount := strings.Join(parts[:min(2, len(parts))], "/")
@@ -98,7 +99,7 @@ func (p *treePlot) color(path string) color.Color {
 	return palette[i%len(palette)]
 }
 
-// legend says which mount has which color, from left on.
+// legend draws each mount's color and name, starting at left.
 func (p *treePlot) legend(left, bottom vg.Length) {
 	for i, mount := range p.mounts {
 		p.FillPolygon(palette[i%len(palette)], []vg.Point{{X: left, Y: bottom + 4}, {X: left + 9, Y: bottom + 4}, {X: left + 9, Y: bottom + 13}, {X: left, Y: bottom + 13}})

@@ -47,7 +47,7 @@ func TestTokenTree(t *testing.T) {
 	}
 }
 
-// TestEmptyForest: nothing is left to be drawn.
+// TestEmptyForest prints and plots a response without tokens.
 func TestEmptyForest(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{"data":{"tokens":0,"trees":0,"branches":[]}}`))
@@ -60,7 +60,7 @@ func TestEmptyForest(t *testing.T) {
 	}
 }
 
-// TestTreeOfAToken: proxies log URLs, so that a token must not stand in one.
+// TestTreeOfAToken checks that a token never appears in a URL, which proxies log.
 func TestTreeOfAToken(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, func(n int, w http.ResponseWriter) {

@@ -11,7 +11,7 @@ import (
 
 func newUnwrap(env *process.Env) *cobra.Command {
 	return clientCommand(env, "unwrap [TOKEN | -]", "Take the answer that a wrapping token stands for, which works once", cobra.MaximumNArgs(1), func(s *session, args []string) error {
-		s.client.WrapTTL = "" // a variable that has every answer wrapped is not meant for this one
+		s.client.WrapTTL = "" // VAULT_WRAP_TTL must not wrap the response again
 		var body map[string]any
 		if len(args) > 0 {
 			t, err := s.expand(args[0])

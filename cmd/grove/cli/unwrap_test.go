@@ -11,7 +11,7 @@ import (
 
 const wrappedResponse = `{"request_id":"","data":null,"auth":null,"wrap_info":{"token":"hvs.w","accessor":"acc","ttl":300,"creation_time":"2026-12-17T06:25:10.5Z","creation_path":"auth/token/create","wrapped_accessor":"child"}}`
 
-// wrapper answers everything wrapped, and notes for how long it was asked to.
+// wrapper is a fake server that wraps responses on request and records the TTLs.
 type wrapper struct {
 	*httptest.Server
 	mu    sync.Mutex
@@ -35,8 +35,7 @@ func newWrapper(t *testing.T) *wrapper {
 	return w
 }
 
-// TestWrapTTL: every command asks for a wrapped answer where it is told to, prints what comes back,
-// and does nothing else.
+// TestWrapTTL checks that commands request wrapping, print the wrapping token and then stop.
 func TestWrapTTL(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ args, env, want, out string }{

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Limits of a client. It tries again when the server says 503: nothing happened then.
+// Limits of a client. Only status 503 is retried: it guarantees that the request had no effect.
 const (
 	DefaultTimeout   = 60 * time.Second
 	DefaultRetries   = 3
@@ -25,15 +25,15 @@ const (
 	MaxResponseBytes = 512 << 20
 )
 
-// Client talks to one server.
+// Client sends API requests to one server.
 type Client struct {
 	Addr, Token    string
 	http           *http.Client
 	idempotencyKey string // sent as Idempotency-Key with every write; "": none
-	WrapTTL        string // for how long answers are to be wrapped; "": they are not
+	WrapTTL        string // TTL for response wrapping; "": no wrapping
 	header         http.Header
-	noRedirects    bool // follow no redirect
-	maxAttempts    int  // at most, of what gets a 503; 0: as many as usual
+	noRedirects    bool
+	maxAttempts    int // 0: DefaultRetries+1
 }
 
 // New returns a client with default settings for the server at the URL addr.
@@ -48,13 +48,13 @@ func newHTTPClient(t *tls.Config) *http.Client {
 	return &http.Client{
 		Timeout:   DefaultTimeout,
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: t, ExpectContinueTimeout: time.Second},
-		// send does that
+		// Client.send follows redirects itself.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-// Call sends one request below /v1/, again for a while when the server is unavailable
-// and says that nothing happened. An error answer is an *apiError inside an *exitError of 2.
+// Call sends a JSON request to a path below /v1/ and retries on status 503. For an error response,
+// the returned error wraps an *APIError.
 func (c *Client) Call(ctx context.Context, method, path string, query url.Values, body any) (*Response, error) {
 	var payload []byte
 	if body != nil {
@@ -86,7 +86,7 @@ func (c *Client) url(below string, query url.Values) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("address %q: %w", c.Addr, err)
 	}
-	u.Path = path.Join("/", u.Path, "v1", below) // the server has no path that is not clean
+	u.Path = path.Join("/", u.Path, "v1", below) // the server routes clean paths only
 	u.RawQuery = query.Encode()
 	return u.String(), nil
 }
@@ -113,23 +113,23 @@ func (c *Client) callOnce(ctx context.Context, method, target string, payload []
 	return readResponse(resp, method, target)
 }
 
-// explainConnectionError adds what to do to the errors that newcomers meet.
+// explainConnectionError wraps a connection error, with a hint if the server does not use TLS.
 func explainConnectionError(err error) error {
 	var record tls.RecordHeaderError
 	switch {
-	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"): // no type for that
+	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return fmt.Errorf("cannot reach the server: %w\n\nIt speaks plain HTTP: use -address=http://… or VAULT_ADDR=http://…", err)
 	}
 	return fmt.Errorf("cannot reach the server: %w", err)
 }
 
-// wrapPath wraps what it is sent, and does nothing else: who writes there means it.
+// Wrapping is the only purpose of wrapPath, so writes to it get a default TTL.
 const (
 	wrapPath       = "sys/wrapping/wrap"
 	defaultWrapTTL = "5m"
 )
 
-// wrapTTLFor is the wrapping TTL that a request asks for, "" for none.
+// wrapTTLFor returns the wrapping TTL of a request, or "" for no wrapping.
 func (c *Client) wrapTTLFor(method, path string) string {
 	if c.WrapTTL == "" && strings.Trim(path, "/") == wrapPath && (method == "PUT" || method == "POST") {
 		return defaultWrapTTL

@@ -21,10 +21,10 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
-// DefaultAddress is where a client looks when nothing else is said, as the reference's.
+// DefaultAddress is the default server address, the same as Vault's.
 const DefaultAddress = "https://127.0.0.1:8200"
 
-// ConnectionFlags say where the server is, and how to trust it.
+// ConnectionFlags are the flags for the server's address and for TLS.
 type ConnectionFlags struct {
 	Address, agent        string
 	caCert, caPath        string
@@ -44,8 +44,8 @@ func (f *ConnectionFlags) Register(c *cobra.Command) {
 	fl.BoolVar(&f.skipVerify, "tls-skip-verify", false, "do not verify the server's certificate; also VAULT_SKIP_VERIFY")
 }
 
-// setAddress tells the client where the server is, and through what it gets there. An agent goes
-// before the server, and what is on the command line before the environment.
+// setAddress sets the client's server address and proxy. Flags override environment variables;
+// within each group, an agent address overrides a server address.
 func (f *ConnectionFlags) setAddress(env *process.Env, c *Client) error {
 	c.Addr = cmp.Or(f.agent, f.Address, env.Setting("", "AGENT_ADDR"), env.Setting("", "ADDR"), DefaultAddress)
 	transport := c.http.Transport.(*http.Transport)
@@ -85,7 +85,7 @@ func (f *ConnectionFlags) TLSConfig(env *process.Env) (*tls.Config, error) {
 	return t, nil
 }
 
-// rootCAs are those to trust; nil: those of the system.
+// rootCAs returns the CAs to trust, or nil for the system's.
 func (f *ConnectionFlags) rootCAs(env *process.Env) (*x509.CertPool, error) {
 	dir, text := env.Setting(f.caPath, "CAPATH"), env.Setting("", "CACERT_BYTES")
 	if file := env.Setting(f.caCert, "CACERT"); file != "" {
@@ -118,7 +118,7 @@ func (f *ConnectionFlags) rootCAs(env *process.Env) (*x509.CertPool, error) {
 	return pool, err
 }
 
-// certificates are what the client shows of itself: one or none.
+// certificates returns the client certificate, if one is configured.
 func (f *ConnectionFlags) certificates(env *process.Env) ([]tls.Certificate, error) {
 	cert, key := env.Setting(f.cert, "CLIENT_CERT"), env.Setting(f.key, "CLIENT_KEY")
 	load := textfile.ReadKeyPair

@@ -12,14 +12,13 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// ErrPrinted ends a command whose request was printed. That is a success.
+// ErrPrinted ends a command successfully after -output-curl-string has printed its request.
 var ErrPrinted = errors.New("the request was printed")
 
-// curlPrinter prints a request as a command for a shell, and does not send it. The token stays out
-// of it.
+// curlPrinter prints a request as a curl command instead of sending it. It omits the token.
 type curlPrinter struct {
 	out     io.Writer
-	options []string // for the connection
+	options []string // curl's TLS options
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -48,10 +47,10 @@ func (p *curlPrinter) RoundTrip(rq *http.Request) (*http.Response, error) {
 	return nil, ErrPrinted
 }
 
-// shellQuote quotes a text.
+// shellQuote quotes text for a POSIX shell.
 func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
-// curlOptions are what curl needs for the same connection.
+// curlOptions translates the TLS settings into curl options.
 func (f *ConnectionFlags) curlOptions(env *process.Env) (options []string) {
 	for _, o := range []struct{ name, value string }{
 		{"--cacert", env.Setting(f.caCert, "CACERT")}, {"--capath", env.Setting(f.caPath, "CAPATH")},

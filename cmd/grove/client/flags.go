@@ -12,15 +12,15 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// Flags are what every client command takes.
+// Flags are the request flags that all client commands share.
 type Flags struct {
 	connection     ConnectionFlags
 	idempotencyKey string
 	wrapTTL        string
 	namespace      string
 	headers        []string
-	noRedirects    bool // follow no redirect
-	curl           bool // print the request
+	noRedirects    bool
+	curl           bool // -output-curl-string
 }
 
 // Register adds the flags to a command.
@@ -36,8 +36,8 @@ func (f *Flags) Register(c *cobra.Command) {
 	f.registerCompatibility(c)
 }
 
-// registerCompatibility adds what scripts for the reference may have, and what has no effect here. Help
-// does not show it.
+// registerCompatibility adds hidden flags of Vault's CLI that have no effect, so that existing
+// scripts keep working.
 func (f *Flags) registerCompatibility(c *cobra.Command) {
 	fl := c.Flags()
 	const use = "accepted for scripts"
@@ -51,7 +51,7 @@ func (f *Flags) registerCompatibility(c *cobra.Command) {
 	}
 }
 
-// NewClient makes the client that flags and environment ask for.
+// NewClient builds a client from the flags and the environment.
 func (f *Flags) NewClient(env *process.Env) (*Client, error) {
 	name := env.Setting(f.namespace, "NAMESPACE")
 	if ns := strings.Trim(strings.TrimSpace(name), "/"); ns != "" && ns != "root" {
@@ -77,7 +77,7 @@ func (f *Flags) NewClient(env *process.Env) (*Client, error) {
 	return c, err
 }
 
-// setHeaders gives the client the headers of the command line.
+// setHeaders applies the -header flags.
 func (f *Flags) setHeaders(_ *process.Env, c *Client) error {
 	c.header = http.Header{}
 	for _, h := range f.headers {
@@ -90,7 +90,7 @@ func (f *Flags) setHeaders(_ *process.Env, c *Client) error {
 	return nil
 }
 
-// setTimeoutAndRetries tells the client how long to wait and how often to try.
+// setTimeoutAndRetries applies VAULT_CLIENT_TIMEOUT and VAULT_MAX_RETRIES.
 func setTimeoutAndRetries(env *process.Env, c *Client) error {
 	if text := env.Setting("", "CLIENT_TIMEOUT"); text != "" {
 		d, err := process.ParseDuration(text)

@@ -9,8 +9,8 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// send sends a request, and once more where it is redirected to, whole: net/http would make a read
-// of a write, which succeeds without having done anything.
+// send sends a request and follows at most one redirect, with the same method and body. net/http
+// would turn a redirected write into a GET, which succeeds without writing.
 func (c *Client) send(h *http.Client, rq *http.Request) (*http.Response, error) {
 	maps.Copy(rq.Header, c.header)
 	for first := true; ; first = false {
@@ -31,7 +31,7 @@ func (c *Client) send(h *http.Client, rq *http.Request) (*http.Response, error) 
 	}
 }
 
-// redirectedRequest is the request for the place that an answer names.
+// redirectedRequest returns a copy of rq for the location in rs, if the redirect is allowed.
 func (c *Client) redirectedRequest(rq *http.Request, rs *http.Response) (*http.Request, error) {
 	to, err := rs.Location()
 	known := slices.Contains([]int{http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect}, rs.StatusCode)

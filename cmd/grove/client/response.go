@@ -13,18 +13,18 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// Response is a response of the server.
+// Response is an API response that has been read completely.
 type Response struct {
 	status     int
-	Fields     map[string]any // numbers are json.Number
+	Fields     map[string]any // decoded Body; numbers are json.Number
 	Body       []byte
-	retryAfter time.Duration // before the next try, for a 503
-	// Revoked is how many tokens a revocation met, without those below them; "": none, or the
-	// server does not say.
+	retryAfter time.Duration // delay before retrying a 503
+	// Revoked is the number of tokens that the request revoked directly, excluding descendants. It
+	// is "" if the server reports none.
 	Revoked string
 }
 
-// APIError is an error answer, shown as the reference's CLI shows it.
+// APIError is an error response. Its message has the format of Vault's CLI.
 type APIError struct {
 	method, url string
 	Status      int
@@ -41,7 +41,7 @@ func (e *APIError) Error() string {
 	return b.String()
 }
 
-// decode reports whether the body is empty or a JSON object.
+// decode fills Fields and reports whether the body is empty or a JSON object.
 func (a *Response) decode() bool {
 	d := json.NewDecoder(bytes.NewReader(a.Body))
 	d.UseNumber()
@@ -60,13 +60,13 @@ func (a *Response) apiError(method, target string) *APIError {
 	return e
 }
 
-// IsEmpty reports whether the answer says nothing besides that the request was done, and warnings.
+// IsEmpty reports whether the response has no content other than warnings.
 func (a *Response) IsEmpty() bool {
 	_, enveloped := a.Fields["request_id"]
 	return len(a.Fields) == 0 || enveloped && a.Fields["data"] == nil && a.Fields["auth"] == nil && a.Fields["wrap_info"] == nil
 }
 
-// Data is what most answers hold their content in.
+// Data returns the object "data", or nil.
 func (a *Response) Data() map[string]any {
 	data, _ := a.Fields["data"].(map[string]any)
 	return data
@@ -80,7 +80,7 @@ func retryAfter(h http.Header) time.Duration {
 	return min(time.Duration(n)*time.Second, maxRetryAfter)
 }
 
-// WrapInfo is what an answer says of its wrapping token, nil if it is not wrapped.
+// WrapInfo returns the object "wrap_info", or nil if the response is not wrapped.
 func (a *Response) WrapInfo() map[string]any {
 	info, _ := a.Fields["wrap_info"].(map[string]any)
 	return info

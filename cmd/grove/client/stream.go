@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// transfer sends one request whose body or answer is a file. It takes as long as it takes. An error
-// answer is an *apiError inside an *exitError of 2, as from call.
+// Stream sends a request that uploads or downloads a file, without a timeout or retries. body, if
+// not nil, opens the upload. The caller closes the response's body. Errors are those of Call.
 func (c *Client) Stream(ctx context.Context, method, path string, body func() (io.ReadCloser, error), size int64) (*http.Response, error) {
 	target, err := c.url(path, nil)
 	if err != nil {
@@ -29,7 +29,7 @@ func (c *Client) Stream(ctx context.Context, method, path string, body func() (i
 			return nil, err
 		}
 		req.GetBody, req.ContentLength = body, size
-		req.Header.Set("Expect", "100-continue") // who may not is told before the file is sent
+		req.Header.Set("Expect", "100-continue") // a refusal then arrives before the upload
 		req.Header.Set("Content-Type", "application/octet-stream")
 	}
 	noTimeout := *c.http
@@ -54,7 +54,7 @@ func (c *Client) Upload(ctx context.Context, path string, body func() (io.ReadCl
 	return readResponse(resp, http.MethodPost, resp.Request.URL.String())
 }
 
-// post is answered with a page, not with JSON.
+// PostForm forwards the form of an OIDC provider and discards the response, an HTML page.
 func (c *Client) PostForm(ctx context.Context, path string, form url.Values) error {
 	target, err := c.url(path, nil)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
-// TokenFile is where `login` leaves the token for later commands: it is the reference's, so that
-// both command lines go on with what the other has. It is "" when there is no home.
+// TokenFile returns the file in which `grove login` stores the token, or "" if there is no home
+// directory. Vault's CLI uses the same file, so both programs share a login.
 func TokenFile(env *process.Env) string {
 	if file := env.Setting("", "TOKEN_PATH"); file != "" {
 		return file
@@ -39,13 +39,13 @@ func FindToken(env *process.Env) (string, error) {
 	return strings.TrimSpace(text), nil
 }
 
-// StoreToken writes the token file, for its owner only.
+// StoreToken replaces the token file with one that only its owner can read.
 func StoreToken(env *process.Env, t string) error {
 	file := TokenFile(env)
 	if file == "" {
 		return errors.New("HOME is not set: nowhere to keep the token (use -no-store)")
 	}
-	// mode 0600, whatever the old file has
+	// A new file has mode 0600 regardless of the old file's mode.
 	tmp, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".*")
 	if err != nil {
 		return fmt.Errorf("keeping the token: %w", err)

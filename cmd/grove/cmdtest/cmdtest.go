@@ -26,11 +26,10 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// Timeout is how long a test waits for something that must happen. Only a test that fails waits so
-// long.
+// Timeout limits the wait for an expected event. Only a failing test waits this long.
 const Timeout = 3 * time.Minute
 
-// Buffer is written by a server while a test reads it.
+// Buffer collects a server's output and is safe for concurrent use.
 type Buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -50,7 +49,7 @@ func (l *Buffer) String() string {
 	return l.b.String()
 }
 
-// Env is an environment with the given variables.
+// Env returns an environment that has the given variables and discards all output.
 func Env(vars map[string]string) *process.Env {
 	return &process.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Getenv: func(k string) string { return vars[k] }}
 }
@@ -130,7 +129,7 @@ func ReadResponse(t *testing.T, r *bufio.Reader) (*http.Response, string) {
 	return resp, string(b)
 }
 
-// Encodings returns a text as editors save it.
+// Encodings returns text in the encodings and line endings that editors use, by name.
 func Encodings(t *testing.T, text string) map[string]string {
 	t.Helper()
 	out := map[string]string{"UTF-8": text, "UTF-8 with a mark": "\ufeff" + text, "Windows' line ends": strings.ReplaceAll(text, "\n", "\r\n")}

@@ -20,14 +20,13 @@ type File struct {
 	canvas func(w, h vg.Length) canvas
 }
 
-// canvas is what a drawing is made on.
+// canvas is a drawing surface that can encode itself.
 type canvas interface {
 	vg.CanvasSizer
 	io.WriterTo
 }
 
-// New returns the picture of a file whose name ends with .svg or .png. The file is not touched
-// before Save.
+// New checks that the name ends with .svg or .png. The file is not created before Save.
 func New(file string) (*File, error) {
 	f := &File{name: file}
 	switch strings.ToLower(filepath.Ext(file)) {
@@ -41,7 +40,7 @@ func New(file string) (*File, error) {
 	return f, nil
 }
 
-// Save has a picture of that size drawn, and writes it.
+// Save calls paint with a canvas of the given size and writes the file.
 func (f *File) Save(w, h vg.Length, paint func(draw.Canvas) error) error {
 	img := f.canvas(w, h)
 	if err := paint(draw.New(img)); err != nil {

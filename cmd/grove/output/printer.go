@@ -16,12 +16,12 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// Printer shows answers in the chosen format.
+// Printer prints responses in the selected format.
 type Printer struct {
 	out, err io.Writer
 	format   string // table, json or yaml
-	Field    string // only this one
-	terminal bool   // out is one
+	Field    string // if set, only this field is printed
+	terminal bool   // out is a terminal
 }
 
 // NewPrinter returns a printer for the values of the flags -format and -field.
@@ -46,7 +46,7 @@ func (p *Printer) IsTable() bool { return p.format == "table" }
 // and no single field is selected.
 func (p *Printer) ForHumans() bool { return p.IsTable() && p.Field == "" }
 
-// Response prints an answer: whole in JSON and YAML, its content as a table.
+// Response prints a complete response as JSON or YAML, or its content as a table.
 func (p *Printer) Response(a *client.Response) error {
 	switch {
 	case p.Field != "":
@@ -59,7 +59,7 @@ func (p *Printer) Response(a *client.Response) error {
 	return p.rows(responseRows(a))
 }
 
-// Object prints what the client put together itself.
+// Object prints whole as JSON or YAML, or rows as a table.
 func (p *Printer) Object(whole map[string]any, rows []Row) error {
 	if p.Field != "" {
 		return p.FieldValue(whole[p.Field])
@@ -82,7 +82,7 @@ func (p *Printer) rows(rows []Row) error {
 	return WriteTable(p.out, []string{"Key", "Value"}, cells)
 }
 
-// List prints texts, below a head unless that is empty.
+// List prints a list of strings. A table with a heading is sorted.
 func (p *Printer) List(keys any, head string) error {
 	if p.format != "table" {
 		return p.Encode(keys)
@@ -104,7 +104,8 @@ func (p *Printer) List(keys any, head string) error {
 	return nil
 }
 
-// Warnings says what the server warned of; JSON and YAML have that in the answer.
+// Warnings prints a response's warnings to standard error. JSON and YAML output already include
+// them.
 func (p *Printer) Warnings(raw map[string]any) error {
 	ws, _ := raw["warnings"].([]any)
 	if len(ws) == 0 || !p.ForHumans() {
@@ -118,7 +119,8 @@ func (p *Printer) Warnings(raw map[string]any) error {
 	return err
 }
 
-// FieldValue prints one field bare: a script gets the value and not even a line end.
+// FieldValue prints the value of the selected field. It adds a newline only on a terminal, so
+// scripts get the exact value.
 func (p *Printer) FieldValue(v any) error {
 	if v == nil {
 		return fmt.Errorf("field %q is not in the answer", p.Field)
@@ -134,7 +136,7 @@ func (p *Printer) FieldValue(v any) error {
 	return err
 }
 
-// IndentedJSON prints JSON in the order of the server.
+// IndentedJSON prints a JSON body and preserves its key order.
 func (p *Printer) IndentedJSON(body []byte) error {
 	if len(bytes.TrimSpace(body)) == 0 {
 		return nil
@@ -161,7 +163,7 @@ func (p *Printer) Encode(v any) error {
 	return e.Encode(v)
 }
 
-// convertNumbers turns JSON numbers into what YAML prints as numbers.
+// convertNumbers replaces json.Number values, which YAML would print as strings.
 func convertNumbers(v any) any {
 	switch v := v.(type) {
 	case json.Number:

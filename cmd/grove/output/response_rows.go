@@ -9,8 +9,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 )
 
-// responseRows are what the reference's CLI shows of an answer: the lease, then the token that
-// was issued, then the data.
+// responseRows returns the rows of a response in the order of Vault's CLI: lease, token, data.
 func responseRows(a *client.Response) []Row {
 	if info := a.WrapInfo(); info != nil {
 		return wrapRows(info)
@@ -33,7 +32,8 @@ func responseRows(a *client.Response) []Row {
 	return rows
 }
 
-// bareFields is the content of an answer that has no envelope, as those of sys/health.
+// bareFields returns raw if the response has no standard envelope, like sys/health, and otherwise
+// nil.
 func bareFields(raw map[string]any) map[string]any {
 	for _, k := range []string{"request_id", "lease_id", "data"} {
 		if _, enveloped := raw[k]; enveloped {
@@ -55,7 +55,7 @@ func leaseRows(raw map[string]any) []Row {
 }
 
 func authRows(auth map[string]any) []Row {
-	var life any = "∞" // a root token's
+	var life any = "∞" // a root token does not expire
 	if n, ok := auth["lease_duration"].(json.Number); ok && n != "0" {
 		life = formatSeconds(n)
 	}
@@ -70,13 +70,13 @@ func authRows(auth map[string]any) []Row {
 	return rows
 }
 
-// authFields are the names that -field has for what an answer says of a new token.
+// authFields maps -field names to keys of the response's "auth" object.
 var authFields = map[string]string{
 	"token": "client_token", "token_accessor": "accessor", "token_duration": "lease_duration", "token_renewable": "renewable",
 	"token_policies": "token_policies", "identity_policies": "identity_policies", "policies": "policies",
 }
 
-// fieldOf finds what -field asks for; nil if it is not there. Durations stay numbers.
+// fieldOf returns the value that -field selects, or nil. Durations remain numbers of seconds.
 func fieldOf(a *client.Response, name string) any {
 	if info, key := a.WrapInfo(), wrapFields[name]; info != nil && key != "" {
 		return info[key]
@@ -101,7 +101,7 @@ func fieldOf(a *client.Response, name string) any {
 	return nil
 }
 
-// wrapFields are the names under which -field finds what is in wrap_info.
+// wrapFields maps -field names to keys of the response's "wrap_info" object.
 var wrapFields = map[string]string{
 	"wrapping_token": "token", "wrapping_accessor": "accessor", "wrapping_token_ttl": "ttl", "wrapping_token_creation_time": "creation_time",
 	"wrapping_token_creation_path": "creation_path", "wrapped_accessor": "wrapped_accessor",
@@ -119,7 +119,7 @@ func wrapRows(info map[string]any) []Row {
 	return rows
 }
 
-// creationTime shows a time as the reference's CLI does here.
+// creationTime formats a wrapping token's creation time like Vault's CLI.
 func creationTime(v any) any {
 	text, _ := v.(string)
 	t, err := time.Parse(time.RFC3339Nano, text)

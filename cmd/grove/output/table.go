@@ -18,8 +18,8 @@ type Row struct {
 	Value any
 }
 
-// WriteTable writes columns with underlined heads, as the reference's CLI does: an empty
-// cell is "n/a", and no line ends with blanks.
+// WriteTable writes a table like Vault's CLI: headings are underlined, empty cells read "n/a", and
+// lines have no trailing spaces.
 func WriteTable(w io.Writer, heads []string, rows [][]string) error {
 	under := make([]string, len(heads))
 	widths := make([]int, len(heads))
@@ -50,8 +50,8 @@ func WriteTable(w io.Writer, heads []string, rows [][]string) error {
 	return nil
 }
 
-// EscapeControls returns a text without what would control a terminal: names and metadata come from other
-// people.
+// EscapeControls escapes characters that could control a terminal. Names and metadata are untrusted
+// input from other users.
 func EscapeControls(text string) string {
 	var b strings.Builder
 	for _, r := range text {
@@ -65,7 +65,7 @@ func EscapeControls(text string) string {
 	return b.String()
 }
 
-// Text writes a value for a table cell, as Go's %v does for what the reference decodes into.
+// Text formats a decoded JSON value like Vault's CLI, which uses %v.
 func Text(v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -87,7 +87,7 @@ func Text(v any) string {
 	return fmt.Sprint(v)
 }
 
-// quotedList is plain, but with the texts of a list in quotes.
+// quotedList formats a list with each element quoted.
 func quotedList(v any) string {
 	list, _ := v.([]any)
 	parts := make([]string, len(list))
@@ -97,7 +97,7 @@ func quotedList(v any) string {
 	return "[" + strings.Join(parts, " ") + "]"
 }
 
-// formatSeconds writes a number of seconds as a duration without zero parts: 1h, 1h1s.
+// formatSeconds formats a number of seconds as a duration without zero units: 1h, 1h1s.
 func formatSeconds(v any) any {
 	n, ok := v.(json.Number)
 	if !ok {

@@ -13,27 +13,25 @@ import (
 	"time"
 )
 
-// Env is what a run takes from its process.
+// Env gives a command access to its process.
 type Env struct {
 	Version          string // release of this binary
 	Stdin            io.Reader
 	Stdout, Stderr   io.Writer
 	Getenv           func(string) string
-	StdoutIsTerminal bool // stdout is one
-	StderrIsTerminal bool // stderr is one
-	// NotifyHangup, if set, starts to catch SIGHUP: a server reads its certificates again then.
+	StdoutIsTerminal bool
+	StderrIsTerminal bool
+	// NotifyHangup, if set, starts catching SIGHUP and returns the channel that receives it.
 	NotifyHangup func() <-chan os.Signal
-	// IgnoreBrokenPipe, if set, lets a server go on when the reader of its standard output or error has
-	// ended.
+	// IgnoreBrokenPipe, if set, keeps a server running after the reader of its output has exited.
 	IgnoreBrokenPipe func()
-	// OnReady, if set, is called with the API addresses once a server serves: for tests.
+	// OnReady, if set, is called when a server is ready. Only tests set it.
 	OnReady func(addrs []string, rootToken string)
-	// DevMultiplier stretches the time-outs of -dev: for tests, which share a machine.
+	// DevMultiplier scales the timeouts of -dev for tests on a busy machine.
 	DevMultiplier float64
 }
 
-// VariablePrefixes are those of variables, the first goes first: Grove's, and those of the reference's two
-// command lines.
+// VariablePrefixes are the prefixes of environment variables, in order of precedence.
 var VariablePrefixes = []string{"GROVE_", "BAO_", "VAULT_"}
 
 // Setting returns flag if it is not empty, and otherwise the variable GROVE_name, BAO_name or
@@ -45,7 +43,7 @@ func (env *Env) Setting(flag, name string) string {
 	return flag
 }
 
-// enabled reports whether the flag is set, or else the variable true.
+// BoolSetting is like Setting for a boolean flag.
 func (env *Env) BoolSetting(flag bool, name string) (bool, error) {
 	text := env.Setting("", name)
 	if flag || text == "" {
@@ -58,7 +56,7 @@ func (env *Env) BoolSetting(flag bool, name string) (bool, error) {
 	return yes, nil
 }
 
-// ParseDuration takes seconds, Go's durations, and days ("30d") as the reference does.
+// ParseDuration parses a setting as Vault does: seconds, a Go duration, or days ("30d").
 func ParseDuration(s string) (time.Duration, error) {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
 		return seconds(n, 1)
@@ -80,7 +78,7 @@ func seconds(n, unit int64) (time.Duration, error) {
 	return time.Duration(n*unit) * time.Second, nil
 }
 
-// ExitError carries the exit code of a command; without err, it has said all it has to say.
+// ExitError carries a command's exit code. If Err is nil, no message is printed.
 type ExitError struct {
 	Code int
 	Err  error
@@ -94,7 +92,7 @@ func (e *ExitError) Error() string {
 	return e.Err.Error()
 }
 
-// Unwrap gives errors.As the error below.
+// Unwrap returns Err.
 func (e *ExitError) Unwrap() error { return e.Err }
 
 // Exit returns an error that ends the command with the given exit code. err may be nil.

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-sockaddr/template"
 )
 
-// resolveTemplates puts addresses of the machine in the place of templates such as {{ GetPrivateIP }}.
+// resolveTemplates expands go-sockaddr templates such as {{ GetPrivateIP }} in place.
 func resolveTemplates(addrs ...*string) error {
 	for _, a := range addrs {
 		if !strings.Contains(*a, "{{") {
@@ -20,7 +20,7 @@ func resolveTemplates(addrs ...*string) error {
 			return fmt.Errorf("address %q: %w", *a, err)
 		}
 		found := strings.Fields(text)
-		if len(found) != 1 || strings.HasPrefix(found[0], ":") { // which would be every address
+		if len(found) != 1 || strings.HasPrefix(found[0], ":") { // ":port" would bind all interfaces
 			return fmt.Errorf("address %q is %q on this machine: want one address", *a, text)
 		}
 		*a = found[0]
@@ -28,7 +28,8 @@ func resolveTemplates(addrs ...*string) error {
 	return nil
 }
 
-// nextPort is where the reference puts the cluster port: after the API's. Port 0 stays.
+// nextPort returns addr with the next port, Vault's default for the cluster address. Port 0 is
+// unchanged.
 func nextPort(addr string) (string, error) {
 	host, p, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -44,8 +45,8 @@ func nextPort(addr string) (string, error) {
 	return net.JoinHostPort(host, strconv.Itoa(n)), nil
 }
 
-// reachableAddress is addr, but with a host that others can dial when it is bound to every address
-// of the machine: prefer, if that is not empty, else an address of the machine.
+// reachableAddress replaces a wildcard host in addr with one that peers can dial: prefer, or an
+// address of this machine if prefer is empty.
 func reachableAddress(addr, prefer string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -60,7 +61,7 @@ func reachableAddress(addr, prefer string) string {
 	return net.JoinHostPort(prefer, port)
 }
 
-// ownAddress is a private address of the machine, else a public one, else loopback.
+// ownAddress returns an IPv4 address of this machine. It prefers private to public to loopback.
 func ownAddress() string {
 	found := "127.0.0.1"
 	addrs, err := net.InterfaceAddrs()

@@ -11,11 +11,11 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// auditSyncInterval is how long a device that another node has enabled may stay closed here while no
-// request asks for it: a request has it opened at once.
+// auditSyncInterval is how often an idle node opens and closes devices to match the replicated
+// table. A request opens a new device immediately.
 const auditSyncInterval = time.Second
 
-// newAuditBroker makes the audit devices of a node, none yet. What they fail at goes to the log.
+// newAuditBroker returns a broker without devices that logs device failures and recoveries.
 func (in *instance) newAuditBroker(stdout io.Writer, p *audit.Permissions) *audit.Broker {
 	return audit.New(audit.Config{Stdout: stdout, Permissions: p, Report: func(path string, err error) {
 		if err != nil {
@@ -26,7 +26,7 @@ func (in *instance) newAuditBroker(stdout io.Writer, p *audit.Permissions) *audi
 	}})
 }
 
-// syncAuditDevices keeps the devices those of the replicated table, until the node stops.
+// syncAuditDevices keeps the open devices in sync with the replicated table until the node stops.
 func (in *instance) syncAuditDevices() {
 	t := time.NewTicker(auditSyncInterval)
 	defer t.Stop()
@@ -40,7 +40,7 @@ func (in *instance) syncAuditDevices() {
 	}
 }
 
-// recordDeaths writes down who has died, until the node stops.
+// recordDeaths writes audit records for revoked and expired tokens until the node stops.
 func (in *instance) recordDeaths() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

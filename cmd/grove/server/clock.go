@@ -10,5 +10,5 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// clock is the wall clock of a node: the machine's, in every build but one for chaos tests.
+// clock returns nil, which selects the system clock. Builds with the tag chaos can shift the clock.
 func clock(*process.Env, hclog.Logger) func() time.Time { return nil }

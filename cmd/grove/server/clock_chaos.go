@@ -15,14 +15,14 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// offsetVariable names a file that holds a duration, as in "-15s": how far the clock of this node
-// is off. No file, or an empty one, is none. Only binaries built with -tags chaos look at it.
+// offsetVariable names a file that holds this node's clock offset, such as "-15s". A missing or
+// empty file means no offset.
 const offsetVariable = "GROVE_TEST_CLOCK_OFFSET_FILE"
 
-// offsetReloadInterval is how long an offset is believed before the file is read again.
+// offsetReloadInterval is how long the offset is cached.
 const offsetReloadInterval = 200 * time.Millisecond
 
-// clock is the wall clock of a node for chaos tests: the machine's, shifted by what the file says.
+// clock returns the system clock shifted by the offset file, or nil if no file is configured.
 func clock(env *process.Env, log hclog.Logger) func() time.Time {
 	file := env.Getenv(offsetVariable)
 	if file == "" {
@@ -32,7 +32,7 @@ func clock(env *process.Env, log hclog.Logger) func() time.Time {
 	return (&shiftedClock{file: file, log: log}).now
 }
 
-// shiftedClock is a clock that jumps.
+// shiftedClock adds the offset in a file to the system time.
 type shiftedClock struct {
 	file string
 	log  hclog.Logger
@@ -42,7 +42,7 @@ type shiftedClock struct {
 	read   time.Time
 }
 
-// now has no monotonic reading, so that differences jump with it, as those of a wall clock do.
+// now strips the monotonic reading, so that time differences include the clock's jumps.
 func (c *shiftedClock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

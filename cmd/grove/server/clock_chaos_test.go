@@ -14,7 +14,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// TestShiftedClock follows the file: absent, right, wrong, absent again.
+// TestShiftedClock checks missing, valid and invalid offset files.
 func TestShiftedClock(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "offset")

@@ -57,7 +57,7 @@ func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
 	}
 	var hangup <-chan os.Signal
 	if env.NotifyHangup != nil {
-		hangup = env.NotifyHangup() // one that came during the start would end the process
+		hangup = env.NotifyHangup() // register now, or a SIGHUP during startup would kill the process
 	}
 	switch {
 	case f.dev && len(f.config) > 0:
@@ -119,17 +119,16 @@ func announceReady(env *process.Env, in *instance, storage *storageBlock) {
 	}
 }
 
-// limitMemory has the garbage collector keep the process below nine tenths of its container's
-// memory limit. GOMEMLIMIT wins.
+// limitMemory sets the Go memory limit to 90 % of the container's limit, unless GOMEMLIMIT is set.
 func limitMemory(log hclog.Logger) {
 	if _, err := memlimit.Set(); err != nil {
 		log.Debug("the garbage collector does not know the container's memory limit", "error", err)
 	}
 }
 
-// startNodeInterruptibly is startNode, which reads the whole state. When ctx ends before, there is no instance
-// and no error: what has been started is left behind with the process, as by a crash, and stopped
-// should the process go on.
+// startNodeInterruptibly runs startNode, which can take long because it loads the whole state. If
+// ctx ends first, it returns (nil, nil) immediately. Exiting then is equivalent to a crash; if the
+// process keeps running, the node is stopped once it has started.
 func startNodeInterruptibly(ctx context.Context, c nodeConfig) (*instance, error) {
 	type start struct {
 		in  *instance
@@ -153,7 +152,8 @@ func startNodeInterruptibly(ctx context.Context, c nodeConfig) (*instance, error
 	}
 }
 
-// reload reads the certificates and the log level again. What is wrong is not taken.
+// reload handles SIGHUP: it reloads certificates and the log level and reopens audit devices. After
+// an error the previous setting stays in effect.
 func (f *serverFlags) reload(env *process.Env, in *instance, log hclog.Logger) {
 	in.reload()
 	c, _, err := loadConfig(f.config, env)
@@ -170,7 +170,7 @@ func (f *serverFlags) reload(env *process.Env, in *instance, log hclog.Logger) {
 	log.Info("log level read again", "level", level)
 }
 
-// writePID writes the process ID, and returns what removes it again.
+// writePID writes the PID file and returns a function that removes it.
 func writePID(file string) (func(), error) {
 	if file == "" {
 		return func() {}, nil
@@ -181,8 +181,8 @@ func writePID(file string) (func(), error) {
 	return func() { os.Remove(file) }, nil
 }
 
-// waitAndStop returns when ctx ends or one of the nodes fails, after all were stopped. onHangup runs at
-// every SIGHUP.
+// waitAndStop waits until ctx ends or a node fails, then stops all nodes. It calls onHangup for
+// each SIGHUP.
 func waitAndStop(ctx context.Context, env *process.Env, hangup <-chan os.Signal, onHangup func(), ins ...*instance) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -208,7 +208,8 @@ func waitAndStop(ctx context.Context, env *process.Env, hangup <-chan os.Signal,
 	}
 }
 
-// stopAll stops the nodes side by side: one that waits for a quorum does not keep the others.
+// stopAll stops the nodes concurrently, so that a node waiting for a quorum does not delay the
+// others.
 func stopAll(ins []*instance) error {
 	errs := make(chan error, len(ins))
 	for _, in := range ins {

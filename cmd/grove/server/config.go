@@ -16,7 +16,7 @@ import (
 	"github.com/tokengrove/grove/httpapi"
 )
 
-// config is what the configuration files say, after the environment had its say.
+// config is the content of the configuration files, with overrides from the environment.
 type config struct {
 	APIAddr, ClusterAddr, ClusterName string
 	LogLevel, LogFormat               string
@@ -28,26 +28,26 @@ type config struct {
 	Limits                            httpapi.Limits
 }
 
-// processOptions is what the files say of the process.
+// processOptions are the options that concern the local process.
 type processOptions struct {
 	PIDFile          string
 	LeaveOnTerminate bool
 	Audit            auditOptions
 }
 
-// auditOptions say what audit devices may do that are enabled through the API.
+// auditOptions restrict audit devices that are enabled through the API.
 type auditOptions struct {
 	Directory   string
 	Raw, Prefix bool
 }
 
-// defaultAuditDirectory is where their files are, unless the configuration says otherwise.
+// defaultAuditDirectory is the default of audit_directory, which holds the files of audit devices.
 const defaultAuditDirectory = "/var/log/grove"
 
-// defaultMaxStaleAge is how old the state of a stale read may be, unless the configuration says otherwise.
+// defaultMaxStaleAge is the default of max_stale_age, the maximum age of the state for stale reads.
 const defaultMaxStaleAge = 10 * time.Second
 
-// joinSecrets are what lets the node into a cluster, and the seal key of one that it makes.
+// joinSecrets are the credentials for joining a cluster, and the seal key for initializing one.
 type joinSecrets struct{ Key, KeyFile, Token, SealKeyFile string }
 
 // listenerBlock is `listener "tcp"`.
@@ -59,7 +59,7 @@ type listenerBlock struct {
 	Proxies                 httpapi.Proxies
 }
 
-// tlsBlock are the options of a listener whose names start with tls_.
+// tlsBlock holds a listener's tls_* options.
 type tlsBlock struct {
 	Disable                 bool
 	CertFile, KeyFile       string
@@ -69,7 +69,7 @@ type tlsBlock struct {
 	RequireClient, NoClient bool
 }
 
-// timeouts of a listener's server; 0 is the default of startNode.
+// timeouts are a listener's HTTP timeouts. Zero selects the default.
 type timeouts struct {
 	ReadHeader, Read, Write, Idle time.Duration
 }
@@ -81,14 +81,13 @@ type storageBlock struct {
 	Multiplier   float64
 	NonVoter     bool
 	Snapshots    snapshotOptions
-	// ClockSkew is how far the clock of a leader may be off; 0 is the default of a node.
+	// ClockSkew is the tolerated error of the leader's clock. Zero selects the default.
 	ClockSkew time.Duration
-	// CheckInterval is how often the replicas are compared; 0 is the default of a node.
+	// CheckInterval is how often the replicas are compared. Zero selects the default.
 	CheckInterval time.Duration
 }
 
-// snapshotOptions say when a snapshot is taken, and how many entries stay behind it; 0 is the
-// default of a node.
+// snapshotOptions control Raft snapshots and log compaction. Zero selects the default.
 type snapshotOptions struct {
 	Threshold, Trailing int
 	Interval            time.Duration
@@ -102,8 +101,8 @@ type joinBlock struct {
 	AutoJoin                  string
 }
 
-// loadConfig reads files and folders, later ones over earlier ones, and returns what to
-// warn of. Errors name file, line and column.
+// loadConfig reads files and directories and returns the configuration and its warnings. Later
+// files override earlier ones. Parse errors include file, line and column.
 func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 	files, err := configFiles(paths)
 	if err != nil {
@@ -134,7 +133,7 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 	return c, warnings, nil
 }
 
-// configFiles puts the .hcl and .json files of a folder, in order of their names, in its place.
+// configFiles replaces each directory in paths with its .hcl and .json files, sorted by name.
 func configFiles(paths []string) ([]string, error) {
 	var files []string
 	for _, p := range paths {
@@ -151,7 +150,7 @@ func configFiles(paths []string) ([]string, error) {
 			return nil, fmt.Errorf("configuration: %w", err)
 		}
 		before := len(files)
-		for _, e := range entries { // hidden files are those of editors and of macOS
+		for _, e := range entries { // skip hidden files, which editors and macOS create
 			if ext := filepath.Ext(e.Name()); !e.IsDir() && !strings.HasPrefix(e.Name(), ".") && (ext == ".hcl" || ext == ".json") {
 				files = append(files, filepath.Join(p, e.Name()))
 			}
@@ -163,7 +162,7 @@ func configFiles(paths []string) ([]string, error) {
 	return files, nil
 }
 
-// parse takes one file. Errors and warnings start with line:column.
+// parse merges one file into c. Errors and warnings start with line:column.
 func (c *config) parse(text string) ([]string, error) {
 	items, err := parseItems(text)
 	if err != nil {
@@ -173,7 +172,7 @@ func (c *config) parse(text string) ([]string, error) {
 	return warnings, c.topLevelDecoder(&warnings).decode(items)
 }
 
-// applyEnvironment takes what the reference takes from the environment too.
+// applyEnvironment overrides options with environment variables, as Vault does.
 func (c *config) applyEnvironment(env *process.Env) {
 	over := map[string]*string{"API_ADDR": &c.APIAddr, "CLUSTER_ADDR": &c.ClusterAddr, "LOG_LEVEL": &c.LogLevel, "LOG_FORMAT": &c.LogFormat,
 		"CLUSTER_KEY": &c.Join.Key, "CLUSTER_KEY_FILE": &c.Join.KeyFile, "JOIN_TOKEN": &c.Join.Token}

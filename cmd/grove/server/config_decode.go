@@ -11,11 +11,11 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// decoder turns the items of one block into Go values. Options that the reference knows and
-// Grove has no use for are warned of; unknown ones are errors.
+// decoder stores the items of one block in Go values. Vault options that Grove ignores cause a
+// warning, and unknown options an error.
 type decoder struct {
-	where string // for messages, as `listener "tcp"`; "" at the top
-	// option → *string, *bool, *int, *int64, *float64, *time.Duration or *[]string
+	where string // the block's name in messages, such as `listener "tcp"`; "" at the top level
+	// values maps option names to destinations of the types that setValue supports.
 	values   map[string]any
 	blocks   map[string]func(item) error
 	ignored  []string
@@ -42,7 +42,7 @@ func (d *decoder) decode(items []item) error {
 			}
 		case isValue && len(it.keys) > 1:
 			return it.errorf("option %q is written as a block: want %s = …", key, key)
-		case isValue && it.value == "" && !isText(dst): // templates leave options empty: that is the default
+		case isValue && it.value == "" && !isText(dst): // an empty template value keeps the default
 		case isValue:
 			if err := setValue(dst, it.value); err != nil {
 				return it.errorf("option %q: %v", key, err)
@@ -56,13 +56,13 @@ func (d *decoder) decode(items []item) error {
 	return nil
 }
 
-// isText reports whether an option takes any text, so that an empty one says something.
+// isText reports whether dst is a string option, for which "" is a valid value.
 func isText(dst any) bool {
 	_, ok := dst.(*string)
 	return ok
 }
 
-// decodeBlock decodes the braces of a block.
+// decodeBlock decodes the items inside a block.
 func (d *decoder) decodeBlock(it item) error {
 	items, ok := it.value.([]item)
 	if !ok {
@@ -78,7 +78,7 @@ func (d *decoder) location() string {
 	return " in " + d.where
 }
 
-// label is what a block is labelled with: `storage "raft"`.
+// label returns a block's label, such as raft in `storage "raft"`.
 func (it item) label() string {
 	if len(it.keys) < 2 {
 		return ""
@@ -86,8 +86,8 @@ func (it item) label() string {
 	return it.keys[1]
 }
 
-// setValue stores the value of an option. Like the reference it takes true, "true" and 1
-// for a flag, and numbers where text is wanted, but no text where a number is.
+// setValue converts v and stores it in dst. Like Vault, it accepts true, "true" and 1 as booleans,
+// numbers as strings, and quoted numbers as numbers.
 func setValue(dst, v any) error {
 	switch d := dst.(type) {
 	case *string:
@@ -142,7 +142,7 @@ func setText(dst *string, v any) error {
 	return nil
 }
 
-// setTexts takes a list, or text with commas.
+// setTexts accepts a list of strings or one comma-separated string.
 func setTexts(dst *[]string, v any) error {
 	*dst = nil
 	if s, ok := v.(string); ok {
@@ -165,7 +165,7 @@ func setTexts(dst *[]string, v any) error {
 	return nil
 }
 
-// scalar is the text of a number or of quoted text, "" for anything else.
+// scalar returns a number or string as text, and "" for other values.
 func scalar(v any) string {
 	switch v := v.(type) {
 	case string:

@@ -6,7 +6,7 @@ import (
 	"github.com/tokengrove/grove/httpapi"
 )
 
-// Options of the reference that have nothing to decide here: accepted, with a warning.
+// Vault and OpenBao options that have no effect in Grove. They are accepted with a warning.
 var (
 	ignoredTop = []string{
 		"disable_mlock", "ui", "enable_ui", "telemetry", "seal", "kms", "hsm", "raw_storage_endpoint", "disable_cache", "cache_size",
@@ -21,7 +21,7 @@ var (
 		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior", "plugin_oci_auth", "ha_backend", "cloud",
 	}
 	ignoredListener = []string{
-		// which says nothing without a behavior
+		// proxy_protocol_authorized_addrs has no effect without proxy_protocol_behavior.
 		"tls_prefer_server_cipher_suites", "proxy_protocol_authorized_addrs",
 		"x_forwarded_for_client_cert_header", "x_forwarded_for_client_cert_header_decoders", "max_request_size", "max_request_duration",
 		"max_request_json_complexity", "max_request_json_memory", "max_request_json_strings", "max_json_depth", "max_json_token", "max_token_header_size",
@@ -41,7 +41,8 @@ var (
 	ignoredJoin = []string{"auto_join_scheme", "auto_join_port"}
 )
 
-// ignoredOptionHints says what the server lacks without an option that protects it, and what to do instead.
+// ignoredOptionHints extend the warnings for ignored security options with the consequence or an
+// alternative.
 var ignoredOptionHints = map[string]string{
 	"seal":         ": keys are stored in the data directory, which has to be on an encrypted disk",
 	"audit":        ": nothing is recorded until `grove audit enable` is run on the cluster",
@@ -49,7 +50,7 @@ var ignoredOptionHints = map[string]string{
 	"user_lockout": ": the defaults hold, and `grove auth tune -user-lockout-…` changes them for a login method",
 }
 
-// topLevelDecoder decodes a file.
+// topLevelDecoder returns the decoder for the top level of a file.
 func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 	d := &decoder{ignored: ignoredTop, warnings: warnings, values: map[string]any{
 		"api_addr": &c.APIAddr, "cluster_addr": &c.ClusterAddr, "cluster_name": &c.ClusterName, "log_level": &c.LogLevel,
@@ -117,10 +118,10 @@ func (l *listenerBlock) validate() error {
 	return nil
 }
 
-// rejectProxyProtocol refuses what cannot be ignored: what a load balancer then sends first is no
-// request.
+// rejectProxyProtocol rejects proxy_protocol_behavior. The option cannot be ignored, because the
+// load balancer would start each connection with a header that is not HTTP.
 func rejectProxyProtocol(it item) error {
-	if it.value == "" { // off
+	if it.value == "" { // disabled
 		return nil
 	}
 	return it.errorf("option %q: the PROXY protocol is not supported, have the load balancer send X-Forwarded-For (x_forwarded_for_authorized_addrs)", it.keys[0])

@@ -17,10 +17,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
-// position is where something is in a configuration file; both count from 1.
+// position is a location in a configuration file. Lines and columns start at 1.
 type position struct{ line, column int }
 
-// positionError is what is wrong, and where.
+// positionError is an error with its location.
 type positionError struct {
 	position
 	text string
@@ -33,15 +33,15 @@ func (p position) errorf(format string, args ...any) error {
 	return &positionError{p, fmt.Sprintf(format, args...)}
 }
 
-// item is `key = value`, or `key "label" { … }`: then the value is []item.
+// item is an option, `key = value`, or a block, `key "label" { … }`. A block's value is []item.
 type item struct {
 	position
 	keys  []string
 	value any // string, bool, json.Number, []any or []item
 }
 
-// parseItems reads a configuration file. Like the reference, it takes a file that starts
-// with a brace for JSON, and anything else for HCL.
+// parseItems parses a configuration file. As in Vault, a file that starts with a brace is JSON, and
+// any other file is HCL.
 func parseItems(text string) ([]item, error) {
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {
 		return parseJSON(text)
@@ -66,7 +66,7 @@ func parseHCL(text string) (items []item, err error) {
 	return itemsOf(list)
 }
 
-// anyPosition finds the position that some errors of the parser have in their text only.
+// anyPosition extracts the position from parser errors that have it only in their message.
 var anyPosition = regexp.MustCompile(`\bat (\d+):(\d+)\b`)
 
 func withPosition(err error) error {
@@ -129,7 +129,7 @@ func valueOf(n ast.Node) (any, error) {
 	return nil, positionOf(n.Pos()).errorf("a value of an unknown kind")
 }
 
-// blocksOf turns a list of blocks into as many items.
+// blocksOf returns one item per element, or false if an element is not a block.
 func blocksOf(it item, list []any) ([]item, bool) {
 	var out []item
 	for _, v := range list {
@@ -142,10 +142,10 @@ func blocksOf(it item, list []any) ([]item, bool) {
 	return out, true
 }
 
-// parseJSON reads the JSON form. The parser of the HCL library drops the positions. Like that
-// parser, it takes a comma behind the last element.
+// parseJSON parses a JSON configuration. It replaces the HCL library's JSON parser, which drops
+// positions. Like that parser, it accepts trailing commas.
 func parseJSON(text string) ([]item, error) {
-	if standard, err := hujson.Standardize([]byte(text)); err == nil { // it keeps the positions
+	if standard, err := hujson.Standardize([]byte(text)); err == nil { // preserves byte offsets
 		text = string(standard)
 	}
 	r := &jsonReader{d: json.NewDecoder(strings.NewReader(text)), text: []byte(text)}
@@ -223,8 +223,8 @@ func (r *jsonReader) object() ([]item, error) {
 	return items, err
 }
 
-// flatten makes of JSON's `"storage": {"raft": {…}}` what HCL writes as `storage "raft" {…}`,
-// and of a list of blocks as many blocks: as the HCL library does.
+// flatten converts JSON nesting to HCL blocks, as the HCL library does: `"storage": {"raft": {…}}`
+// becomes `storage "raft" {…}`, and a list of objects becomes repeated blocks.
 func flatten(it item) []item {
 	var out []item
 	switch v := it.value.(type) {

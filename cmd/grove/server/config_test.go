@@ -104,7 +104,7 @@ func TestReferenceConfiguration(t *testing.T) {
 	}
 }
 
-// TestListenerOptionsOfOpenBao: a node starts with them.
+// TestListenerOptionsOfOpenBao checks that these options only cause warnings.
 func TestListenerOptionsOfOpenBao(t *testing.T) {
 	t.Parallel()
 	dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.RaftStorage + `
@@ -184,7 +184,7 @@ func TestBadConfiguration(t *testing.T) {
 	}
 }
 
-// TestAddressTemplates: addresses may be looked up on the machine.
+// TestAddressTemplates checks go-sockaddr templates in all address options.
 func TestAddressTemplates(t *testing.T) {
 	t.Parallel()
 	const here = `{{ GetAllInterfaces | include \"address\" \"127.0.0.1\" | attr \"address\" }}`
@@ -206,7 +206,7 @@ func TestAddressTemplates(t *testing.T) {
 	}
 }
 
-// TestOptionsWithoutUse: what the reference knows does not keep a node from starting.
+// TestOptionsWithoutUse checks that ignored Vault options only cause warnings.
 func TestOptionsWithoutUse(t *testing.T) {
 	t.Parallel()
 	dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.RaftStorage + `
@@ -281,7 +281,8 @@ func TestParseDuration(t *testing.T) {
 	}
 }
 
-// TestConfigurationAsItIsWritten: by editors, templates and people.
+// TestConfigurationAsItIsWritten covers empty values, duplicate keys, trailing commas and hidden
+// files.
 func TestConfigurationAsItIsWritten(t *testing.T) {
 	t.Parallel()
 	dir := cmdtest.WriteFiles(t, map[string]string{

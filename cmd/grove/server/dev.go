@@ -26,7 +26,7 @@ import (
 // devPortStep is the distance between the ports of two development nodes.
 const devPortStep = 10
 
-// devStartTimeout bounds the making of a development cluster; slower stretches it.
+// devStartTimeout limits the startup of a development cluster. It is scaled by the multiplier.
 const devStartTimeout = 30 * time.Second
 
 // serveDev runs a development cluster: real nodes with real Raft, in one process on loopback.
@@ -57,27 +57,27 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 	until, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	end := func() {
-		if f.logLevel == "" { // nodes that lose each other while they stop are no news
+		if f.logLevel == "" { // hide the expected connection errors during shutdown
 			d.log.SetLevel(hclog.Off)
 		}
 		cancel()
 	}
 	defer context.AfterFunc(ctx, end)()
-	return waitAndStop(until, env, hangup, end, ins...) // SIGHUP: the terminal is closed, clean up
+	return waitAndStop(until, env, hangup, end, ins...) // SIGHUP means that the terminal was closed
 }
 
-// devCluster is a development cluster in the making.
+// devCluster holds the state for starting a development cluster.
 type devCluster struct {
 	flags      *serverFlags
 	dir        string
 	host       string
-	port       int // 0: free ones
+	port       int // first API port; 0: any free ports
 	log        hclog.Logger
 	env        *process.Env
-	apis       []string // URLs
-	key        string   // of the cluster: a new one at every start, all nodes are in this process
-	root       string   // "" when the folder was initialized before
-	multiplier float64  // stretches time-outs; 0: not
+	apis       []string // API URLs
+	key        string   // cluster key; can change at each start, as all nodes are local
+	root       string   // root token; "" if an earlier start chose it
+	multiplier float64  // scales timeouts; 0: unscaled
 }
 
 func newDevCluster(f *serverFlags, env *process.Env) (*devCluster, error) {
@@ -97,13 +97,13 @@ func newDevCluster(f *serverFlags, env *process.Env) (*devCluster, error) {
 	}
 	level := f.logLevel
 	if level == "" {
-		level = "error" // the banner is what a newcomer should see
+		level = "error" // keep the banner visible
 	}
 	log, err := newLogger(env, level, f.logFormat)
 	return &devCluster{flags: f, env: env, host: host, port: port, log: log, key: rand.Text() + rand.Text(), multiplier: env.DevMultiplier}, err
 }
 
-// start brings the nodes up, one after the other; the first makes the cluster.
+// start starts the nodes in order and initializes the cluster on the first.
 func (d *devCluster) start(ctx context.Context) ([]*instance, error) {
 	var ins []*instance
 	for i := range d.flags.devNodes {
@@ -140,7 +140,7 @@ func (d *devCluster) nodeConfig(i int) nodeConfig {
 	}
 	c.cluster.Advertise.Version = d.env.Version
 	c.listeners = []listenerConfig{{address: net.JoinHostPort(d.host, strconv.Itoa(api))}}
-	// All peers are in this process: they are never bound to more than the API is, or loopback.
+	// All peers are in this process, so the cluster port uses loopback instead of a wildcard host.
 	host, _, _ := net.SplitHostPort(reachableAddress(c.listeners[0].address, "127.0.0.1"))
 	c.cluster.ClusterAddr = net.JoinHostPort(host, strconv.Itoa(peer))
 	if i > 0 {
@@ -149,7 +149,7 @@ func (d *devCluster) nodeConfig(i int) nodeConfig {
 	return c
 }
 
-// initialize makes the cluster through the first node's own API, unless it is made.
+// initialize initializes the cluster through the first node's API, if necessary.
 func (d *devCluster) initialize(ctx context.Context) error {
 	c := client.New(d.apis[0], "")
 	st, err := c.Call(ctx, http.MethodGet, "sys/init", nil, nil)
@@ -168,7 +168,8 @@ func (d *devCluster) initialize(ctx context.Context) error {
 	return nil
 }
 
-// checkRoot refuses a root token that the kept state does not know: the first start chose it.
+// checkRoot verifies the root token. A cluster in -dev-data keeps the root token of its first
+// start, so a different one is an error.
 func (d *devCluster) checkRoot(ctx context.Context) error {
 	if d.root == "" {
 		return nil
@@ -182,7 +183,7 @@ func (d *devCluster) checkRoot(ctx context.Context) error {
 	return err
 }
 
-// waitForVoters returns when every node takes requests and has a vote.
+// waitForVoters waits until every node knows the leader and sees all nodes as voters.
 func (d *devCluster) waitForVoters(ctx context.Context, ins []*instance) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(max(1, d.multiplier)*float64(devStartTimeout)))
 	defer cancel()
@@ -216,8 +217,8 @@ func poll(ctx context.Context, what string, ok func() bool) error {
 	return nil
 }
 
-// aliasCommand makes the command grove this program, unless it is already: one that `go run` has built
-// is in no PATH.
+// aliasCommand returns a shell command that aliases grove to this binary, or "" if PATH already
+// leads to it. A binary built by `go run` is not in PATH.
 func aliasCommand(program string, err error) string {
 	found, _ := exec.LookPath("grove")
 	a, errA := os.Stat(program)
@@ -228,7 +229,7 @@ func aliasCommand(program string, err error) string {
 	return "alias grove='" + strings.ReplaceAll(program, "'", `'\''`) + "'\n  "
 }
 
-// printBanner prints what a newcomer needs next.
+// printBanner prints the addresses, the root token and commands to try.
 func (d *devCluster) printBanner(env *process.Env) {
 	root := d.root
 	if root == "" {

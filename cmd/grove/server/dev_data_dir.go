@@ -11,15 +11,15 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// devLayout is what a kept development cluster was made with. The addresses of its nodes are
-// in its Raft log, so that a cluster of several nodes cannot move.
+// devLayout records the flags that created a cluster in -dev-data. A cluster of several nodes
+// cannot change them, because the nodes' addresses are in its Raft log.
 type devLayout struct {
 	Nodes  int    `json:"dev_nodes"`
 	Listen string `json:"dev_listen_address"`
 }
 
-// devDataDir returns the folder of the state and what to do with it at the end. A kept folder
-// must have been made by the same flags, or by one node.
+// devDataDir returns the data directory and its cleanup function. The directory is temporary if
+// keep is empty. An existing directory must have the same layout or only one node.
 func devDataDir(keep string, shape devLayout, env *process.Env) (string, func(), error) {
 	if keep == "" {
 		dir, err := os.MkdirTemp(env.Getenv("TMPDIR"), "grove-dev-")

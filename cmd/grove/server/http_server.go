@@ -17,20 +17,20 @@ import (
 // listenerConfig is one API listener.
 type listenerConfig struct {
 	address     string
-	tls         *listenerTLS // nil: plain
+	tls         *listenerTLS // nil: plain HTTP
 	timeouts    timeouts
 	connections connectionLimits
 	proxies     httpapi.Proxies
 }
 
-// Times of every API server, unless its listener says otherwise.
+// Defaults of the API's HTTP servers.
 const (
 	readHeaderTimeout = 10 * time.Second
 	readTimeout       = 60 * time.Second
 	writeTimeout      = 60 * time.Second
 	idleTimeout       = 5 * time.Minute
 	drainTimeout      = 5 * time.Second
-	// maxHeaderBytes bounds the memory of a client that sends headers without end.
+	// maxHeaderBytes limits the memory that one request's headers can use.
 	maxHeaderBytes = 64 << 10
 )
 

@@ -65,7 +65,7 @@ func TestHTTPRequests(t *testing.T) {
 		}
 	}
 	_, r := cmdtest.SendRaw(t, addr, "GET /a HTTP/1.1\r\nHost: a\r\nX: "+strings.Repeat("x", 80<<10)+"\r\n\r\n")
-	// or the connection is cut first
+	// The server may close the connection before the client reads the response.
 	if resp, err := http.ReadResponse(r, nil); err == nil && resp.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
 		t.Errorf("headers of 80 KiB: %s", resp.Status)
 	}
@@ -126,8 +126,7 @@ func TestClientLeaves(t *testing.T) {
 	}
 }
 
-// TestHTTPOverTLS: a listener with TLS speaks HTTP/1.1 and HTTP/2, and tells a client without TLS
-// what is wrong.
+// TestHTTPOverTLS checks HTTP/1.1, HTTP/2 and the error for a client without TLS.
 func TestHTTPOverTLS(t *testing.T) {
 	t.Parallel()
 	cert, key := cmdtest.WriteCert(t, t.TempDir(), 1)

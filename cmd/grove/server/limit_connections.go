@@ -14,15 +14,15 @@ import (
 	apilimit "github.com/tokengrove/grove/httpapi/limit"
 )
 
-// connectionLimits bound the connections of one API listener. Zero values: 16384, of them 8192 from
-// one client, which is an IPv4 address or an IPv6 network of 64 bits.
+// connectionLimits limit the connections of one API listener. A client is an IPv4 address or an
+// IPv6 /64 network. Zero selects the defaults below.
 type connectionLimits struct{ Total, PerClient int }
 
 const (
 	defaultMaxConnections = 16384
 	defaultMaxPerClient   = 8192
-	// reservedFiles is how many open files a node needs besides those of API connections: its log, its
-	// snapshots, links to peers, and some to spare.
+	// reservedFiles is the number of file descriptors reserved for the Raft log, snapshots and peer
+	// connections, with a margin.
 	reservedFiles = 512
 )
 
@@ -36,7 +36,7 @@ func (c connectionLimits) validate() error {
 	return nil
 }
 
-// withDefaults puts in what is left open.
+// withDefaults replaces zero values with their defaults.
 func (c connectionLimits) withDefaults() connectionLimits {
 	if c.Total == 0 {
 		c.Total = max(defaultMaxConnections, c.PerClient)
@@ -47,8 +47,8 @@ func (c connectionLimits) withDefaults() connectionLimits {
 	return c
 }
 
-// fitFileLimit makes the limits of all listeners fit below the system's limit of open files: without a file
-// to spare, the node could not write its log or reach its peers. files is 0 when it is not known.
+// fitFileLimit scales the connection limits down to fit the open file limit, files (0 if unknown).
+// A node without free descriptors could not write its log or reach its peers.
 func fitFileLimit(listeners []listenerConfig, files int, log hclog.Logger) {
 	total := 0
 	for i := range listeners {
@@ -69,26 +69,26 @@ func fitFileLimit(listeners []listenerConfig, files int, log hclog.Logger) {
 		"files", files, "configured", total, "needed", total+reservedFiles, "taken", room)
 }
 
-// limitedListener closes connections beyond its limits as soon as they are made, so that a
-// flood neither waits in the system's queue nor holds files.
+// limitedListener closes excess connections immediately, so a flood neither fills the accept queue
+// nor exhausts file descriptors.
 type limitedListener struct {
 	net.Listener
 	limits  connectionLimits
-	plain   bool // no TLS: a refusal can say why
+	plain   bool // no TLS, so a refusal can be an HTTP response
 	log     hclog.Logger
-	proxies httpapi.Proxies // may have connections for all their clients
+	proxies httpapi.Proxies // exempt from the per-client limit
 
 	mu          sync.Mutex
 	open        int
-	clients     map[netip.Addr]int // none is 0
-	lastWarning time.Time          // when a refusal was logged last
+	clients     map[netip.Addr]int // open connections; zero counts are deleted
+	lastWarning time.Time          // for rate-limiting the log
 }
 
 func limitListener(l net.Listener, c connectionLimits, plain bool, log hclog.Logger) *limitedListener {
 	return &limitedListener{Listener: l, limits: c, plain: plain, log: log, clients: map[netip.Addr]int{}}
 }
 
-// refusedConnection is what a plain connection beyond the limits hears, as far as it listens.
+// refusedConnection is the response to an excess connection without TLS.
 const refusedConnection = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\nContent-Length: 79\r\n\r\n" +
 	`{"errors":["this node is overloaded: too many connections; nothing was done"]}` + "\n"
 
@@ -104,9 +104,9 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 			return &limitedConn{Conn: c, listener: l, client: client}, nil
 		}
 		if l.plain {
-			// a new connection has room: this never waits
+			// The send buffer of a new connection is empty, so the write does not block.
 			c.SetWriteDeadline(time.Now().Add(time.Second))
-			c.Write([]byte(refusedConnection)) // a courtesy
+			c.Write([]byte(refusedConnection)) // best effort
 		}
 		c.Close()
 	}
@@ -137,7 +137,7 @@ func (l *limitedListener) release(client netip.Addr) {
 	}
 }
 
-// limitedConn is given back when it is closed.
+// limitedConn releases its slot in the listener when it is closed.
 type limitedConn struct {
 	net.Conn
 	listener *limitedListener
@@ -151,7 +151,7 @@ func (c *limitedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// clientOf is the client behind a connection.
+// clientOf returns the key under which a remote address counts toward the per-client limit.
 func clientOf(a net.Addr) netip.Addr {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {

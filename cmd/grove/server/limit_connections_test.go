@@ -59,12 +59,12 @@ func TestConnectionLimits(t *testing.T) {
 	first := <-accepted
 	dial("127.0.0.1")
 	<-accepted
-	refused(dial("127.0.0.1")) // of one client
+	refused(dial("127.0.0.1")) // per-client limit
 	for range 3 {
-		dial("127.0.0.2") // a proxy has them for many
+		dial("127.0.0.2") // a proxy is exempt from it
 		<-accepted
 	}
-	refused(dial("127.0.0.2")) // of all
+	refused(dial("127.0.0.2")) // total limit
 	first.Close()
 	first.Close() // counts once
 	dial("127.0.0.2")
@@ -159,8 +159,7 @@ func TestLimitOptions(t *testing.T) {
 	}
 }
 
-// TestPermissionOptions: what the configuration says of stale reads and of audit devices reaches
-// the node; without a word the defaults hold.
+// TestPermissionOptions checks the options and defaults for stale reads and audit devices.
 func TestPermissionOptions(t *testing.T) {
 	t.Parallel()
 	plan := func(top string) (*nodeConfig, error) {

@@ -2,5 +2,5 @@
 
 package server
 
-// raiseFileLimit is for systems with a limit of open files.
+// raiseFileLimit returns 0 (unknown) on systems without RLIMIT_NOFILE.
 func raiseFileLimit() int { return 0 }

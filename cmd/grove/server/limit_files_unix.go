@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// raiseFileLimit raises the process's limit of open files as far as the system allows, and returns
-// what it is then; 0: unknown.
+// raiseFileLimit raises the soft limit of open files to the hard limit. It returns the resulting
+// limit, or 0 if that is unknown.
 func raiseFileLimit() int {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {

@@ -11,10 +11,10 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
-// tlsVersions are the allowed ones. Older versions are not.
+// tlsVersions are the allowed values of tls_min_version and tls_max_version.
 var tlsVersions = map[string]uint16{"": 0, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13}
 
-// check looks at what can be checked without opening a file.
+// check validates the options without opening files.
 func (t *tlsBlock) check() error {
 	if t.Disable {
 		return nil
@@ -56,14 +56,14 @@ func cipherSuites(names []string) ([]uint16, error) {
 	return ids, nil
 }
 
-// listenerTLS is the TLS of a listener, whose files can be read again while it is in use.
+// listenerTLS is a listener's TLS configuration, which can be reloaded while in use.
 type listenerTLS struct {
 	options tlsBlock
 	current atomic.Pointer[tls.Config]
 }
 
-// load reads the files; after an error the former ones count. A certificate never gives way to one
-// that has ended.
+// load reads the certificate, key and client CAs. After an error the previous configuration stays
+// in effect. A reload rejects an expired certificate.
 func (l *listenerTLS) load() error {
 	o := &l.options
 	cert, err := textfile.ReadKeyPair(o.CertFile, o.KeyFile)
@@ -80,7 +80,7 @@ func (l *listenerTLS) load() error {
 	c := &tls.Config{
 		MinVersion: max(tlsVersions[o.MinVersion], tls.VersionTLS12), MaxVersion: tlsVersions[o.MaxVersion], CipherSuites: suites,
 		Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"},
-		ClientAuth: tls.RequestClientCert, // without a look at it: the login method "cert" verifies
+		ClientAuth: tls.RequestClientCert, // verified later by the login method "cert"
 	}
 	var cas *x509.CertPool
 	if o.ClientCAFile != "" {
@@ -94,12 +94,11 @@ func (l *listenerTLS) load() error {
 	case o.NoClient:
 		c.ClientAuth = tls.NoClientCert
 	}
-	l.current.Store(c) // with new session tickets: nobody gets in by one of before
+	l.current.Store(c)
 	return nil
 }
 
-// config returns the configuration of the listener's connections. Each uses the files as they were
-// read last.
+// config returns a configuration that gives each new connection the most recently loaded files.
 func (l *listenerTLS) config() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: l.current.Load().NextProtos,

@@ -47,8 +47,8 @@ func TestCertificateIsReadAgain(t *testing.T) {
 	}
 }
 
-// TestClientCAIsReadAgain: a client of an authority that was taken out does not get in any more,
-// one of the new authority does.
+// TestClientCAIsReadAgain checks that a reload rejects clients of the old CA and accepts those of
+// the new one.
 func TestClientCAIsReadAgain(t *testing.T) {
 	t.Parallel()
 	cert, key := cmdtest.WriteCert(t, t.TempDir(), 1)
@@ -109,7 +109,8 @@ func TestTLSVersions(t *testing.T) {
 	}
 }
 
-// TestClientCertificates: a listener asks for one and takes any, or none, unless it says otherwise.
+// TestClientCertificates checks the client certificate options. By default a certificate is
+// optional and not verified.
 func TestClientCertificates(t *testing.T) {
 	t.Parallel()
 	cert, key := cmdtest.WriteCert(t, t.TempDir(), 1)
@@ -158,7 +159,7 @@ func handshake(server, client *tls.Config) error {
 		defer b.Close()
 		c := tls.Client(b, client)
 		if c.Handshake() == nil {
-			c.Read(make([]byte, 1)) // an alert, or the end
+			c.Read(make([]byte, 1)) // wait for an alert or EOF
 		}
 	}()
 	return tls.Server(a, server).Handshake()
@@ -186,7 +187,7 @@ func TestJoinTransportTrusts(t *testing.T) {
 			t.Fatal(err)
 		}
 		resp, err := client.Get(url)
-		for range 5 { // a busy machine may need longer than a node has for this
+		for range 5 { // a busy machine can exceed joinTimeout
 			if !os.IsTimeout(err) {
 				break
 			}

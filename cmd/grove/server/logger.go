@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// logLevels are the reference's names for levels that hclog calls otherwise.
+// logLevels maps Vault's level names to those of hclog.
 var logLevels = map[string]string{"": "info", "notice": "info", "warning": "warn", "err": "error"}
 
 // newLogger logs to the environment's standard error.
@@ -26,7 +26,7 @@ func newLogger(env *process.Env, level, format string) (hclog.Logger, error) {
 	return hclog.New(&hclog.LoggerOptions{Name: "grove", Level: l, Output: env.Stderr, JSONFormat: format == "json"}), nil
 }
 
-// logLevel is the level of a name.
+// logLevel parses the name of a log level.
 func logLevel(text string) (hclog.Level, error) {
 	name := strings.ToLower(strings.TrimSpace(text))
 	if other, ok := logLevels[name]; ok {

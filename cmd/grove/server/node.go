@@ -24,15 +24,16 @@ import (
 	"github.com/tokengrove/grove/httpapi"
 )
 
-// nodeConfig is one node with its listeners, whatever it was configured by.
+// nodeConfig describes a node and its listeners. It comes from configuration files or from -dev.
 type nodeConfig struct {
 	cluster   cluster.Config
 	api       httpapi.Config
 	listeners []listenerConfig
-	stdout    io.Writer // of audit devices; nil: nowhere
-	// permissions are those of audit devices that are enabled through the API; nil: all.
+	stdout    io.Writer // for audit devices; nil: discarded
+	// permissions restrict audit devices that are enabled through the API; nil allows everything.
 	permissions *audit.Permissions
-	// transferLeadership: a stop hands leadership over. leave: and takes the node out of the cluster.
+	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
+	// the cluster.
 	transferLeadership, leave bool
 }
 
@@ -43,15 +44,15 @@ type instance struct {
 	auditBroker               *audit.Broker
 	servers                   []*http.Server
 	tlsListeners              []*listenerTLS
-	addrs                     []string // bound, of the API
+	addrs                     []string // bound API addresses
 	failed                    chan error
 	done                      chan struct{} // closed by stop
 	running                   sync.WaitGroup
 	transferLeadership, leave bool
 }
 
-// startNode binds the listeners, opens the node and serves. The listeners come first, so
-// that a port in use is found before anything is touched, and their address can be announced.
+// startNode binds the listeners, opens the node and serves the API. Binding first detects a busy
+// port before any data changes, and provides the address to advertise.
 func startNode(c nodeConfig) (*instance, error) {
 	in := &instance{log: c.api.Logger, transferLeadership: c.transferLeadership, leave: c.leave, failed: make(chan error, len(c.listeners)+1), done: make(chan struct{})}
 	fitFileLimit(c.listeners, raiseFileLimit(), in.log)
@@ -92,8 +93,8 @@ func startNode(c nodeConfig) (*instance, error) {
 	return in, nil
 }
 
-// leaderTasks are what only a leader does for engines: taking back what dead leases stand for, and
-// what is due by itself.
+// leaderTasks returns the work that the leader does for lease engines: revoking the credentials of
+// ended leases and running periodic tasks.
 func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config) func(context.Context, *cluster.Node) {
 	log := func(string, ...any) {}
 	if api.Logger != nil {
@@ -104,7 +105,7 @@ func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config) fun
 	var periodicTasks *periodic.Worker
 	return func(ctx context.Context, n *cluster.Node) {
 		once.Do(func() {
-			sealer := n.Keys() // what requests seal with, too
+			sealer := n.Keys() // the same keys that API requests use
 			revocations = revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
 			periodicTasks = periodic.New(periodic.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
 		})
@@ -115,7 +116,7 @@ func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config) fun
 	}
 }
 
-// fillAdvertise fills in how clients and peers reach and see the node.
+// fillAdvertise sets the advertised host name and the default of the advertised API address.
 func (in *instance) fillAdvertise(c *nodeConfig) {
 	a := &c.cluster.Advertise
 	if a.API == "" && len(in.addrs) > 0 {
@@ -130,7 +131,7 @@ func (in *instance) fillAdvertise(c *nodeConfig) {
 	}
 }
 
-// ExplainStartError says what an operator wants to read about the usual troubles at start.
+// ExplainStartError rewords common errors of binding a port or opening the data directory.
 func ExplainStartError(err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -145,7 +146,7 @@ func ExplainStartError(err error) error {
 	return err
 }
 
-// watchFailure hands on that the replica cannot be trusted any more.
+// watchFailure forwards a fatal error of the replica to in.failed.
 func (in *instance) watchFailure() {
 	select {
 	case err := <-in.node.Failed():
@@ -154,7 +155,7 @@ func (in *instance) watchFailure() {
 	}
 }
 
-// reload reads the certificates and opens the audit devices again.
+// reload reopens the audit devices and reloads the certificates.
 func (in *instance) reload() {
 	in.auditBroker.Reopen()
 	for _, l := range in.tlsListeners {
@@ -166,8 +167,8 @@ func (in *instance) reload() {
 	}
 }
 
-// stop hands leadership over, drains the API, leaves the cluster if it is to, closes the node, and
-// waits for everything. Each step has a bound.
+// stop transfers leadership, drains the API, leaves the cluster if configured, closes the node and
+// waits for its goroutines. Each step has a timeout.
 func (in *instance) stop() error {
 	if in.transferLeadership {
 		in.node.Yield(context.Background())
@@ -177,7 +178,7 @@ func (in *instance) stop() error {
 	close(in.done)
 	var err error
 	for _, s := range in.servers {
-		if e := s.Shutdown(ctx); e != nil { // too slow: cut
+		if e := s.Shutdown(ctx); e != nil { // timed out: drop the remaining connections
 			err = errors.Join(err, s.Close())
 		}
 	}
@@ -192,9 +193,8 @@ func (in *instance) stop() error {
 	return err
 }
 
-// apiVersion is the release of the reference whose API is served. Clients compare the version of a
-// server to learn what it can do.
+// apiVersion is the Vault release whose API Grove serves. Clients detect features by this version.
 const apiVersion = "1.21.1"
 
-// RootKeyFile is where a node writes the key of a root generation.
+// RootKeyFile returns the file to which a node writes the key for `operator generate-root`.
 func RootKeyFile(dataDir string) string { return filepath.Join(dataDir, "generate-root.key") }

@@ -16,8 +16,8 @@ import (
 	"github.com/tokengrove/grove/httpapi"
 )
 
-// nodeConfig turns the files into what wiring needs. It reads certificates, the cluster key and the
-// seal key, and nothing else.
+// nodeConfig converts the configuration into the input of startNode. Its only file access is
+// reading certificates, the cluster key and the seal key.
 func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	client, err := c.Storage.httpClient()
 	if err != nil {
@@ -63,7 +63,8 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	return n, c.advertise(n)
 }
 
-// clusterBind is the first cluster_address of a listener, else the port after the first API port.
+// clusterBind returns the first cluster_address of any listener, or else the first API address with
+// the next port.
 func (c *config) clusterBind() (string, error) {
 	for _, l := range c.Listeners {
 		if l.ClusterAddress != "" {
@@ -77,7 +78,8 @@ func (c *config) clusterBind() (string, error) {
 	return addr, nil
 }
 
-// advertise says how others reach the node. Without cluster_addr, it is the host of api_addr.
+// advertise sets the advertised addresses. Without cluster_addr, the host of api_addr replaces a
+// wildcard in the cluster address.
 func (c *config) advertise(n *nodeConfig) error {
 	n.cluster.Advertise.API = strings.TrimRight(c.APIAddr, "/")
 	if c.ClusterAddr != "" {
@@ -105,7 +107,7 @@ func (c *config) advertise(n *nodeConfig) error {
 	return nil
 }
 
-// key is the cluster key, from its file if it has one.
+// key returns the cluster key from cluster_key or cluster_key_file.
 func (j *joinSecrets) key(log hclog.Logger) (string, error) {
 	if j.KeyFile == "" {
 		return j.Key, nil
@@ -124,7 +126,7 @@ func (j *joinSecrets) key(log hclog.Logger) (string, error) {
 	return key, nil
 }
 
-// readSealKey reads the file of the option seal_key_file; "" is none.
+// readSealKey reads seal_key_file. It returns the zero key if file is empty.
 func readSealKey(file string) (seal.Key, error) {
 	if file == "" {
 		return seal.Key{}, nil

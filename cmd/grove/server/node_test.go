@@ -17,8 +17,8 @@ import (
 
 func TestNodeFailureEndsTheServer(t *testing.T) {
 	t.Parallel()
-	// API and cluster; one that is free anyway could be taken by an outgoing connection when the
-	// node has gone
+	// Reserve the API and cluster ports. An outgoing connection could take an ephemeral port after
+	// the node has stopped.
 	p, err := freeport.Get(2)
 	if err != nil {
 		t.Fatal(err)

@@ -13,16 +13,16 @@ import (
 	"github.com/tokengrove/grove/httpapi"
 )
 
-// joinTimeout bounds one question to a retry_join address.
+// joinTimeout limits one request to a retry_join address.
 const joinTimeout = 5 * time.Second
 
-// joinTransport asks each retry_join address with the trust that its block names, and others with
-// that of the request.
+// joinTransport selects the TLS settings for contacting a member: those of the join request, if
+// any, or else those of the address's retry_join block.
 type joinTransport map[string]*http.Transport // by host:port of the URL
 
 // RoundTrip implements http.RoundTripper.
 func (t joinTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if c := httpapi.JoinTLS(r.Context()); c != nil { // of a request to join, used once
+	if c := httpapi.JoinTLS(r.Context()); c != nil { // single use, so no keep-alive
 		return (&http.Transport{TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, DisableKeepAlives: true}).RoundTrip(r)
 	}
 	if tr, ok := t[r.URL.Host]; ok {

@@ -7,14 +7,14 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// notifySystemd tells systemd what the server does ("READY=1", "STOPPING=1"), if it was started by it.
+// notifySystemd sends a state such as "READY=1" to systemd, if systemd started the process.
 func notifySystemd(env *process.Env, state string) error {
 	name := env.Getenv("NOTIFY_SOCKET")
 	if name == "" {
 		return nil
 	}
 	if name[0] == '@' {
-		name = "\x00" + name[1:] // of Linux's abstract names
+		name = "\x00" + name[1:] // Linux abstract socket
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: name, Net: "unixgram"})
 	if err != nil {

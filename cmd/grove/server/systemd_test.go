@@ -40,7 +40,7 @@ func TestNotify(t *testing.T) {
 	}
 }
 
-// TestUnit: systemd finds nothing wrong with the unit, and the configuration beside it is read.
+// TestUnit verifies the packaged systemd unit and configuration.
 func TestUnit(t *testing.T) {
 	t.Parallel()
 	if _, warnings, err := loadConfig([]string{"../../../scripts/debian/etc/grove"}, &process.Env{Getenv: func(string) string { return "" }}); err != nil || len(warnings) > 0 {
@@ -57,7 +57,7 @@ func TestUnit(t *testing.T) {
 	if err != nil {
 		t.Skip("SKIPPED: no systemd-analyze here, so that scripts/systemd/grove.service is not verified")
 	}
-	self, err := os.Executable() // systemd wants a program that is there
+	self, err := os.Executable() // systemd requires an existing program
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Read reads a file that people have written.
+// Read reads a file and decodes it with Decode.
 func Read(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -28,8 +28,9 @@ func Read(file string) (string, error) {
 	return text, nil
 }
 
-// Decode returns the content of a text file. Editors on Windows save UTF-8 with a byte order
-// mark, or UTF-16. Other encodings are refused: a policy for "café/*" would never match.
+// Decode converts text to UTF-8. It accepts UTF-8 and UTF-16 with a byte order mark, which Windows
+// editors write. Other encodings are errors; otherwise a policy for "café/*" would silently never
+// match.
 func Decode(b []byte) (string, error) {
 	out, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), b)
 	if err != nil {
