@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// parseCIDR reads a prefix or a single address.
+// parseCIDR parses a CIDR block or a single address.
 func parseCIDR(s string) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(s)
 	if err != nil && !strings.Contains(s, "/") {
@@ -23,7 +23,8 @@ func parseCIDR(s string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// ParseCIDRs returns prefixes as they are stored: one of a single address is the address.
+// ParseCIDRs validates CIDR blocks and normalizes them for storage. A block with a single address
+// becomes that address.
 func ParseCIDRs(in []string) ([]string, error) {
 	out := make([]string, 0, len(in))
 	for _, s := range in {
@@ -40,8 +41,8 @@ func ParseCIDRs(in []string) ([]string, error) {
 	return out, nil
 }
 
-// AddressAllowed reports whether one of the stored prefixes holds the client's address; none
-// admit everybody.
+// AddressAllowed reports whether remote (host:port) is in one of cidrs. An empty list allows every
+// address.
 func AddressAllowed(cidrs []string, remote string) bool {
 	if len(cidrs) == 0 {
 		return true
@@ -61,8 +62,8 @@ func AddressAllowed(cidrs []string, remote string) bool {
 	})
 }
 
-// CIDRsWithin reports whether each of some prefixes lies within one of the outer ones; without
-// outer ones everything does.
+// CIDRsWithin reports whether each inner block is a subset of an outer block. An empty outer list
+// allows every block.
 func CIDRsWithin(inner, outer []string) bool {
 	if len(outer) == 0 {
 		return true

@@ -9,7 +9,7 @@
 // in its Response. All of that happens in one replicated step. If something that the handler read
 // has changed meanwhile, nothing happens and the handler runs again. Therefore a handler has no
 // effects of its own, keeps nothing that matters between calls, and may run more than once for one
-// request. A lease engine makes outside resources in Secret.Make only.
+// request. A lease engine creates external resources only in Secret.Make.
 //
 // # Invariants
 //
@@ -25,20 +25,20 @@
 //  3. For the token parameters of a role or user, embed TokenParams in the stored type, add
 //     TokenParamFields to the fields of the path, call Update in the write and Show in the read.
 //     DeprecatedParams has the old spellings.
-//  4. A login returns Response.Login. Policies, TTLs, ID and accessor are completed outside.
+//  4. A login returns Response.Login. Policies, TTLs, ID and accessor are filled in by httpapi.
 //     Login.Alias identifies the user; Login.Data reaches Renew in the record of the token.
-//  5. Ask Request.Locked before any work, and return ErrForbidden if it is true. For wrong
+//  5. Call Request.Locked before any work, and return ErrForbidden if it is true. For wrong
 //     credentials return Denied, and do the same work for an unknown user.
 //  6. Delete a tree of storage with Tx.DeletePrefix, which conflicts with no other request, unlike
 //     a listing. To take one use of something, load, decrement and save it, and return the Login:
 //     Apply settles races.
 //  7. Errors: Invalid (400), ErrNotFound and Missing (404), ErrForbidden (403), Unreachable (503).
 //     Any other error is a 500, and its text goes to the log only.
-//  8. Ask JSON APIs through engine/remote, and pass the context to every call. Bound all clients
+//  8. Call JSON APIs through engine/remote, and pass the context to every call. Bound all clients
 //     and caches that the method keeps.
 //  9. Store secrets that are needed again with Request.Seal. Without a Sealer the client gets an
 //     error, never clear text in the log.
-//  10. Test the handlers with engine/enginetest, the servers that they ask with test/testservices,
+//  10. Test the handlers with engine/enginetest, the servers that they call with test/testservices,
 //     equal refusals in httpapi/login_enumeration_test.go, and the API in test/api.
 //
 // # How to add a lease engine
@@ -47,7 +47,7 @@
 // with Response.Secret. Then, in this order:
 //
 //  1. The intent is replicated: mount, path, Secret.Internal (encrypted) and a deadline.
-//  2. Secret.Make makes the resource, in 20 s at most.
+//  2. Secret.Make creates the resource, in 20 s at most.
 //  3. The lease is committed, unless the token died meanwhile. One use of a limited token is
 //     charged here.
 //  4. The client gets the answer.
@@ -57,7 +57,7 @@
 //
 // The order matters:
 //   - The intent comes before Make. Otherwise a node that dies between them leaves a database user
-//     that no node knows.
+//     that is never revoked.
 //   - Secret.Internal names the resource, so the engine chooses the name before it makes anything.
 //   - The commit comes after Make. A lease that existed earlier could be revoked during Make:
 //     Revoke would find nothing and succeed, and then the resource would appear. For the same
@@ -70,15 +70,15 @@
 //   - A renewal first extends the resource, then the lease. A resource that lives too long is
 //     removed with its lease; one that dies early is an outage.
 //
-// For an outside change that is no lease, such as a new password of the engine's own account, store
+// For an external change without a lease, such as a new password of the engine's account, store
 // the intended value and answer with Response.Then, which runs once that is replicated. A later
 // request must be able to continue from the first write. Work that is due without a request belongs
-// into Periodic.
+// in Periodic.
 //
 // # Shared decisions
 //
 //   - There are no stored identities: an entity ID is an HMAC of mount accessor and alias.
-//   - Password hashing takes as many processors as there are, in turns, so that logins delay each
+//   - Password hashing runs at most once per processor at a time, so that logins delay each
 //     other and not the node.
 //   - The rate of logins is limited by each node for itself. The lockout, which guessing must not
 //     evade, is replicated. It ends lockout_duration after the failure that caused it; later

@@ -14,14 +14,14 @@ import (
 // Method is a login method. One value serves all mounts of its type, and is safe for concurrent
 // use.
 type Method interface {
-	// Paths is the same at every call: it is asked for once.
+	// Paths returns the method's paths. It is called once, and the result must not vary.
 	Paths() []Path
-	// Renew says by which terms a token that the method has issued is renewed now. An error is why
-	// it is not: roles and users may have changed, and the outside may no longer know them.
+	// Renew returns the current TTLs for a token that the method issued. An error refuses the
+	// renewal, for example because the role has changed or the user no longer exists.
 	Renew(ctx context.Context, rq *Request, rec *token.Record) (RenewalTTLs, error)
 }
 
-// Operation is what a request wants of a path.
+// Operation is the action that a request performs on a path.
 type Operation uint8
 
 // The operations. Write is a create or an update: Path.Exists tells them apart.
@@ -35,29 +35,28 @@ const (
 // Handler answers one operation. It may change the state through rq.Storage and its Response only.
 type Handler func(ctx context.Context, rq *Request) (*Response, error)
 
-// Path is a pattern below a mount, and what it does.
+// Path is a URL pattern below a mount, with its fields and handlers.
 type Path struct {
-	// Pattern is segments: "users/{username}" takes one segment that is a name (letters, digits and
-	// "_", with "-" and "." inside); "{rest...}" takes all that is left. Its variables are fields.
+	// Pattern may contain variables, which become request fields. "users/{username}" matches one
+	// segment of letters, digits and "_", with "-" and "." allowed inside. "{rest...}" matches the
+	// rest of the path.
 	Pattern string
 	Fields  Fields
-	// Name returns the name that the engine uses for what a variable of Pattern says; nil: the
-	// same. Policies, audit records and the source paths of tokens have that name, so that it does
-	// not matter how a client writes it.
+	// Name, if set, returns the canonical form of a pattern variable. Policies, audit records and
+	// the source paths of tokens use that form, so a client's spelling makes no difference.
 	Name func(rq *Request, text string) string
-	// Login paths need no token. Their handler answers with a Login, and is limited in how often a
-	// client may call it.
+	// Login paths need no token and are rate-limited per client. Their handlers return a Login.
 	Login bool
 	// Sudo paths need the sudo capability.
 	Sudo bool
-	// Lends: a Read, too, may answer with a Secret.
+	// Lends is true if a Read may return a Secret, and so issue a lease.
 	Lends bool
 	// Exists tells an update from a create for the ACL; nil: every write is an update.
 	Exists func(rq *Request) bool
 	Ops    map[Operation]Handler
 }
 
-// LowerCase is the Name of paths whose names are compared without case.
+// LowerCase is the Path.Name function for case-insensitive names.
 func LowerCase(_ *Request, text string) string { return strings.ToLower(text) }
 
 // Request is one call of a handler.
@@ -69,105 +68,105 @@ type Request struct {
 	Path    string // below the mount
 	Now     token.Instant
 	Client  Client
-	// Locked reports whether too many logins of an alias have failed. Ask before any work is done.
+	// Locked reports whether an alias is locked out after too many failed logins. Call it before
+	// checking credentials.
 	Locked func(alias string) bool
 	Sealer Sealer
 	Rand   io.Reader // cryptographically random
-	// PasswordPolicy returns a policy of sys/policies/password; nil if there is none of that name.
+	// PasswordPolicy returns the named policy from sys/policies/password, or nil if there is none.
 	PasswordPolicy func(name string) (*password.Policy, error)
-	// HasLeasesBefore reports whether the mount has leases that were issued before a time, dead
-	// ones that are not taken back yet included. Only Periodic.Due has it, and it looks at all
-	// leases.
+	// HasLeasesBefore reports whether the mount has leases issued before a time, including those
+	// that await revocation. It scans all leases and is set only for Periodic.Due.
 	HasLeasesBefore func(before token.Instant) bool
 }
 
-// Mount is where the engine is mounted.
+// Mount describes the mount that a request addresses.
 type Mount struct {
-	Path, UUID, Accessor string // "auth/ci/"
-	// DefaultTTL and MaxTTL are what the mount allows, the system's bounds applied.
+	Path, UUID, Accessor string // Path has the form "auth/ci/"
+	// DefaultTTL and MaxTTL are the mount's TTLs, capped by the system's limits.
 	DefaultTTL, MaxTTL time.Duration
 	Restored           Restore
 }
 
-// Restore is when the mount's storage became that of a snapshot.
+// Restore describes the most recent snapshot restore.
 type Restore struct {
-	At token.Instant // the last time; 0: never
-	// Foreign: the snapshot was one of another cluster, which may still work with what is outside.
+	At token.Instant // 0 if there was none
+	// Foreign is true if the snapshot came from another cluster, which may still use the same
+	// external resources.
 	Foreign bool
 }
 
-// Client is who calls.
+// Client describes the sender of a request.
 type Client struct {
 	Address string // with port
-	// DisplayName is that of the token, such as "token-ci"; "" for a login.
+	// DisplayName is the token's display name, such as "token-ci". It is empty for a login.
 	DisplayName string
 	TLS         *tls.ConnectionState
 	Header      func(name string) string
-	// Turn waits until the client may keep a processor busy for long, as hashing a password does;
-	// leave must follow unless there is an error. Clients take turns. nil: anybody may.
+	// Turn waits for a slot for CPU-heavy work such as password hashing. Slots are shared fairly
+	// among clients. On success, the caller must call leave. A nil Turn means no limit.
 	Turn func(ctx context.Context) (leave func(), err error)
-	// Sent are the fields of the request as they were written, without the types of Fields: numbers
-	// are json.Number.
+	// Sent holds the request's fields before type conversion. Numbers are json.Number.
 	Sent map[string]any
 }
 
-// Response is what a handler answers. A nil Response is "done, nothing to say" (204).
+// Response is the result of a handler. A nil Response means 204 No Content.
 type Response struct {
 	Data     map[string]any
-	Keys     []string // the answer to a List; none is "not found"
+	Keys     []string // result of a List; empty means 404
 	Login    *Login
-	Secret   *Secret // of a lease engine
+	Secret   *Secret // lease engines only
 	Warnings []string
 	Status   int // 0: 200, or 204 without data
-	// Then runs once what the handler has written is replicated, as a transaction of its own, and
-	// answers in its place. It is for what must be known before something is done outside, such as
-	// the password to be, and for refusals that leave something behind. If this node dies before
-	// Then has ended, the state stays as the first handler left it: a later request must be able to
-	// go on from there. Not with Login or Secret.
+	// Then runs as a separate transaction after the handler's writes are replicated, and its result
+	// replaces this response. Use it to store a value, such as a new password, before changing an
+	// external system, or to keep the writes of a refused request. If the node crashes before Then
+	// finishes, only the first handler's writes remain, and a later request must be able to resume
+	// from them. Then cannot be combined with Login or Secret.
 	//
-	// A Then that writes nothing may answer with another one, which writes down what came of it.
-	// That one does nothing outside, and runs again if what it relies on has changed.
+	// A Then that writes nothing may return a second Then to record the outcome. The second one
+	// must have no external effects, because it runs again if its reads become stale.
 	Then Handler
-	// Refusal is the answer in place of all else, and what was written counts nevertheless. Only a
-	// Then of a Then may have it.
+	// Refusal is sent to the client instead of the response, but the writes are still committed.
+	// Only a second Then may set it.
 	Refusal error
-	// Raw is for a browser: the whole body of the answer. Data and Keys do not count then.
+	// Raw is a complete response body for a browser. It overrides Data and Keys.
 	Raw *Raw
 }
 
-// Raw is a body that is no JSON.
+// Raw is a response body other than JSON.
 type Raw struct {
 	ContentType string
-	// Headers are what it needs besides, such as a Content-Security-Policy.
+	// Headers are additional HTTP headers, such as Content-Security-Policy.
 	Headers map[string]string
 	Body    []byte
 }
 
-// Login is a token that shall be made.
+// Login describes the token to issue for a successful login.
 type Login struct {
 	TokenParams
-	// Alias names who logged in, the same at every login.
+	// Alias identifies the user and is stable across logins.
 	Alias string
-	// CountedAs is what failures are counted by, as in Denied.Alias; "": Alias.
+	// CountedAs is the lockout key, as in Denied.Alias. It defaults to Alias.
 	CountedAs string
-	// DisplayName is put behind the mount's path.
+	// DisplayName is appended to the mount path to form the token's display name.
 	DisplayName string
 	Metadata    map[string]string
-	// Data is what Renew wants to see again in token.Record.Login.Data; it is not shown, and not
-	// sealed.
+	// Data is passed to Renew in token.Record.Login.Data. It is hidden from clients, but not
+	// encrypted.
 	Data string
-	// NotRenewable makes a token that ends at its TTL.
+	// NotRenewable forbids renewal of the token.
 	NotRenewable bool
 }
 
-// RenewalTTLs are by which a token is renewed: those of the user or role as they are now. Zero
-// durations leave it to the mount.
+// RenewalTTLs are the current TTLs of the user or role that a token was issued for. Zero values
+// select the mount's settings.
 type RenewalTTLs struct {
 	TTL, MaxTTL, Period, ExplicitMax time.Duration
 }
 
-// Sealer hides what an engine must be able to read again. context binds a sealed text to its place,
-// such as the storage key: sealed elsewhere it does not open.
+// Sealer encrypts secrets that an engine needs to read again. context is authenticated data, such
+// as the storage key: Open fails if it differs from the context given to Seal.
 type Sealer interface {
 	Seal(plain, context []byte) ([]byte, error)
 	Open(sealed, context []byte) ([]byte, error)

@@ -2,33 +2,33 @@ package engine
 
 import "github.com/tokengrove/grove/fsm"
 
-// Denied refuses credentials. It is answered as 400 with Text, after the failure was counted
-// against Alias; without an alias it is only answered.
+// Denied is the error for wrong credentials. The client gets a 400 with Text. If Alias is set, the
+// failure first counts towards the lockout of that alias.
 type Denied struct {
 	Alias string
 	Text  string
-	// Uncounted failures are not counted. Alias is needed still, so that who is locked out learns
-	// nothing else.
+	// Uncounted exempts the failure from counting. Alias is still required, so that a locked-out
+	// client sees only the lockout error.
 	Uncounted bool
 }
 
 // Error implements error.
 func (d *Denied) Error() string { return d.Text }
 
-// Invalid is a 400 with a text that says what is wrong and what is allowed.
+// Invalid returns a 400 error. The message should name the problem and the allowed values.
 func Invalid(format string, args ...any) error { return fsm.Errorf(fsm.Invalid, format, args...) }
 
-// ErrForbidden is a 403: locked out, or from where this may not come.
+// ErrForbidden is the 403 error for a locked-out user or a disallowed client address.
 var ErrForbidden error = fsm.Errorf(fsm.Forbidden, "permission denied")
 
-// ErrNotFound is a 404 without a text, the answer to a read of nothing.
+// ErrNotFound is the 404 error, without a message, for a read of a missing entry.
 var ErrNotFound error = fsm.Errorf(fsm.NotFound, "")
 
-// Missing is a 404 with a text.
+// Missing returns a 404 error with a message.
 func Missing(format string, args ...any) error { return fsm.Errorf(fsm.NotFound, format, args...) }
 
-// Unreachable is a 503: what the engine needs outside did not answer in time. The text reaches the
-// client, and must hold no secret.
+// Unreachable returns a 503 error for an external service that did not respond in time. The message
+// reaches the client and must not contain secrets.
 func Unreachable(format string, args ...any) error {
 	return fsm.Errorf(fsm.Unavailable, format, args...)
 }

@@ -2,7 +2,7 @@ package engine
 
 import "time"
 
-// Kind is the type of a field. The conversions are as lenient as the reference's.
+// Kind is the type of a request field. Conversions are as lenient as Vault's.
 type Kind uint8
 
 // The kinds of fields, and the Go types that Values holds for them.
@@ -19,10 +19,10 @@ const (
 	SignedSeconds Kind = 9
 )
 
-// Fields are what an operation takes. The variables of the path are among them by themselves.
+// Fields declares the fields that a path accepts. Pattern variables are added automatically.
 type Fields map[string]Kind
 
-// With returns f and the fields of others.
+// With returns the union of f and others. If a name occurs twice, f takes precedence.
 func (f Fields) With(others ...Fields) Fields {
 	all := Fields{}
 	for _, fs := range append(others, f) {
@@ -33,13 +33,13 @@ func (f Fields) With(others ...Fields) Fields {
 	return all
 }
 
-// Values are decoded fields. What was not sent is not there.
+// Values holds the decoded fields of a request. Fields that were not sent are absent.
 type Values map[string]any
 
 // Has reports whether a field was sent.
 func (v Values) Has(name string) bool { _, ok := v[name]; return ok }
 
-// Set changes *to to a field if it was sent. T is the Go type of the field's kind.
+// Set assigns the named field to *to if it was sent. T is the Go type of the field's Kind.
 func Set[V ~map[string]any, T string | int64 | bool | time.Duration | []string | map[string]string](v V, name string, to *T) {
 	if x, ok := v[name]; ok {
 		*to, _ = x.(T)

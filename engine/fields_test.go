@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestSet: what was not sent stays, and what was sent as nothing is nothing.
+// Set leaves a variable unchanged for an absent field and clears it for a null field.
 func TestSet(t *testing.T) {
 	t.Parallel()
 	v := Values{"text": "new", "ttl": time.Minute, "null": nil, "list": []string{"a"}}

@@ -2,8 +2,8 @@ package engine
 
 import "strings"
 
-// Glob reports whether s matches pattern, in which "*" anywhere stands for anything, as in
-// the policy globs of roles and in what logins are bound to.
+// Glob reports whether s matches pattern, where each "*" matches any sequence of characters. Roles
+// use this syntax for policy globs and login constraints.
 func Glob(pattern, s string) bool {
 	first, rest, ok := strings.Cut(pattern, "*")
 	if !ok {

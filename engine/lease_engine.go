@@ -11,88 +11,88 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// LeaseEngine is a lease engine: it hands out things that live outside of Grove, and takes each
-// back when its lease or the token that asked for it dies. One value serves all mounts of its type,
-// and is safe for concurrent use.
+// LeaseEngine issues resources in external systems and revokes each one when its lease or the
+// owning token ends. One value serves all mounts of its type and is safe for concurrent use.
 //
-// A handler issues by answering with Response.Secret. What the answer gives out must be made in
-// Secret.Make and nowhere else: Grove replicates what Revoke will need before Make runs, so that
-// whatever Make may have made is taken back if this node dies at any moment.
+// A handler issues a lease by returning Response.Secret, and must create the resource only in
+// Secret.Make. Grove replicates the input for Revoke before Make runs, so the resource is revoked
+// even if the node crashes.
 type LeaseEngine interface {
-	// Paths is the same at every call: it is asked for once. None of them is a Login.
+	// Paths returns the engine's paths, none of which may be a login path. It is called once, and
+	// the result must not vary.
 	Paths() []Path
-	// Revoke takes back what a lease stands for. It is called on the leader, outside of any
-	// request: rq has the mount's storage (read only, as it is now, also when the mount was
-	// disabled), Sealer, Rand and Now. It is called until it returns nil, at least once, maybe more
-	// often, maybe twice at the same time by two nodes, and also for what Make has made only in
-	// part, or not at all. So what is not there counts as taken back. ctx ends the attempt. The
-	// text of an error is shown to operators, and must hold no secret.
+	// Revoke deletes the resource of a lease. It runs on the leader, outside any client request,
+	// until ctx ends. rq provides Sealer, Rand, Now and read-only access to the mount's current
+	// storage, even if the mount has been disabled.
+	//
+	// Revoke must be idempotent and treat a missing resource as success. It is retried until it
+	// returns nil, may run on two nodes at once, and is also called when Make created only part of
+	// the resource or nothing. Operators see its errors, which must not contain secrets.
 	Revoke(ctx context.Context, rq *Request, l *Lease) error
-	// Renew says by which terms a lease lives on, as role and mount are now. An error is why it
-	// does not.
+	// Renew returns the lease's TTLs under the current role and mount settings. An error refuses
+	// the renewal.
 	Renew(ctx context.Context, rq *Request, l *Lease) (*Renewal, error)
 }
 
-// RetryLater is an error of Revoke by which the service outside says when to try again.
+// RetryLater is returned by Revoke when the external service asks for a delay before a retry.
 type RetryLater struct {
 	Err  error
-	Wait time.Duration // at least; bounded like all waits between attempts
+	Wait time.Duration // minimum delay, capped by the maximum backoff
 }
 
 // Error implements error.
 func (e *RetryLater) Error() string { return e.Err.Error() }
 
-// Unwrap returns why the attempt has failed.
+// Unwrap returns the cause of the failure.
 func (e *RetryLater) Unwrap() error { return e.Err }
 
-// Targeted is a lease engine whose mounts depend on several services outside.
+// Targeted is implemented by lease engines that use several external services in one mount.
 type Targeted interface {
-	// Target names the service that Revoke needs for a lease, "" if it is not known. Leases of one
-	// service that does not answer do not hold up those of others.
+	// Target names the service that Revoke calls for a lease, or returns "" if it is unknown. An
+	// unresponsive service does not delay revocations at other services.
 	Target(l *Lease) string
 }
 
-// Periodic is a lease engine that has something to do without being asked.
+// Periodic is implemented by lease engines that have background work.
 type Periodic interface {
-	// Due does what is due in one mount. It is called on the leader, every second or so, never
-	// twice at the same time for a mount, and is otherwise like a Handler: what it writes is
-	// replicated, and then its Response's Then runs, the only part of that which counts. It must
-	// end by itself once nothing is due.
+	// Due performs the pending work of one mount. The leader calls it about once a second, never
+	// concurrently for one mount. As with a Handler, its writes are replicated before Response.Then
+	// runs; the rest of the response is ignored. The chain of Then handlers must end when no work
+	// remains.
 	Due(ctx context.Context, rq *Request) (*Response, error)
 }
 
-// Secret is a lease that shall be made, and with it something outside.
+// Secret describes a lease to issue and its external resource.
 type Secret struct {
-	// TTL and MaxTTL are what role or user want; 0 and whatever is longer: the mount's.
+	// TTL and MaxTTL are the requested TTLs. The mount's TTLs supply the defaults and the limit.
 	TTL, MaxTTL time.Duration
-	// NotRenewable makes a lease that ends at its TTL.
+	// NotRenewable forbids renewal of the lease.
 	NotRenewable bool
-	// Internal is what Revoke and Renew need to find the thing outside, as a value that
-	// encoding/json takes: at most MaxInternal bytes. It is sealed, and never shown. It is fixed
-	// before anything is made: an engine chooses the names of what it makes.
+	// Internal identifies the resource to Revoke and Renew. It is encoded as JSON of at most
+	// MaxInternal bytes, encrypted, and never shown. It is stored before Make runs, so the engine
+	// must choose the resource's name in advance.
 	Internal any
-	// Resource, unless "", names what must be revoked in order: of all leases of a mount with the
-	// same resource, Revoke gets the one that died first until that is done or given up, and only
-	// then the next.
+	// Resource, if set, orders revocations. Leases of a mount with the same Resource are revoked
+	// one at a time, in the order in which they ended. Each waits until the previous revocation has
+	// succeeded or been given up.
 	Resource string
-	// Make makes the thing outside, once the intent is replicated. It runs at most once. until is
-	// when the lease will end if it is not renewed. An error means that the client gets it as its
-	// answer, and that what was made is revoked. nil: nothing outside needs to be made, only to be
-	// taken back.
+	// Make creates the resource after the intent is replicated. It runs at most once. until is the
+	// lease's expiry time. If Make fails, the client gets the error and the resource is revoked.
+	// Make is nil if the resource already exists.
 	Make func(ctx context.Context, until time.Time) error
 }
 
 // MaxInternal bounds Secret.Internal, as JSON.
 const MaxInternal = 64 << 10
 
-// Lease is what an engine gets to see of a lease that it revokes or renews.
+// Lease is an engine's view of a lease that it revokes or renews.
 type Lease struct {
-	// "database/creds/reader/…"; never used again: good for telling repeated calls apart
+	// ID, such as "database/creds/reader/…", is never reused and can serve as an idempotency key.
 	ID              string
-	Path            string // of the request that made it, below the mount as it was called then
+	Path            string // of the issuing request, relative to the mount at that time
 	Issued, Expires token.Instant
 	TTL             time.Duration // as it was issued
-	// Increment is the TTL that a renewal asks for; 0: none in particular.
+	// Increment is the TTL that a renewal requests, or 0 for the default.
 	Increment time.Duration
 	// Attempt counts calls of Revoke for this lease, from 1.
 	Attempt int
@@ -103,24 +103,23 @@ type Lease struct {
 // Load decodes Secret.Internal into v.
 func (l *Lease) Load(v any) error {
 	if err := json.Unmarshal(l.Internal, v); err != nil {
-		return fmt.Errorf("what is known of lease %s: %w", l.ID, err)
+		return fmt.Errorf("decoding the data of lease %s: %w", l.ID, err)
 	}
 	return nil
 }
 
-// Renewal is by which terms a lease is renewed. Zero durations leave it to the mount; a lease never
+// Renewal holds the TTLs of a renewed lease. Zero values select the mount's settings. A lease never
 // outlives the MaxTTL that it was issued with.
 type Renewal struct {
 	TTL, MaxTTL time.Duration
-	// Make moves the end of the thing outside, before the lease is renewed. nil: there is nothing
-	// to do.
+	// Make, if set, extends the external resource before the lease is renewed.
 	Make func(ctx context.Context, until time.Time) error
 }
 
-// LeaseContext binds what is sealed of a lease to it.
+// LeaseContext returns the Sealer context that binds encrypted data to its lease.
 func LeaseContext(id string) []byte { return []byte("lease " + id) }
 
-// OpenLease makes of a row what an engine gets to see of it. mountPath is that of the mount.
+// OpenLease decrypts a stored lease and returns the engine's view of it.
 func OpenLease(row *lease.Lease, mountPath string, s Sealer) (*Lease, error) {
 	l := &Lease{
 		ID: row.ID, Path: strings.TrimPrefix(row.Path(), mountPath), Issued: row.Issued, Expires: row.Expires, TTL: row.TTL,
@@ -130,11 +129,11 @@ func OpenLease(row *lease.Lease, mountPath string, s Sealer) (*Lease, error) {
 		return l, nil
 	}
 	if s == nil {
-		return nil, Unreachable("this node has no key yet to open what is known of lease %s", row.ID)
+		return nil, Unreachable("this node has no key yet to decrypt lease %s", row.ID)
 	}
 	var err error
 	if l.Internal, err = s.Open(row.Data, LeaseContext(row.ID)); err != nil {
-		return nil, fmt.Errorf("opening what is known of lease %s: %w", row.ID, err)
+		return nil, fmt.Errorf("decrypting the data of lease %s: %w", row.ID, err)
 	}
 	return l, nil
 }

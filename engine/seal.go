@@ -2,32 +2,32 @@ package engine
 
 import "fmt"
 
-// errNoSealer: a node without a key for secrets keeps none.
+// errNoSealer prevents a node without an encryption key from storing secrets in clear.
 var errNoSealer = Unreachable("this node has no key to seal secrets with yet")
 
-// Seal hides what the mount must be able to read again. name says where it is kept: sealed there,
-// it opens nowhere else, and in no other mount.
+// Seal encrypts a secret for storage under name. Open can decrypt it only with the same name and in
+// the same mount.
 func (rq *Request) Seal(name string, plain []byte) ([]byte, error) {
 	if rq.Sealer == nil {
 		return nil, errNoSealer
 	}
-	sealed, err := rq.Sealer.Seal(plain, rq.place(name))
+	sealed, err := rq.Sealer.Seal(plain, rq.sealContext(name))
 	if err != nil {
 		return nil, fmt.Errorf("sealing %s: %w", name, err)
 	}
 	return sealed, nil
 }
 
-// Open reads what Seal has hidden.
+// Open decrypts the result of Seal.
 func (rq *Request) Open(name string, sealed []byte) ([]byte, error) {
 	if rq.Sealer == nil {
 		return nil, errNoSealer
 	}
-	plain, err := rq.Sealer.Open(sealed, rq.place(name))
+	plain, err := rq.Sealer.Open(sealed, rq.sealContext(name))
 	if err != nil {
 		return nil, fmt.Errorf("opening %s: %w", name, err)
 	}
 	return plain, nil
 }
 
-func (rq *Request) place(name string) []byte { return []byte(rq.Mount.UUID + "\x00" + name) }
+func (rq *Request) sealContext(name string) []byte { return []byte(rq.Mount.UUID + "\x00" + name) }

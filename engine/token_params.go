@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// TokenParams are what every user or role can say about the tokens that its logins get. Embed them
-// in what a method stores, add TokenParamFields to the fields of its path, and call
-// TokenParams.Update and Params.Show.
+// TokenParams are the token settings common to all users and roles. To support them, embed
+// TokenParams in the stored type, add TokenParamFields to the path, and call Update and Show.
 type TokenParams struct {
 	Policies    []string      `json:"token_policies,omitempty"`
 	TTL         time.Duration `json:"token_ttl,omitempty"`
@@ -19,11 +18,11 @@ type TokenParams struct {
 	BoundCIDRs  []string      `json:"token_bound_cidrs,omitempty"`
 	NoDefault   bool          `json:"token_no_default_policy,omitempty"`
 	Type        string        `json:"token_type,omitempty"` // "": default
-	// AliasMetadata is kept and shown.
+	// AliasMetadata is stored and returned on reads, but has no effect.
 	AliasMetadata map[string]string `json:"alias_metadata,omitempty"`
 }
 
-// TokenParamFields are the fields of Params.
+// TokenParamFields are the request fields of TokenParams.
 var TokenParamFields = Fields{
 	"token_policies": Strings, "token_ttl": Seconds, "token_max_ttl": Seconds, "token_explicit_max_ttl": Seconds, "token_period": Seconds,
 	"token_num_uses": Integer, "token_bound_cidrs": Strings, "token_no_default_policy": Boolean, "token_type": Text, "alias_metadata": Pairs,
@@ -31,7 +30,7 @@ var TokenParamFields = Fields{
 
 const maxUses = 1<<31 - 1
 
-// Update changes what was sent, in the reference's order and with its texts.
+// Update applies the fields in v. The order of checks and the error messages match Vault's.
 func (p *TokenParams) Update(v Values) error {
 	if v.Has("token_bound_cidrs") {
 		var err error
@@ -46,23 +45,23 @@ func (p *TokenParams) Update(v Values) error {
 	Set(v, "token_no_default_policy", &p.NoDefault)
 	Set(v, "token_policies", &p.Policies)
 	Set(v, "alias_metadata", &p.AliasMetadata)
-	return p.takeRest(v)
+	return p.updateTypeAndUses(v)
 }
 
-func (p *TokenParams) takeRest(v Values) error {
+func (p *TokenParams) updateTypeAndUses(v Values) error {
 	if v.Has("token_type") {
 		switch t := v.Text("token_type"); t {
 		case "", "default":
 			p.Type = ""
 		case "service", "batch", "default-service", "default-batch":
-			p.Type = strings.TrimPrefix(t, "default-") // a default is what a mount has
+			p.Type = strings.TrimPrefix(t, "default-") // only mounts have default types
 		default:
 			return Invalid("invalid 'token_type' value %q: default, service, batch, default-service and default-batch are allowed", t)
 		}
 	}
 	if v.Has("token_num_uses") {
 		var err error
-		if p.NumUses, err = uses(v, "token_num_uses"); err != nil {
+		if p.NumUses, err = parseNumUses(v, "token_num_uses"); err != nil {
 			return err
 		}
 	}
@@ -75,8 +74,8 @@ func (p *TokenParams) takeRest(v Values) error {
 	return p.CheckTTLs("'token_ttl' cannot be greater than 'token_max_ttl'")
 }
 
-// uses checks how often a token may be used.
-func uses(v Values, name string) (uint32, error) {
+// parseNumUses validates a field that limits the uses of a token.
+func parseNumUses(v Values, name string) (uint32, error) {
 	n := v.Integer(name)
 	switch {
 	case n < 0:
@@ -87,7 +86,7 @@ func uses(v Values, name string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// CheckTTLs refuses TTLs that contradict each other, with a text.
+// CheckTTLs returns a 400 error with the given text if TTL exceeds MaxTTL.
 func (p *TokenParams) CheckTTLs(text string) error {
 	if p.TTL > 0 && p.MaxTTL > 0 && p.TTL > p.MaxTTL {
 		return Invalid("%s", text)
@@ -95,7 +94,7 @@ func (p *TokenParams) CheckTTLs(text string) error {
 	return nil
 }
 
-// Show puts the parameters into data, as reads show them.
+// Show adds the parameters to the data of a read response.
 func (p *TokenParams) Show(data map[string]any) {
 	kind := p.Type
 	if kind == "" {
@@ -106,31 +105,32 @@ func (p *TokenParams) Show(data map[string]any) {
 		meta = map[string]string{}
 	}
 	for name, v := range map[string]any{ // order: a map of them
-		"token_policies": list(p.Policies), "token_ttl": Whole(p.TTL), "token_max_ttl": Whole(p.MaxTTL), "token_explicit_max_ttl": Whole(p.ExplicitMax),
-		"token_period": Whole(p.Period), "token_num_uses": p.NumUses, "token_bound_cidrs": list(p.BoundCIDRs), "token_no_default_policy": p.NoDefault,
+		"token_policies": orEmpty(p.Policies), "token_ttl": Whole(p.TTL), "token_max_ttl": Whole(p.MaxTTL), "token_explicit_max_ttl": Whole(p.ExplicitMax),
+		"token_period": Whole(p.Period), "token_num_uses": p.NumUses, "token_bound_cidrs": orEmpty(p.BoundCIDRs), "token_no_default_policy": p.NoDefault,
 		"token_type": kind, "alias_metadata": meta,
 	} {
 		data[name] = v
 	}
 }
 
-// RenewalTTLs are those of a renewal.
+// RenewalTTLs returns the TTLs that apply to a renewal.
 func (p *TokenParams) RenewalTTLs() RenewalTTLs {
 	return RenewalTTLs{TTL: p.TTL, MaxTTL: p.MaxTTL, Period: p.Period, ExplicitMax: p.ExplicitMax}
 }
 
-// Whole is d in whole seconds, as the API shows durations.
+// Whole returns d in whole seconds, the API's unit for durations.
 func Whole(d time.Duration) int64 { return int64(d / time.Second) }
 
-func list(s []string) []string {
+func orEmpty(s []string) []string {
 	if s == nil {
 		return []string{}
 	}
 	return s
 }
 
-// DeprecatedParams are the deprecated spellings of some parameters. They are kept apart, because a read shows
-// them when they were used; the current spelling wins when both are sent.
+// DeprecatedParams holds parameters that were set under their deprecated names. They are stored
+// separately because a read returns those names only if they were used. If a request has both
+// names, the current one wins.
 type DeprecatedParams struct {
 	Policies   []string      `json:"policies,omitempty"`
 	TTL        time.Duration `json:"ttl,omitempty"`
@@ -140,10 +140,11 @@ type DeprecatedParams struct {
 	NumUses    uint32        `json:"num_uses,omitempty"`
 }
 
-// DeprecatedFields are the fields of Old. A method takes those that the reference's has, with Only.
+// DeprecatedFields are the request fields of DeprecatedParams. Each login method uses Only to
+// select those that its Vault counterpart accepts.
 var DeprecatedFields = Fields{"policies": Strings, "ttl": Seconds, "max_ttl": Seconds, "period": Seconds, "bound_cidrs": Strings, "num_uses": Integer}
 
-// Only returns the fields with some names.
+// Only returns the subset of f with the given names.
 func (f Fields) Only(names ...string) Fields {
 	out := Fields{}
 	for _, n := range names {
@@ -152,29 +153,28 @@ func (f Fields) Only(names ...string) Fields {
 	return out
 }
 
-// Update changes what was sent in a deprecated spelling, in o and in p; call it after p.Take. Some
-// of the reference's methods compare the TTLs once more then, each in its own words: see
-// Params.CheckTTLs.
+// Update applies the deprecated fields in v to both o and p. Call it after p.Update. Some of
+// Vault's methods then check the TTLs again with their own message; see TokenParams.CheckTTLs.
 func (o *DeprecatedParams) Update(v Values, p *TokenParams) error {
-	if lists := oldValue(v, "policies", &o.Policies, &p.Policies); lists {
+	if lists := useDeprecated(v, "policies", &o.Policies, &p.Policies); lists {
 		o.Policies = ParsePolicies(v.Strings("policies"))
 		p.Policies = o.Policies
 	}
-	if lists := oldValue(v, "bound_cidrs", &o.BoundCIDRs, &p.BoundCIDRs); lists {
+	if lists := useDeprecated(v, "bound_cidrs", &o.BoundCIDRs, &p.BoundCIDRs); lists {
 		cidrs, err := ParseCIDRs(v.Strings("bound_cidrs"))
 		if err != nil {
 			return Invalid("%v", err)
 		}
 		o.BoundCIDRs, p.BoundCIDRs = cidrs, cidrs
 	}
-	// order: each by itself
+	// order: the fields are independent
 	for name, to := range map[string][2]*time.Duration{"ttl": {&o.TTL, &p.TTL}, "max_ttl": {&o.MaxTTL, &p.MaxTTL}, "period": {&o.Period, &p.Period}} {
-		if oldValue(v, name, to[0], to[1]) {
+		if useDeprecated(v, name, to[0], to[1]) {
 			*to[0], *to[1] = v.Seconds(name), v.Seconds(name)
 		}
 	}
-	if oldValue(v, "num_uses", &o.NumUses, &p.NumUses) {
-		n, err := uses(v, "num_uses")
+	if useDeprecated(v, "num_uses", &o.NumUses, &p.NumUses) {
+		n, err := parseNumUses(v, "num_uses")
 		if err != nil {
 			return err
 		}
@@ -183,9 +183,9 @@ func (o *DeprecatedParams) Update(v Values, p *TokenParams) error {
 	return nil
 }
 
-// oldValue reports whether only the old spelling was sent. If the new one was, it forgets what the
-// old one said, unless both were: then both are the new one.
-func oldValue[T any](v Values, name string, old, current *T) bool {
+// useDeprecated reports whether a field was sent only under its deprecated name. If both names were
+// sent, it copies *current to *old. If only the current name was sent, it clears *old.
+func useDeprecated[T any](v Values, name string, old, current *T) bool {
 	switch isNew, isOld := v.Has("token_"+name), v.Has(name); {
 	case !isNew:
 		return isOld
@@ -198,7 +198,7 @@ func oldValue[T any](v Values, name string, old, current *T) bool {
 	return false
 }
 
-// Show puts what was used into data.
+// Show adds the deprecated parameters that are set to the data of a read response.
 func (o *DeprecatedParams) Show(data map[string]any) {
 	if len(o.Policies) > 0 {
 		data["policies"] = o.Policies
@@ -206,7 +206,7 @@ func (o *DeprecatedParams) Show(data map[string]any) {
 	if len(o.BoundCIDRs) > 0 {
 		data["bound_cidrs"] = o.BoundCIDRs
 	}
-	// order: a map of them
+	// order: fills a map
 	for name, d := range map[string]time.Duration{"ttl": o.TTL, "max_ttl": o.MaxTTL, "period": o.Period} {
 		if d > 0 {
 			data[name] = Whole(d)
@@ -217,7 +217,7 @@ func (o *DeprecatedParams) Show(data map[string]any) {
 	}
 }
 
-// ParsePolicies trims, lower-cases, sorts and deduplicates.
+// ParsePolicies trims, lower-cases, sorts and deduplicates policy names.
 func ParsePolicies(names []string) []string {
 	out := []string{}
 	for _, n := range names {

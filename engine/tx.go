@@ -9,120 +9,123 @@ import (
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
-// Tx is the storage of a mount as one handler sees it: as it was at one moment, with the handler's
-// own writes. It remembers what was read, because the writes count only if that is still so. It is
-// not safe for concurrent use.
+// Tx is an optimistic transaction on a mount's storage. A handler sees a snapshot plus its own
+// writes. The writes commit only if everything that it read is still unchanged. A Tx is not safe
+// for concurrent use.
 type Tx struct {
-	base   storage.Store
-	now    storage.Store
-	reads  map[string]uint64
-	order  []string // of reads
-	listed map[string]storage.Sum
-	lists  []string // of listed
-	writes []fsm.Write
+	base      storage.Store
+	current   storage.Store
+	reads     map[string]uint64
+	readOrder []string // keys of reads, in order of first access
+	listed    map[string]storage.Sum
+	listOrder []string // keys of listed, in order of first access
+	writes    []fsm.Write
 }
 
-// NewTx starts on what a mount keeps.
+// NewTx starts a transaction on s.
 func NewTx(s storage.Store) *Tx {
-	return &Tx{base: s, now: s, reads: map[string]uint64{}, listed: map[string]storage.Sum{}}
+	return &Tx{base: s, current: s, reads: map[string]uint64{}, listed: map[string]storage.Sum{}}
 }
 
 // Find returns the bytes at key; they must not be changed.
 func (t *Tx) Find(key string) ([]byte, bool) {
 	if _, ok := t.reads[key]; !ok {
 		t.reads[key] = t.base.Find(key).Version
-		t.order = append(t.order, key)
+		t.readOrder = append(t.readOrder, key)
 	}
-	e := t.now.Find(key)
+	e := t.current.Find(key)
 	return e.Value, e.Version != 0
 }
 
-// Load decodes the JSON at key into v, and reports whether there is any.
+// Load decodes the JSON at key into v and reports whether the key exists.
 func (t *Tx) Load(key string, v any) (bool, error) {
 	b, ok := t.Find(key)
 	if !ok {
 		return false, nil
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		return true, fmt.Errorf("what is stored at %q: %w", key, err)
+		return true, fmt.Errorf("decoding storage entry %q: %w", key, err)
 	}
 	return true, nil
 }
 
-// Put stores value at key: a path of segments that are not empty. Bounds are checked when
-// the transaction is applied, and named to the client.
+// Put stores value at key, a path without empty segments. Size limits are checked when the
+// transaction is applied, and a violation is reported to the client.
 func (t *Tx) Put(key string, value []byte) {
-	t.now = t.now.Put(key, storage.Entry{Value: value, Version: own})
+	t.current = t.current.Put(key, storage.Entry{Value: value, Version: uncommittedVersion})
 	t.writes = append(t.writes, fsm.Write{Kind: fsm.WritePut, Key: key, Value: value})
 }
 
-// own is the version of what the handler itself has written.
-const own = ^uint64(0)
+// uncommittedVersion marks entries that this transaction has written.
+const uncommittedVersion = ^uint64(0)
 
 // Save stores v at key as JSON.
 func (t *Tx) Save(key string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encoding what shall be stored at %q: %w", key, err)
+		return fmt.Errorf("encoding storage entry %q: %w", key, err)
 	}
 	t.Put(key, b)
 	return nil
 }
 
-// Delete deletes what is at key, if anything is.
+// Delete removes key if it exists.
 func (t *Tx) Delete(key string) {
-	t.now = t.now.Delete(key)
+	t.current = t.current.Delete(key)
 	t.writes = append(t.writes, fsm.Write{Kind: fsm.WriteDelete, Key: key})
 }
 
-// DeletePrefix deletes everything whose key starts with prefix. Nothing of it needs to be read.
+// DeletePrefix removes all keys that start with prefix, without reading them.
 func (t *Tx) DeletePrefix(prefix string) {
-	t.now = t.now.DeletePrefix(prefix)
+	t.current = t.current.DeletePrefix(prefix)
 	t.writes = append(t.writes, fsm.Write{Kind: fsm.WriteDeletePrefix, Key: prefix})
 }
 
-// List returns the names directly below prefix, which ends in a slash or is empty; names with more
-// below them end in a slash. Sorted. What is written relies on the first storage.MaxListed of them.
+// List returns the sorted names directly below prefix, which is empty or ends in a slash. Names
+// that have children end in a slash. Only the first storage.MaxListed names are checked for
+// conflicts.
 func (t *Tx) List(prefix string) []string {
 	if _, ok := t.listed[prefix]; !ok {
 		t.listed[prefix] = t.base.SumOf(prefix)
-		t.lists = append(t.lists, prefix)
+		t.listOrder = append(t.listOrder, prefix)
 	}
-	return t.now.List(prefix, "", math.MaxInt)
+	return t.current.List(prefix, "", math.MaxInt)
 }
 
-// Peek returns the bytes at key, like Find, but the writes count also if they change meanwhile.
+// Peek is like Find, but a concurrent change of key does not cause a conflict.
 func (t *Tx) Peek(key string) ([]byte, bool) {
-	e := t.now.Find(key)
+	e := t.current.Find(key)
 	return e.Value, e.Version != 0
 }
 
-// Names returns at most limit names below prefix that come after one, like List, but the writes
-// count also if they change meanwhile.
-func (t *Tx) Names(prefix, after string, limit int) []string { return t.now.List(prefix, after, limit) }
+// Names returns one page of List: at most limit names that sort after the given one. Concurrent
+// changes do not cause a conflict.
+func (t *Tx) Names(prefix, after string, limit int) []string {
+	return t.current.List(prefix, after, limit)
+}
 
 // Written reports whether the handler has written anything.
 func (t *Tx) Written() bool { return len(t.writes) > 0 }
 
-// Into puts what was read and written into a command.
+// Into copies the transaction's reads and writes into c.
 func (t *Tx) Into(c *fsm.Transact) {
-	for _, key := range t.order {
+	for _, key := range t.readOrder {
 		c.Reads = append(c.Reads, fsm.Read{Key: key, Version: t.reads[key]})
 	}
-	for _, prefix := range t.lists {
+	for _, prefix := range t.listOrder {
 		c.Listed = append(c.Listed, fsm.Listing{Prefix: prefix, Sum: t.listed[prefix]})
 	}
 	c.Writes = t.writes
 }
 
-// StillValid reports whether what was read is still so in s.
+// StillValid reports whether all entries and listings that were read are unchanged in s.
 func (t *Tx) StillValid(s storage.Store) bool {
-	for key, version := range t.reads { // order: all must hold
+	for key, version := range t.reads { // order: all must match
 		if s.Find(key).Version != version {
 			return false
 		}
 	}
-	for prefix, sum := range t.listed { // order: likewise
+	for prefix, sum := range t.listed { // order: all must match
 		if s.SumOf(prefix) != sum {
 			return false
 		}

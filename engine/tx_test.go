@@ -7,7 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
-// TestListHasAll: a list is whole, also where it is longer than what a transaction can rely on.
+// List returns all names, even beyond the number that is checked for conflicts.
 func TestListHasAll(t *testing.T) {
 	t.Parallel()
 	var s storage.Store

@@ -12,34 +12,33 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// Config is what New needs.
+// Config configures a Broker.
 type Config struct {
-	Stdout io.Writer // of the file device "stdout"; nil: none
-	// Report is told when a device begins to fail, and, with nil, when it works again. It is called
-	// by the goroutines of devices, and must not block. nil: nobody is told.
+	Stdout io.Writer // output for file_path=stdout; nil discards
+	// Report, if set, is called with an error when a device starts to fail and with nil when it
+	// recovers. It runs on the device's goroutine and must not block.
 	Report func(path string, err error)
 	Now    func() time.Time // nil: time.Now
-	Syslog string           // where the system's log listens; "": the usual places
-	// Permissions are what Probe lets devices do; nil: everything.
+	Syslog string           // path of the syslog socket; "": the standard paths
+	// Permissions restricts the devices that Probe accepts. nil accepts all.
 	Permissions *Permissions
 }
 
-// Broker is the audit devices of a node. It is safe for concurrent use. A nil Trail records
-// nothing.
+// Broker sends records to the audit devices of a node. It is safe for concurrent use.
 type Broker struct {
 	cfg     Config
-	mu      sync.Mutex // one Sync at a time
-	current atomic.Pointer[set]
+	mu      sync.Mutex // serializes Sync
+	current atomic.Pointer[deviceSet]
 }
 
-// set is the devices of one table.
-type set struct {
+// deviceSet holds the running devices for one version of the audit table.
+type deviceSet struct {
 	table   *table.Table
 	devices []*device
-	broken  []error // devices that this build does not know how to open
+	broken  []error // errors of devices that this build cannot open
 }
 
-// New returns a trail without devices.
+// New returns a Broker without devices.
 func New(c Config) *Broker {
 	if c.Stdout == nil {
 		c.Stdout = io.Discard
@@ -50,41 +49,41 @@ func New(c Config) *Broker {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	t := &Broker{cfg: c}
-	t.current.Store(&set{table: &table.Table{}})
-	return t
+	b := &Broker{cfg: c}
+	b.current.Store(&deviceSet{table: &table.Table{}})
+	return b
 }
 
 // Table returns the table whose devices are open.
-func (t *Broker) Table() *table.Table { return t.current.Load().table }
+func (b *Broker) Table() *table.Table { return b.current.Load().table }
 
-// Sync opens and closes devices until they are those of the table that read returns. It is read
-// while no other Sync is under way, so that an older one never replaces a newer. Opening is not
-// waited for: a device that cannot be opened fails its records, and tries again at each.
-func (t *Broker) Sync(read func() *table.Table) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	old, want := t.current.Load(), read()
+// Sync opens and closes devices to match the table that read returns. read runs under the lock, so
+// an older table never replaces a newer one. Sync does not wait for devices to open: a device that
+// cannot be opened fails each record and tries again with the next.
+func (b *Broker) Sync(read func() *table.Table) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	old, want := b.current.Load(), read()
 	if old.table == want {
 		return
 	}
-	next := &set{table: want}
+	next := &deviceSet{table: want}
 	kept := map[*device]bool{}
 	for _, d := range want.Devices {
 		if k := old.find(&d); k != nil {
 			next.devices, kept[k] = append(next.devices, k), true
 			continue
 		}
-		opened, err := t.cfg.start(d)
+		opened, err := b.cfg.start(d)
 		if err != nil {
 			err = fmt.Errorf("audit device %s: %w", d.Path, err)
 			next.broken = append(next.broken, err)
-			t.cfg.Report(d.Path, err)
+			b.cfg.Report(d.Path, err)
 			continue
 		}
 		next.devices = append(next.devices, opened)
 	}
-	t.current.Store(next)
+	b.current.Store(next)
 	for _, d := range old.devices {
 		if !kept[d] {
 			d.close()
@@ -92,8 +91,8 @@ func (t *Broker) Sync(read func() *table.Table) {
 	}
 }
 
-// find returns the device that is opened as d says.
-func (s *set) find(d *table.Device) *device {
+// find returns the running device with the configuration d, or nil.
+func (s *deviceSet) find(d *table.Device) *device {
 	for _, k := range s.devices {
 		if reflect.DeepEqual(k.Device, *d) {
 			return k
@@ -102,38 +101,38 @@ func (s *set) find(d *table.Device) *device {
 	return nil
 }
 
-// Failures returns how many records each device has not taken since it was opened, by path.
-func (t *Broker) Failures() map[string]uint64 {
+// Failures returns, by path, the number of records that each device has failed to write since it
+// was started.
+func (b *Broker) Failures() map[string]uint64 {
 	all := map[string]uint64{}
-	for _, d := range t.current.Load().devices {
+	for _, d := range b.current.Load().devices {
 		all[d.Path] = d.failures.Load()
 	}
 	return all
 }
 
-// Reopen opens all files and connections again: the files may have been moved away.
-func (t *Broker) Reopen() {
-	for _, d := range t.current.Load().devices {
+// Reopen reopens all files and connections, as needed after log rotation.
+func (b *Broker) Reopen() {
+	for _, d := range b.current.Load().devices {
 		d.reopen()
 	}
 }
 
 // Close closes all devices.
-func (t *Broker) Close() { t.Sync(func() *table.Table { return &table.Table{} }) }
+func (b *Broker) Close() { b.Sync(func() *table.Table { return &table.Table{} }) }
 
-// Probe refuses d if it may do more than a device that is enabled through the API. It opens d
-// beside the devices that there are, writes a test record for a request to it as the reference
-// does, and closes it, unless d has the option skip_test: what it returns is what is wrong with d
-// on this node.
-func (t *Broker) Probe(d table.Device, request string) error {
-	o, err := t.cfg.parse(&d)
+// Probe checks that d can be enabled through the API on this node. It validates the options and
+// checks them against Config.Permissions. Unless skip_test is set, it then opens d temporarily and,
+// like Vault, writes a test record with the given request ID.
+func (b *Broker) Probe(d table.Device, request string) error {
+	o, err := b.cfg.parse(&d)
 	if err == nil {
-		err = t.cfg.Permissions.check(&o)
+		err = b.cfg.Permissions.check(&o)
 	}
-	if err != nil || o.untested {
+	if err != nil || o.skipTest {
 		return err
 	}
-	quiet := t.cfg
+	quiet := b.cfg
 	quiet.Report = func(string, error) {}
 	probe, err := quiet.start(d)
 	if err != nil {
@@ -143,39 +142,39 @@ func (t *Broker) Probe(d table.Device, request string) error {
 	r := &Record{Entry: Entry{Type: "request", Auth: Nobody(), Request: &Request{
 		ID: request, Operation: "update", Path: "sys/audit/test", Namespace: &Namespace{ID: "root"},
 	}}}
-	if err := t.write(&set{table: &table.Table{}, devices: []*device{probe}}, r); err != nil {
-		var e *failure
+	if err := b.write(&deviceSet{table: &table.Table{}, devices: []*device{probe}}, r); err != nil {
+		var e *deviceError
 		errors.As(err, &e)
 		return fmt.Errorf("sanity check failed; %w", e.err)
 	}
 	return nil
 }
 
-// failure is why a device has not recorded something.
-type failure struct {
+// deviceError is a write error together with the path of the device.
+type deviceError struct {
 	path string
 	err  error
 }
 
 // Error implements error.
-func (f *failure) Error() string { return "audit device " + f.path + ": " + f.err.Error() }
+func (f *deviceError) Error() string { return "audit device " + f.path + ": " + f.err.Error() }
 
-// Unwrap gives errors.Is the error below.
-func (f *failure) Unwrap() error { return f.err }
+// Unwrap returns the underlying error.
+func (f *deviceError) Unwrap() error { return f.err }
 
-// Write records r. It returns nil when at least one device has it, or there is none. Where all that
-// could not were closed meanwhile, those that are open now decide.
-func (t *Broker) Write(r *Record) error {
+// Write sends r to all devices. It returns nil if at least one device wrote it or none is enabled.
+// If it fails because Sync closed a device, it retries with the new devices.
+func (b *Broker) Write(r *Record) error {
 	for {
-		s := t.current.Load()
-		err := t.write(s, r)
-		if err == nil || !errors.Is(err, errClosed) || t.current.Load() == s {
+		s := b.current.Load()
+		err := b.write(s, r)
+		if err == nil || !errors.Is(err, errClosed) || b.current.Load() == s {
 			return err
 		}
 	}
 }
 
-func (t *Broker) write(s *set, r *Record) error {
+func (b *Broker) write(s *deviceSet, r *Record) error {
 	if len(s.devices) == 0 {
 		return errors.Join(s.broken...)
 	}
@@ -183,7 +182,7 @@ func (t *Broker) write(s *set, r *Record) error {
 		r.heads = new(heads)
 	}
 	stamped, begin := *r, time.Now()
-	stamped.Time = t.cfg.Now().UTC().Format(time.RFC3339Nano)
+	stamped.Time = b.cfg.Now().UTC().Format(time.RFC3339Nano)
 	ls, submitted := make([]line, len(s.devices)), make([]bool, len(s.devices))
 	for i, d := range s.devices {
 		var err error
@@ -199,7 +198,7 @@ func (t *Broker) write(s *set, r *Record) error {
 	for i, d := range s.devices {
 		if err := d.await(ls[i], submitted[i], begin); err != nil {
 			d.failures.Add(1)
-			all = errors.Join(all, &failure{d.Path, err})
+			all = errors.Join(all, &deviceError{d.Path, err})
 		} else {
 			done = true
 		}
@@ -210,14 +209,15 @@ func (t *Broker) write(s *set, r *Record) error {
 	return fmt.Errorf("no audit backend succeeded in logging: %w", all)
 }
 
-// WriteAll records all of rs, in their order and in few writes. It returns nil when at least one
-// device has all of them; where none has, some may have been written, and there may be none.
-func (t *Broker) WriteAll(rs []*Record) error {
-	s, now := t.current.Load(), t.cfg.Now().UTC().Format(time.RFC3339Nano)
+// WriteAll writes rs in order and in batches. It returns nil if at least one device wrote all of
+// them, so unlike Write it fails if no device is enabled. After an error, some records may have
+// been written.
+func (b *Broker) WriteAll(rs []*Record) error {
+	s, now := b.current.Load(), b.cfg.Now().UTC().Format(time.RFC3339Nano)
 	all, done := errors.Join(s.broken...), false
 	for _, d := range s.devices {
 		if err := d.writeAll(rs, now, s.table.Headers); err != nil {
-			all = errors.Join(all, &failure{d.Path, err})
+			all = errors.Join(all, &deviceError{d.Path, err})
 		} else {
 			done = true
 		}
@@ -228,10 +228,9 @@ func (t *Broker) WriteAll(rs []*Record) error {
 	return fmt.Errorf("no audit backend succeeded in logging %d records: %w", len(rs), all)
 }
 
-// writeAll hands the device one bundle of lines after the other, so that the lines of requests come
-// between them.
+// writeAll submits one batch at a time, so that records of requests can be written in between.
 func (d *device) writeAll(rs []*Record, now string, hs []table.Header) error {
-	var bundle []byte
+	var batch []byte
 	for i, r := range rs {
 		stamped := *r
 		stamped.Time = now
@@ -239,14 +238,14 @@ func (d *device) writeAll(rs []*Record, now string, hs []table.Header) error {
 		if err != nil {
 			return err
 		}
-		if bundle = append(bundle, l.b...); len(bundle) < bundleBytes && i < len(rs)-1 && !d.sink.single() {
+		if batch = append(batch, l.b...); len(batch) < batchBytes && i < len(rs)-1 && !d.sink.oneLinePerWrite() {
 			continue
 		}
-		l.b = bundle
+		l.b = batch
 		if err := d.await(l, d.submit(l), time.Now()); err != nil {
 			return err
 		}
-		bundle = nil
+		batch = nil
 	}
 	return nil
 }

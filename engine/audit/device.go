@@ -9,113 +9,112 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// Bounds of a device: the lines that wait for it, and the bytes that one write takes of them (or
-// one line, if that is longer).
+// Size limits of a device.
 const (
-	queueLines  = 1024
-	writeBytes  = 256 << 10
-	bundleBytes = 64 << 10 // of lines that are handed over together
-	anyMessage  = 8 << 10  // fits into a message of every kind
+	queueLines       = 1024
+	writeBytes       = 256 << 10
+	batchBytes       = 64 << 10 // size of a batch in writeAll
+	safeMessageBytes = 8 << 10  // fits into any datagram or syslog message
 )
 
 var (
 	errStuck   = errors.New("the device is stuck: a write takes longer than its write_timeout")
-	errTimeout = errors.New("the device has not taken the record within its write_timeout")
+	errTimeout = errors.New("the device did not write the record within its write_timeout")
 	errClosed  = errors.New("the device is closed")
 )
 
-// line is one record on its way to a sink, or a bundle of them. done takes one error, and has room
-// for it.
+// line is an encoded record, or a batch of records, that is queued for a sink. The buffered channel
+// done receives the result of the write.
 type line struct {
 	b     []byte
-	short []byte // written instead of b if that is too long for one message; nil: there is none
+	short []byte // optional replacement if b is too long for one message
 	done  chan error
 }
 
-// encodeRecord makes the line of a record.
+// encodeRecord formats r for this device.
 func (d *device) encodeRecord(r *Record, hs []table.Header) (l line, err error) {
 	l.done = make(chan error, 1)
-	if l.b, err = d.line(r, hs); err == nil && len(l.b) > anyMessage && d.sink.single() {
+	if l.b, err = d.line(r, hs); err == nil && len(l.b) > safeMessageBytes && d.sink.oneLinePerWrite() {
 		l.short, err = d.line(r.short(), hs)
 	}
 	return l, err
 }
 
-// device is an opened audit device.
+// device is a running audit device. It formats records and passes them to its writer.
 type device struct {
 	table.Device
 	options
-	lines    chan line
-	again    chan struct{} // open anew
-	quit     chan struct{}
-	gone     chan struct{} // closed when the goroutine has ended
-	busy     atomic.Int64  // since when the goroutine is in the sink, 0: it is not
-	failures atomic.Uint64 // records that were not taken
-	report   func(path string, err error)
-	ready    bool // of the goroutine: the sink is open
-	failing  bool // of the goroutine: the last write has failed
+	lines     chan line
+	reopenCh  chan struct{} // requests a reopen
+	quit      chan struct{}
+	stopped   chan struct{} // closed when the goroutine has ended
+	busySince atomic.Int64  // start of the current sink call in Unix nanoseconds; 0 if idle
+	failures  atomic.Uint64 // number of records not written
+	report    func(path string, err error)
+	isOpen    bool // used only by run
+	failing   bool // used only by run; true if the last write failed
 }
 
-// start opens d, and returns before it is open.
+// start starts the device d without waiting for its sink to open.
 func (c *Config) start(d table.Device) (*device, error) {
 	o, err := c.parse(&d)
 	if err != nil {
 		return nil, err
 	}
 	out := &device{
-		Device: d, options: o, report: c.Report, lines: make(chan line, queueLines), again: make(chan struct{}, 1),
-		quit: make(chan struct{}), gone: make(chan struct{}),
+		Device: d, options: o, report: c.Report, lines: make(chan line, queueLines), reopenCh: make(chan struct{}, 1),
+		quit: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	out.reopen()
 	go out.run()
 	return out, nil
 }
 
-// reopen has the sink closed and opened again, before the next write.
+// reopen asks the goroutine to close and reopen the sink.
 func (d *device) reopen() {
 	select {
-	case d.again <- struct{}{}:
+	case d.reopenCh <- struct{}{}:
 	default:
 	}
 }
 
-// close ends the goroutine, and waits for it unless it is stuck.
+// close stops the goroutine and waits for it, at most for the write timeout.
 func (d *device) close() {
 	close(d.quit)
-	t := time.NewTimer(d.limit)
+	t := time.NewTimer(d.timeout)
 	defer t.Stop()
 	select {
-	case <-d.gone:
+	case <-d.stopped:
 	case <-t.C:
 	}
 }
 
-// run is the device's goroutine.
+// run writes queued lines until close is called.
 func (d *device) run() {
-	defer close(d.gone)
+	defer close(d.stopped)
 	defer d.closeSink()
 	for {
 		select {
 		case <-d.quit:
-			d.drop()
+			d.rejectQueued()
 			return
-		case <-d.again:
-			d.enter()
+		case <-d.reopenCh:
+			d.markBusy()
 			d.closeSink()
-			d.tell(d.openSink())
-			d.busy.Store(0)
+			d.reportHealth(d.openSink())
+			d.busySince.Store(0)
 		case first := <-d.lines:
-			d.enter()
+			d.markBusy()
 			d.flush(d.collectLines(first))
-			d.busy.Store(0)
+			d.busySince.Store(0)
 		}
 	}
 }
 
-func (d *device) enter() { d.busy.Store(time.Now().UnixNano()) }
+func (d *device) markBusy() { d.busySince.Store(time.Now().UnixNano()) }
 
-// drop refuses what still waits.
-func (d *device) drop() {
+// rejectQueued fails all queued lines with errClosed.
+func (d *device) rejectQueued() {
 	for {
 		select {
 		case l := <-d.lines:
@@ -126,10 +125,10 @@ func (d *device) drop() {
 	}
 }
 
-// collectLines takes what waits behind first, up to the size of a write.
+// collectLines returns first and further queued lines, until their size reaches writeBytes.
 func (d *device) collectLines(first line) []line {
 	ls, size := []line{first}, len(first.b)
-	for !d.sink.single() && size < writeBytes {
+	for !d.sink.oneLinePerWrite() && size < writeBytes {
 		select {
 		case l := <-d.lines:
 			ls, size = append(ls, l), size+len(l.b)
@@ -140,34 +139,34 @@ func (d *device) collectLines(first line) []line {
 	return ls
 }
 
-// flush writes lines and answers each. A sink that was open before may have gone away meanwhile: it
-// is opened again, once.
+// flush writes the lines and reports each result. If the write fails on a sink that was already
+// open, the connection may be stale, so flush reopens the sink and retries once.
 func (d *device) flush(ls []line) {
 	var err error
 	for fresh := false; len(ls) > 0 && !fresh; {
-		fresh = !d.ready
+		fresh = !d.isOpen
 		if err = d.openSink(); err != nil {
 			break
 		}
 		var n int
-		n, err = d.sink.write(joined(ls))
+		n, err = d.sink.write(joinLines(ls))
 		if l := &ls[0]; l.short != nil && errors.Is(err, syscall.EMSGSIZE) {
 			l.b, l.short = l.short, nil
 			n, err = d.sink.write(l.b)
 		}
-		ls = settled(ls, n)
+		ls = ackWritten(ls, n)
 		if err == nil && len(ls) == 0 {
 			break
 		}
 		d.closeSink()
 	}
-	d.tell(err)
+	d.reportHealth(err)
 	for _, l := range ls {
 		l.done <- err
 	}
 }
 
-func joined(ls []line) []byte {
+func joinLines(ls []line) []byte {
 	if len(ls) == 1 {
 		return ls[0].b
 	}
@@ -178,8 +177,8 @@ func joined(ls []line) []byte {
 	return b
 }
 
-// settled answers the lines that are in the first n bytes, and returns the others.
-func settled(ls []line, n int) []line {
+// ackWritten acknowledges the lines within the first n bytes and returns the rest.
+func ackWritten(ls []line, n int) []line {
 	for len(ls) > 0 && len(ls[0].b) <= n {
 		n -= len(ls[0].b)
 		ls[0].done <- nil
@@ -190,36 +189,37 @@ func settled(ls []line, n int) []line {
 
 // openSink opens the sink if it is closed.
 func (d *device) openSink() error {
-	if d.ready {
+	if d.isOpen {
 		return nil
 	}
 	err := d.sink.open()
-	d.ready = err == nil
+	d.isOpen = err == nil
 	return err
 }
 
 func (d *device) closeSink() {
-	if d.ready {
+	if d.isOpen {
 		d.sink.close()
-		d.ready = false
+		d.isOpen = false
 	}
 }
 
-// tell reports that the device has begun to fail, or works again.
-func (d *device) tell(err error) {
+// reportHealth calls report when the sink starts to fail or recovers.
+func (d *device) reportHealth(err error) {
 	if (err != nil) != d.failing {
 		d.failing = err != nil
 		d.report(d.Path, err)
 	}
 }
 
-// stuck reports whether the goroutine has been in the sink for too long.
+// stuck reports whether the current sink call has exceeded the write timeout.
 func (d *device) stuck() bool {
-	since := d.busy.Load()
-	return since != 0 && time.Now().UnixNano()-since > int64(d.limit)
+	since := d.busySince.Load()
+	return since != 0 && time.Now().UnixNano()-since > int64(d.timeout)
 }
 
-// submit hands a line to the goroutine without waiting. ok is false when there is no room.
+// submit queues l without blocking, or fails l if the sink is stuck. It returns false if the queue
+// is full.
 func (d *device) submit(l line) (ok bool) {
 	if d.stuck() {
 		l.done <- errStuck
@@ -233,17 +233,17 @@ func (d *device) submit(l line) (ok bool) {
 	}
 }
 
-// await waits for the answer to a line until the device's time is over. The line is submitted here
-// if there was no room for it.
+// await waits for the result of l until the write timeout, counted from begin. If submit found the
+// queue full, await queues l first.
 func (d *device) await(l line, submitted bool, begin time.Time) error {
-	t := time.NewTimer(d.limit - time.Since(begin))
+	t := time.NewTimer(d.timeout - time.Since(begin))
 	defer t.Stop()
 	if !submitted {
 		select {
 		case d.lines <- l:
 		case <-t.C:
 			return errTimeout
-		case <-d.gone:
+		case <-d.stopped:
 			return errClosed
 		}
 	}
@@ -252,9 +252,9 @@ func (d *device) await(l line, submitted bool, begin time.Time) error {
 		return err
 	case <-t.C:
 		return errTimeout
-	case <-d.gone:
+	case <-d.stopped:
 		select {
-		case err := <-l.done: // it was answered before the end
+		case err := <-l.done: // finished just before the goroutine exited
 			return err
 		default:
 			return errClosed

@@ -1,4 +1,4 @@
-// Package audit writes requests, answers and the deaths of tokens to audit devices: files, syslog
+// Package audit writes requests, responses and token deaths to audit devices: files, syslog
 // and sockets. It knows neither Raft nor routes.
 //
 // # Invariants
@@ -7,7 +7,7 @@
 //     operating system.
 //   - A call returns within the longest write deadline of the devices. A stuck device fails at once
 //     until it recovers, and holds at most queueLines records.
-//   - Tokens, accessors and all texts in requests and answers are written as HMAC-SHA256 under the
+//   - Tokens, accessors and all strings in requests and responses appear as HMAC-SHA256 under the
 //     device's salt, unless the device has log_raw.
 //
 // # Devices
@@ -23,7 +23,7 @@
 // line that another process is writing looks the same. A lock on the file would let its holder stop
 // all requests.
 //
-// A record that fits into no datagram loses metadata and policies. Otherwise one token with long
+// A record too large for a datagram loses metadata and policies. Otherwise one token with long
 // metadata would hold up the records of all later deaths.
 //
 // # Deaths

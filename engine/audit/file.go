@@ -11,18 +11,18 @@ import (
 	"syscall"
 )
 
-// sink is where the lines of a device go. Its methods run on the device's goroutine only.
+// sink is the output of a device. Only the writer's goroutine opens, writes and closes it.
 type sink interface {
 	open() error
-	// write writes whole lines, and returns how many bytes are out.
+	// write writes complete lines and returns the number of bytes written.
 	write(b []byte) (int, error)
 	close()
-	// single: every line is a write of its own.
-	single() bool
+	// oneLinePerWrite reports whether the sink is message-based, so lines cannot be batched.
+	oneLinePerWrite() bool
 }
 
 // file reads the options of a file device.
-func (p *reader) file(c *Config) sink {
+func (p *optionParser) file(c *Config) sink {
 	path := strings.TrimSpace(p.text("file_path", p.text("path", "")))
 	mode := p.mode("mode")
 	switch path {
@@ -36,84 +36,83 @@ func (p *reader) file(c *Config) sink {
 	return &file{path: path, mode: mode}
 }
 
-// stream is a place that is always open.
-type stream struct{ to io.Writer }
+// stream is a sink that needs no opening or closing.
+type stream struct{ out io.Writer }
 
 func (s stream) open() error                 { return nil }
-func (s stream) write(b []byte) (int, error) { return s.to.Write(b) }
+func (s stream) write(b []byte) (int, error) { return s.out.Write(b) }
 func (s stream) close()                      {}
-func (s stream) single() bool                { return false }
+func (s stream) oneLinePerWrite() bool       { return false }
 
-// file appends to a file. Whoever rotates it moves it away and has it opened again.
+// file is a sink that appends to a file. Log rotation renames the file and then reopens the sink.
 type file struct {
 	path string
-	mode os.FileMode // 0: as it is
-	to   *os.File
-	from *os.File // the same, to read; nil if it is no regular file, or not to be read
+	mode os.FileMode // 0 keeps the mode of an existing file
+	out  *os.File
+	in   *os.File // read handle; nil unless the file is regular and readable
 }
 
 func (f *file) open() error {
-	made := f.mode
-	if made == 0 {
-		made = 0o600
+	createMode := f.mode
+	if createMode == 0 {
+		createMode = 0o600
 	}
 	err := os.MkdirAll(filepath.Dir(f.path), 0o700)
-	var to *os.File
+	var out *os.File
 	if err == nil {
-		// O_NONBLOCK: a named pipe that nobody reads is an error, and not a wait.
-		to, err = os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, made)
+		// With O_NONBLOCK, opening a named pipe without a reader fails instead of blocking.
+		out, err = os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, createMode)
 	}
 	if err == nil {
-		err = f.chmod(to)
+		err = f.chmod(out)
 	}
 	if err != nil {
-		if to != nil {
-			to.Close()
+		if out != nil {
+			out.Close()
 		}
 		return fmt.Errorf("unable to open %q for writing: %w", f.path, err)
 	}
-	f.to = to
-	f.readable()
+	f.out = out
+	f.openReader()
 	return nil
 }
 
-// readable opens the file for reading, too.
-func (f *file) readable() {
-	st, err := f.to.Stat()
+// openReader opens the read handle for continuesPartialLine, if possible.
+func (f *file) openReader() {
+	st, err := f.out.Stat()
 	if err != nil || !st.Mode().IsRegular() {
 		return
 	}
-	from, err := os.Open(f.path)
+	in, err := os.Open(f.path)
 	if err != nil {
 		return
 	}
-	// it was moved away just now
-	if same, err := from.Stat(); err != nil || !os.SameFile(st, same) {
-		from.Close()
+	// The file may have been rotated between the two opens.
+	if same, err := in.Stat(); err != nil || !os.SameFile(st, same) {
+		in.Close()
 		return
 	}
-	f.from = from
+	f.in = in
 }
 
-// chmod gives a regular file the mode that was asked for.
-func (f *file) chmod(to *os.File) error {
-	st, err := to.Stat()
+// chmod applies the configured mode to a regular file.
+func (f *file) chmod(out *os.File) error {
+	st, err := out.Stat()
 	if err != nil || f.mode == 0 || !st.Mode().IsRegular() || st.Mode().Perm() == f.mode {
 		return err
 	}
-	return to.Chmod(f.mode)
+	return out.Chmod(f.mode)
 }
 
-// write appends b. Where the file ended within a line, because its writer was killed or the disk
-// was full, the first line of b has gone on with that, and nobody can read it: it is written once
-// more.
+// write appends b. A killed writer or a full disk can leave a partial line at the end of the file.
+// The first line of b then merges with it and cannot be parsed, so it is written again.
 func (f *file) write(b []byte) (int, error) {
-	n, err := f.to.Write(b)
+	n, err := f.out.Write(b)
 	first := b[:bytes.IndexByte(b, '\n')+1]
 	for last := n; last >= len(first) && f.continuesPartialLine(last); {
-		var again error
-		if last, again = f.to.Write(first); again != nil {
-			n, err = 0, again
+		var retryErr error
+		if last, retryErr = f.out.Write(first); retryErr != nil {
+			n, err = 0, retryErr
 			break
 		}
 	}
@@ -123,29 +122,28 @@ func (f *file) write(b []byte) (int, error) {
 	return n, err
 }
 
-// continuesPartialLine reports whether the n bytes that were written last do not begin on a new
-// line. It looks afterwards: before, a line of another process could be half there because it is
-// being written.
+// continuesPartialLine reports whether the last n bytes written start in the middle of a line. A
+// check before the write could mistake another process's ongoing write for a partial line.
 func (f *file) continuesPartialLine(n int) bool {
-	if f.from == nil {
+	if f.in == nil {
 		return false
 	}
-	end, err := f.to.Seek(0, io.SeekCurrent)
+	end, err := f.out.Seek(0, io.SeekCurrent)
 	before := end - int64(n) - 1
 	if err != nil || before < 0 {
 		return false
 	}
 	var b [1]byte
-	_, err = f.from.ReadAt(b[:], before)
+	_, err = f.in.ReadAt(b[:], before)
 	return err == nil && b[0] != '\n'
 }
 
 func (f *file) close() {
-	f.to.Close()
-	if f.from != nil {
-		f.from.Close()
+	f.out.Close()
+	if f.in != nil {
+		f.in.Close()
 	}
-	f.to, f.from = nil, nil
+	f.out, f.in = nil, nil
 }
 
-func (f *file) single() bool { return false }
+func (f *file) oneLinePerWrite() bool { return false }

@@ -7,42 +7,42 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// format is how a device writes records.
+// format encodes records according to the options of a device.
 type format struct {
 	hasher
-	elide  bool // lists are written as their length
+	elide  bool // replace list responses by their length
 	prefix string
 }
 
-// head is who asks for what, as one device writes it. It is the same in both records of a request,
-// and encoded once.
+// head caches the encoded "auth" and "request" objects for one device. The request record and the
+// response record share them, so they are encoded only once.
 type head struct {
-	of            *format
-	asks          *Auth
-	asked         *Request
+	format        *format
+	authSource    *Auth
+	requestSource *Request
 	auth, request []byte
 }
 
-// head returns the head of r, which is known if it was that of the record before.
+// head returns the cached head of r, or encodes and caches it.
 func (f *format) head(r *Record, hs []table.Header) (h head, err error) {
-	for _, known := range r.heads.of {
-		if known.of == f && known.asks == r.Auth && known.asked == r.Request {
+	for _, known := range r.heads.cached {
+		if known.format == f && known.authSource == r.Auth && known.requestSource == r.Request {
 			return known, nil
 		}
 	}
-	h = head{of: f, asks: r.Auth, asked: r.Request}
+	h = head{format: f, authSource: r.Auth, requestSource: r.Request}
 	if r.Auth != nil {
 		h.auth, err = json.Marshal(f.auth(r.Auth))
 	}
 	if r.Request != nil && err == nil {
 		h.request, err = json.Marshal(f.request(r, hs))
 	}
-	r.heads.of = append(r.heads.of, h)
+	r.heads.cached = append(r.heads.cached, h)
 	return h, err
 }
 
-// line returns r as the device writes it, with the line's end: what encoding/json makes of its
-// Entry.
+// line encodes r with the device's prefix and a final newline. The JSON is identical to the output
+// of encoding/json for the hashed Entry.
 func (f *format) line(r *Record, hs []table.Header) ([]byte, error) {
 	if r.heads == nil {
 		r.heads = new(heads)
@@ -84,14 +84,14 @@ func (f *format) response(r *Record) *Response {
 	p := *r.Response
 	data := p.Data
 	if f.elide && r.Request != nil && r.Request.Operation == "list" {
-		data = elided(data)
+		data = elideList(data)
 	}
 	p.Auth, p.Data, p.WrapInfo = f.auth(p.Auth), f.data(data, r.PlainResponse), f.wrapInfo(p.WrapInfo)
 	return &p
 }
 
-// elided is the data of a list with the number of its entries instead of the entries.
-func elided(data map[string]any) map[string]any {
+// elideList returns a copy of a list response with the entries replaced by their count.
+func elideList(data map[string]any) map[string]any {
 	out := make(map[string]any, len(data))
 	for k, v := range data { // order: into a map again
 		out[k] = v

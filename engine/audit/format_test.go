@@ -24,7 +24,7 @@ func TestHash(t *testing.T) {
 	}
 }
 
-// lineOf formats a sample as a device with some options does.
+// lineOf formats a sample record with the given device options.
 func lineOf(t *testing.T, kind string, hs []table.Header, options ...string) (map[string]any, string) {
 	t.Helper()
 	d := fileAt("f/", "discard", options...)
@@ -75,7 +75,7 @@ func TestFormatOptions(t *testing.T) {
 	t.Run("log_raw", func(t *testing.T) {
 		e, _ := lineOf(t, "response", []table.Header{{Name: "x-trace", HMAC: true}, {Name: "x-vault-token"}}, "log_raw", "true")
 		if at(e, "auth", "client_token") != "hvs.secret" || at(e, "response", "data", "keys").([]any)[0] != "k1" || at(e, "request", "headers", "x-trace").([]any)[0] != "one" {
-			t.Errorf("veiled: %v", e)
+			t.Errorf("hashed despite log_raw: %v", e)
 		}
 		if at(e, "request", "headers", "x-vault-token").([]any)[0] != hmacToken {
 			t.Errorf("the header with the token is shown")
@@ -127,7 +127,7 @@ func TestFormatOptions(t *testing.T) {
 	})
 }
 
-// TestRecordIsShared: all devices look at one record at the same time.
+// Formatting must not modify the record, which all devices share.
 func TestRecordIsShared(t *testing.T) {
 	r := sample("response")
 	before, _ := json.Marshal(r)
@@ -153,7 +153,7 @@ func TestOptions(t *testing.T) {
 		{"file", "file_path=discard", ""},
 		{"file", "path=discard mode=0640 format=json write_timeout=5", ""},
 		{"file", "", `"file_path" is required`},
-		{"file", "file_path=discard mode=8", "no mode of a file"},
+		{"file", "file_path=discard mode=8", "not a file mode"},
 		{"file", "file_path=discard mode=0755", "cannot be executable"},
 		{"file", "file_path=discard format=jsonx", `"jsonx" is not supported`},
 		{"file", "file_path=discard format=xml", "unknown format type"},
@@ -162,8 +162,8 @@ func TestOptions(t *testing.T) {
 		{"file", "file_path=discard filter=operation==read", `"filter" is not supported`},
 		{"file", "file_path=discard exclude=[]", `"exclude" is not supported`},
 		{"file", "file_path=discard log_raw=maybe", "neither true nor false"},
-		{"file", "file_path=discard write_timeout=0", "no time above zero"},
-		{"file", "file_path=discard write_timeout=1h", "no time above zero"},
+		{"file", "file_path=discard write_timeout=0", "must be a positive duration"},
+		{"file", "file_path=discard write_timeout=1h", "must be a positive duration"},
 		{"file", "file_path=discard fil_path=x", `unknown options ["fil_path"]`},
 		{"syslog", "", ""},
 		{"syslog", "facility=local3 tag=x", ""},
@@ -192,9 +192,8 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// TestLineIsTheEntry: a line is what encoding/json makes of the entry, also where the head is that
-// of the record before.
-func TestLineIsTheEntry(t *testing.T) {
+// A line equals the output of encoding/json, with or without a cached head.
+func TestLineMatchesEncodingJSON(t *testing.T) {
 	o, err := new(Config).parse(&table.Device{Path: "f/", Type: "file", Options: map[string]string{"file_path": "discard", "log_raw": "true"}})
 	if err != nil {
 		t.Fatal(err)
@@ -203,7 +202,7 @@ func TestLineIsTheEntry(t *testing.T) {
 	first.Time = "2026-01-02T03:04:05Z"
 	answer := sample("response")
 	again := first.Answered()
-	for range 2 { // the second time with the head of the first
+	for range 2 { // the second pass uses the cached head
 		for _, r := range []*Record{first, again} {
 			want, err := json.Marshal(&r.Entry)
 			if err != nil {
@@ -216,7 +215,7 @@ func TestLineIsTheEntry(t *testing.T) {
 		again = first.Answered()
 		again.Error, again.Response, again.Auth = "<&> \"no\"\n", answer.Response, answer.Response.Auth
 	}
-	if n := len(first.heads.of); n != 2 {
-		t.Errorf("%d heads were encoded, want one, and another for who has logged in", n)
+	if n := len(first.heads.cached); n != 2 {
+		t.Errorf("%d heads were encoded, want 2: one for each Auth", n)
 	}
 }

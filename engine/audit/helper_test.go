@@ -13,26 +13,26 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// opened makes a trail with some devices, and closes it at the end of the test.
-func opened(t *testing.T, c Config, ds ...table.Device) *Broker {
+// newBroker returns a Broker with the given devices and closes it when the test ends.
+func newBroker(t *testing.T, c Config, ds ...table.Device) *Broker {
 	t.Helper()
-	tr := New(c)
-	use(tr, ds...)
-	t.Cleanup(tr.Close)
-	return tr
+	broker := New(c)
+	setDevices(broker, ds...)
+	t.Cleanup(broker.Close)
+	return broker
 }
 
-// use makes the devices of a trail those.
-func use(tr *Broker, ds ...table.Device) {
-	next := &table.Table{Headers: tr.Table().Headers}
+// setDevices replaces the broker's devices.
+func setDevices(broker *Broker, ds ...table.Device) {
+	next := &table.Table{Headers: broker.Table().Headers}
 	for _, d := range ds {
 		next = next.With(d)
 	}
-	tr.Sync(func() *table.Table { return next })
+	broker.Sync(func() *table.Table { return next })
 }
 
-// fileAt is a file device; options come in pairs. Unless they say otherwise it has all the time
-// that a device may have: the tests run on busy machines.
+// fileAt returns a file device; options are key-value pairs. write_timeout defaults to the maximum,
+// because tests run on busy machines.
 func fileAt(path, file string, options ...string) table.Device {
 	d := table.Device{Path: path, Type: "file", Options: map[string]string{"file_path": file, "write_timeout": "30s"}, Salt: table.Salt{1, 2, 3}}
 	for i := 0; i < len(options); i += 2 {
@@ -49,7 +49,7 @@ func socketAt(path, network, address string, options ...string) table.Device {
 	return d
 }
 
-// sample is a record with something secret everywhere.
+// sample returns a record with a secret in every field that can hold one.
 func sample(kind string) *Record {
 	r := &Record{Entry: Entry{
 		Type: kind,
@@ -69,7 +69,7 @@ func sample(kind string) *Record {
 	return r
 }
 
-// entries decodes lines.
+// entries decodes JSON lines.
 func entries(t *testing.T, b []byte) (out []map[string]any) {
 	t.Helper()
 	for sc := bufio.NewScanner(bytes.NewReader(b)); sc.Scan(); {
@@ -100,9 +100,9 @@ func at(m map[string]any, path ...string) any {
 	return v
 }
 
-func mustWrite(t *testing.T, tr *Broker, r *Record) {
+func mustWrite(t *testing.T, broker *Broker, r *Record) {
 	t.Helper()
-	if err := tr.Write(r); err != nil {
+	if err := broker.Write(r); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -112,12 +112,12 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("not in time: " + what)
+			t.Fatal("timed out waiting for: " + what)
 		}
 	}
 }
 
-// listen accepts connections and never reads from them, unless lines is asked for.
+// listen returns a loopback listener that is closed when the test ends.
 func listen(t *testing.T) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

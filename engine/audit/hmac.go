@@ -14,11 +14,13 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// Hash is how a text is shown under a device's salt.
-func Hash(salt table.Salt, text string) string { return shown(hmac.New(sha256.New, salt[:]), text) }
+// Hash returns the HMAC of text as it appears in the log of a device with the given salt.
+func Hash(salt table.Salt, text string) string {
+	return formatHMAC(hmac.New(sha256.New, salt[:]), text)
+}
 
-// shown is how a text is shown under a keyed hash that is new or reset.
-func shown(keyed hash.Hash, text string) string {
+// formatHMAC hashes text with keyed, which must be new or reset, and formats the result.
+func formatHMAC(keyed hash.Hash, text string) string {
 	const head = "hmac-sha256:"
 	var sum [sha256.Size]byte
 	var out [len(head) + 2*sha256.Size]byte
@@ -28,92 +30,90 @@ func shown(keyed hash.Hash, text string) string {
 	return string(out[:])
 }
 
-// hasher replaces secrets by their HMACs. The zero value of raw and accessors veils all but
-// accessors.
+// hasher replaces secrets with their HMACs.
 type hasher struct {
 	salt      table.Salt
-	raw       bool       // nothing
-	accessors bool       // accessors, too
-	keyed     *sync.Pool // of hashes under salt: to reset one takes less than to make one
+	raw       bool       // log_raw: disables hashing
+	accessors bool       // hmac_accessor: also hash accessors
+	keyed     *sync.Pool // HMAC states for salt; resetting one is cheaper than creating one
 }
 
 func newHasher(salt table.Salt) hasher {
 	return hasher{salt: salt, accessors: true, keyed: &sync.Pool{New: func() any { return hmac.New(sha256.New, salt[:]) }}}
 }
 
-// text veils a text that is not empty.
-func (v *hasher) text(s string) string {
-	if v.raw || s == "" {
+// text hashes s unless it is empty.
+func (h *hasher) text(s string) string {
+	if h.raw || s == "" {
 		return s
 	}
-	keyed := v.keyed.Get().(hash.Hash)
-	defer v.keyed.Put(keyed)
+	keyed := h.keyed.Get().(hash.Hash)
+	defer h.keyed.Put(keyed)
 	keyed.Reset()
-	return shown(keyed, s)
+	return formatHMAC(keyed, s)
 }
 
-func (v *hasher) accessor(s string) string {
-	if !v.accessors {
+func (h *hasher) accessor(s string) string {
+	if !h.accessors {
 		return s
 	}
-	return v.text(s)
+	return h.text(s)
 }
 
-func (v *hasher) auth(a *Auth) *Auth {
+func (h *hasher) auth(a *Auth) *Auth {
 	if a == nil {
 		return nil
 	}
 	out := *a
-	out.ClientToken, out.Accessor = v.text(a.ClientToken), v.accessor(a.Accessor)
+	out.ClientToken, out.Accessor = h.text(a.ClientToken), h.accessor(a.Accessor)
 	return &out
 }
 
-// data veils every text and number below the keys that are not plain.
-func (v *hasher) data(m map[string]any, plain []string) map[string]any {
-	if v.raw || len(m) == 0 {
+// data hashes all strings and numbers in m, except under the top-level keys listed in plain.
+func (h *hasher) data(m map[string]any, plain []string) map[string]any {
+	if h.raw || len(m) == 0 {
 		return m
 	}
 	out := make(map[string]any, len(m))
-	for k, e := range m { // order: into a map again
+	for k, e := range m { // order: fills a map
 		if slices.Contains(plain, k) {
 			out[k] = e
 		} else {
-			out[k] = v.value(e)
+			out[k] = h.value(e)
 		}
 	}
 	return out
 }
 
-// value veils the texts in a value, and the numbers that clients have sent or get, as texts: a
-// password may be one. Booleans, the keys of maps, and numbers that the trail itself has counted,
-// stay.
-func (v *hasher) value(e any) any {
+// value hashes the strings in e. It also hashes each json.Number, because a password may be
+// numeric. Booleans, map keys and the counts from elideList stay readable.
+func (h *hasher) value(e any) any {
 	switch e := e.(type) {
 	case string:
-		return v.text(e)
+		return h.text(e)
 	case json.Number:
-		if v.raw {
+		if h.raw {
 			return e
 		}
-		return v.text(e.String())
+		return h.text(e.String())
 	case []string:
 		out := make([]string, len(e))
 		for i, s := range e {
-			out[i] = v.text(s)
+			out[i] = h.text(s)
 		}
 		return out
 	case []any:
 		out := make([]any, len(e))
 		for i, x := range e {
-			out[i] = v.value(x)
+			out[i] = h.value(x)
 		}
 		return out
 	case map[string]any:
-		return v.data(e, nil)
+		return h.data(e, nil)
 	case map[string]string:
 		out := make(map[string]string, len(e))
-		for k, s := range e { // order: into a map again
-			out[k] = v.text(s)
+		for k, s := range e { // order: fills a map
+			out[k] = h.text(s)
 		}
 		return out
 	}
@@ -123,12 +123,12 @@ func (v *hasher) value(e any) any {
 // secretHeaders carry tokens: they are never written in clear.
 var secretHeaders = []string{"X-Vault-Token", "Authorization"}
 
-// headers picks the audited headers.
-func (v *hasher) headers(hs []table.Header, of map[string][]string) map[string][]string {
+// headers returns the audited request headers, hashed as configured.
+func (h *hasher) headers(hs []table.Header, all map[string][]string) map[string][]string {
 	var out map[string][]string
-	for _, h := range hs {
-		name := textproto.CanonicalMIMEHeaderKey(h.Name)
-		values := of[name]
+	for _, header := range hs {
+		name := textproto.CanonicalMIMEHeaderKey(header.Name)
+		values := all[name]
 		if len(values) == 0 {
 			continue
 		}
@@ -136,23 +136,23 @@ func (v *hasher) headers(hs []table.Header, of map[string][]string) map[string][
 			out = map[string][]string{}
 		}
 		shown := slices.Clone(values)
-		if secret := slices.Contains(secretHeaders, name); h.HMAC || secret {
+		if secret := slices.Contains(secretHeaders, name); header.HMAC || secret {
 			for i, s := range shown {
-				if shown[i] = v.text(s); v.raw && secret {
-					shown[i] = Hash(v.salt, s)
+				if shown[i] = h.text(s); h.raw && secret {
+					shown[i] = Hash(h.salt, s)
 				}
 			}
 		}
-		out[h.Name] = shown
+		out[header.Name] = shown
 	}
 	return out
 }
 
-func (v *hasher) wrapInfo(w *WrapInfo) *WrapInfo {
+func (h *hasher) wrapInfo(w *WrapInfo) *WrapInfo {
 	if w == nil {
 		return nil
 	}
 	out := *w
-	out.Token, out.Accessor, out.WrappedAccessor = v.text(w.Token), v.accessor(w.Accessor), v.accessor(w.WrappedAccessor)
+	out.Token, out.Accessor, out.WrappedAccessor = h.text(w.Token), h.accessor(w.Accessor), h.accessor(w.WrappedAccessor)
 	return &out
 }

@@ -11,38 +11,37 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// writeTimeout is how long a write may take unless the device says otherwise; maxWriteTimeout is
-// the longest that it may say, because every request may have to wait so long.
+// The default and the maximum of write_timeout. There is a maximum because every request may have
+// to wait that long.
 const (
-	writeTimeout    = 2 * time.Second
-	maxWriteTimeout = 30 * time.Second
+	defaultWriteTimeout = 2 * time.Second
+	maxWriteTimeout     = 30 * time.Second
 )
 
 const maxPrefix = 4096
 
-// options are those that every type of device has, decoded, with its sink.
+// options holds the parsed options of a device and the sink that they describe.
 type options struct {
 	format
-	limit time.Duration // of a write
-	// untested: it is enabled without a test record, because what takes the records may not be
-	// there yet.
-	untested bool
+	timeout time.Duration // for one write
+	// skipTest enables the device without a test record, since its receiver may not be running yet.
+	skipTest bool
 	sink     sink
 }
 
-// common are the names of the options of every type.
-var common = []string{"log_raw", "hmac_accessor", "elide_list_responses", "format", "prefix", "write_timeout", "fallback", "filter", "exclude", "skip_test"}
+// commonOptions are accepted by all device types.
+var commonOptions = []string{"log_raw", "hmac_accessor", "elide_list_responses", "format", "prefix", "write_timeout", "fallback", "filter", "exclude", "skip_test"}
 
-// parse decodes the options of d, strictly: a misspelt option of an audit device must not be
-// found out when the log is needed.
+// parse decodes the options of d. It rejects unknown options, because a typo would otherwise go
+// unnoticed until the log is needed.
 func (c *Config) parse(d *table.Device) (options, error) {
-	o := options{format: format{hasher: newHasher(d.Salt)}, limit: writeTimeout}
-	p := reader{options: d.Options, seen: slices.Clone(common)}
+	o := options{format: format{hasher: newHasher(d.Salt)}, timeout: defaultWriteTimeout}
+	p := optionParser{options: d.Options, seen: slices.Clone(commonOptions)}
 	o.raw = p.boolean("log_raw", false)
 	o.accessors = p.boolean("hmac_accessor", true)
 	o.elide = p.boolean("elide_list_responses", false)
-	o.limit = p.duration("write_timeout", writeTimeout)
-	o.untested = p.boolean("skip_test", false)
+	o.timeout = p.duration("write_timeout", defaultWriteTimeout)
+	o.skipTest = p.boolean("skip_test", false)
 	o.prefix = d.Options["prefix"]
 	switch f := d.Options["format"]; {
 	case f == "jsonx":
@@ -55,52 +54,52 @@ func (c *Config) parse(d *table.Device) (options, error) {
 	}
 	for _, name := range []string{"filter", "exclude"} {
 		if d.Options[name] != "" {
-			p.fail("option %q is not supported: every device gets every record, whole", name)
+			p.fail("option %q is not supported: every device gets every record in full", name)
 		}
 	}
 	if len(o.prefix) > maxPrefix || strings.ContainsAny(o.prefix, "\r\n\x00") {
-		p.fail("a prefix has at most %d bytes and is part of a line", maxPrefix)
+		p.fail("prefix must be at most %d bytes long, without line breaks or NUL bytes", maxPrefix)
 	}
 	switch d.Type {
 	case "file":
 		o.sink = p.file(c)
 	case "syslog":
-		o.sink = p.syslog(c, o.limit)
+		o.sink = p.syslog(c, o.timeout)
 	case "socket":
-		o.sink = p.socket(o.limit)
+		o.sink = p.socket(o.timeout)
 	default:
 		return o, fmt.Errorf("unknown backend type: %q: invalid configuration", d.Type)
 	}
-	p.unknown()
+	p.rejectUnknown()
 	if p.err != nil {
 		return o, fmt.Errorf("%w: invalid configuration", p.err)
 	}
 	return o, nil
 }
 
-// reader reads options; the first error stays.
-type reader struct {
+// optionParser parses options and keeps the first error.
+type optionParser struct {
 	options map[string]string
 	seen    []string
 	err     error
 }
 
-func (p *reader) fail(form string, args ...any) {
+func (p *optionParser) fail(form string, args ...any) {
 	if p.err == nil {
 		p.err = fmt.Errorf(form, args...)
 	}
 }
 
-func (p *reader) text(name, usual string) string {
+func (p *optionParser) text(name, fallback string) string {
 	p.seen = append(p.seen, name)
 	if v := p.options[name]; v != "" {
 		return v
 	}
-	return usual
+	return fallback
 }
 
-func (p *reader) boolean(name string, usual bool) bool {
-	v := p.text(name, strconv.FormatBool(usual))
+func (p *optionParser) boolean(name string, fallback bool) bool {
+	v := p.text(name, strconv.FormatBool(fallback))
 	b, err := strconv.ParseBool(v)
 	if err != nil {
 		p.fail("option %q: %q is neither true nor false", name, v)
@@ -108,37 +107,37 @@ func (p *reader) boolean(name string, usual bool) bool {
 	return b
 }
 
-func (p *reader) duration(name string, usual time.Duration) time.Duration {
+func (p *optionParser) duration(name string, fallback time.Duration) time.Duration {
 	v := p.text(name, "")
 	if v == "" {
-		return usual
+		return fallback
 	}
 	d, err := time.ParseDuration(v)
 	if n, e := strconv.Atoi(v); e == nil && n <= int(maxWriteTimeout/time.Second) {
 		d, err = time.Duration(n)*time.Second, nil
 	}
 	if err != nil || d <= 0 || d > maxWriteTimeout {
-		p.fail("option %q: %q is no time above zero and up to %s", name, v, maxWriteTimeout)
-		return usual
+		p.fail("option %q: %q must be a positive duration of at most %s", name, v, maxWriteTimeout)
+		return fallback
 	}
 	return d
 }
 
-// mode reads the mode of a file: 0 keeps that of a file which is there.
-func (p *reader) mode(name string) os.FileMode {
+// mode parses an octal file mode. 0 keeps the mode of an existing file.
+func (p *optionParser) mode(name string) os.FileMode {
 	v := p.text(name, "0600")
 	n, err := strconv.ParseUint(v, 8, 32)
 	switch {
 	case err != nil || n > 0o777:
-		p.fail("option %q: %q is no mode of a file such as 0600", name, v)
+		p.fail("option %q: %q is not a file mode such as 0600", name, v)
 	case n&0o111 != 0:
 		p.fail("option %q: %q: an audit log cannot be executable", name, v)
 	}
 	return os.FileMode(n)
 }
 
-// unknown refuses the options that nobody has asked for.
-func (p *reader) unknown() {
+// rejectUnknown fails if any option has not been read.
+func (p *optionParser) rejectUnknown() {
 	var names []string
 	for name := range p.options { // order: sorted below
 		if !slices.Contains(p.seen, name) {

@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// Permissions are what a device may do that is enabled through the API. Devices that are enabled
-// already are not judged again. nil permits everything.
+// Permissions restricts the devices that can be enabled through the API. Devices that are already
+// enabled are not checked again. A nil *Permissions allows everything.
 type Permissions struct {
-	// Directory is where files may be, in it or below it; "": nowhere.
+	// Directory is the tree in which audit files are allowed. If it is empty, no files are allowed.
 	Directory string
-	// DataDir is the data directory of the node, where no file may be.
+	// DataDir is the node's data directory, in which audit files are never allowed.
 	DataDir string
 	// Raw permits the option log_raw, Prefix the option prefix.
 	Raw, Prefix bool
 }
 
-// check returns why a device may not be enabled.
+// check returns an error if the options are not permitted.
 func (p *Permissions) check(o *options) error {
 	switch {
 	case p == nil:
@@ -59,8 +59,8 @@ func contains(dir, path string) (bool, error) {
 	return strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/"), nil
 }
 
-// resolve returns the absolute path of a file without symbolic links. The file, and folders above
-// it, need not exist.
+// resolve makes path absolute and resolves symbolic links. The file and its parent directories need
+// not exist.
 func resolve(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -71,8 +71,8 @@ func resolve(path string) (string, error) {
 		if err == nil {
 			return filepath.Join(real, rest), nil
 		}
-		// a link to what does not exist
-		if _, is := os.Lstat(above); !errors.Is(err, fs.ErrNotExist) || is == nil {
+		// If Lstat succeeds here, the path is a dangling link.
+		if _, statErr := os.Lstat(above); !errors.Is(err, fs.ErrNotExist) || statErr == nil {
 			return "", err
 		}
 	}

@@ -9,8 +9,7 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// TestPermissions: what a device may do that is enabled through the API. A refusal names the option
-// of the configuration, and writes nothing.
+// Probe enforces Permissions. A refusal names the relevant setting and creates no files.
 func TestPermissions(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
@@ -66,11 +65,11 @@ func TestPermissions(t *testing.T) {
 	}
 }
 
-// TestPermissionsOfDevicesThatAreThere: they go on, whatever is permitted now.
-func TestPermissionsOfDevicesThatAreThere(t *testing.T) {
+// Permissions do not apply to devices that are already enabled.
+func TestPermissionsIgnoreEnabledDevices(t *testing.T) {
 	t.Parallel()
 	f := tempFile(t)
-	mustWrite(t, opened(t, Config{Permissions: &Permissions{}}, fileAt("f/", f, "prefix", "@cee: ")), sample("request"))
+	mustWrite(t, newBroker(t, Config{Permissions: &Permissions{}}, fileAt("f/", f, "prefix", "@cee: ")), sample("request"))
 	if b := read(t, f); !strings.HasPrefix(string(b), "@cee: {") {
 		t.Errorf("got %q", b)
 	}

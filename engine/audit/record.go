@@ -1,7 +1,7 @@
 package audit
 
-// Entry is one line of an audit log, with the names and the order of the reference's: the time
-// first, everything else by its name.
+// Entry is one line of an audit log. Field names and order match Vault's: the time comes first, and
+// the rest is alphabetical.
 type Entry struct {
 	Time     string    `json:"time,omitempty"`
 	Auth     *Auth     `json:"auth,omitempty"`
@@ -11,7 +11,7 @@ type Entry struct {
 	Type     string    `json:"type,omitempty"`
 }
 
-// Auth is who asks, or, in a response, who was let in.
+// Auth describes the token of a request or, in a response, the token that was issued.
 type Auth struct {
 	Accessor      string            `json:"accessor,omitempty"`
 	ClientToken   string            `json:"client_token,omitempty"`
@@ -26,21 +26,21 @@ type Auth struct {
 	Issue
 }
 
-// Nobody is who asks without a token.
+// Nobody returns the Auth of a request without a token.
 func Nobody() *Auth {
 	a := new(Auth)
 	a.TokenType = "default"
 	return a
 }
 
-// Issue is when a token was made, of which type, for how long.
+// Issue holds the issue time, TTL and type of a token.
 type Issue struct {
 	TokenIssueTime string `json:"token_issue_time,omitempty"`
 	TokenTTL       int64  `json:"token_ttl,omitempty"`
 	TokenType      string `json:"token_type,omitempty"`
 }
 
-// PolicyResults is what the policies said.
+// PolicyResults is the result of the ACL check.
 type PolicyResults struct {
 	Allowed          bool     `json:"allowed"`
 	GrantingPolicies []Policy `json:"granting_policies,omitempty"`
@@ -53,7 +53,7 @@ type Policy struct {
 	Type        string `json:"type"`
 }
 
-// Mount is where a request went.
+// Mount identifies the mount that handled a request.
 type Mount struct {
 	Accessor       string `json:"mount_accessor,omitempty"`
 	Class          string `json:"mount_class,omitempty"`
@@ -62,7 +62,7 @@ type Mount struct {
 	Type           string `json:"mount_type,omitempty"`
 }
 
-// Request is what was asked.
+// Request is the "request" object of an Entry. Vault's format defines its fields.
 type Request struct {
 	ClientCertificateSerialNumber string              `json:"client_certificate_serial_number,omitempty"`
 	ClientID                      string              `json:"client_id,omitempty"`
@@ -78,20 +78,20 @@ type Request struct {
 	Origin
 }
 
-// Origin is where a request came from, and how it wants its answer.
+// Origin holds the client's address and the requested wrapping TTL.
 type Origin struct {
 	RemoteAddress string `json:"remote_address,omitempty"`
 	RemotePort    int    `json:"remote_port,omitempty"`
 	WrapTTL       int64  `json:"wrap_ttl,omitempty"`
 }
 
-// Namespace is the only one that there is.
+// Namespace identifies a Vault namespace. Grove has only the root namespace.
 type Namespace struct {
 	ID   string `json:"id,omitempty"`
 	Path string `json:"path,omitempty"`
 }
 
-// Response is what was answered.
+// Response is the "response" object of an Entry.
 type Response struct {
 	Auth    *Auth               `json:"auth,omitempty"`
 	Data    map[string]any      `json:"data,omitempty"`
@@ -102,7 +102,7 @@ type Response struct {
 	WrapInfo *WrapInfo `json:"wrap_info,omitempty"`
 }
 
-// Served is Mount as a response shows it: the reference gives the version another name there.
+// Served is the form of Mount in a response, where Vault uses another name for the version.
 type Served struct {
 	Accessor       string `json:"mount_accessor,omitempty"`
 	Class          string `json:"mount_class,omitempty"`
@@ -111,12 +111,12 @@ type Served struct {
 	Type           string `json:"mount_type,omitempty"`
 }
 
-// Secret names the lease of what was given out.
+// Secret identifies the lease that a response issued.
 type Secret struct {
 	LeaseID string `json:"lease_id,omitempty"`
 }
 
-// WrapInfo is about an answer that was wrapped.
+// WrapInfo describes a wrapped response.
 type WrapInfo struct {
 	Accessor        string `json:"accessor,omitempty"`
 	CreationPath    string `json:"creation_path,omitempty"`
@@ -126,31 +126,31 @@ type WrapInfo struct {
 	WrappedAccessor string `json:"wrapped_accessor,omitempty"`
 }
 
-// Record is an Entry before any device has made it its own, with everything in clear. One goroutine
-// writes it, to all devices.
+// Record is an Entry with its secrets still in clear. Each device hashes them with its own salt. A
+// Record is not safe for concurrent use.
 type Record struct {
 	Entry
-	// Headers are all of the request's; those of the table are written.
+	// Headers holds all request headers. Only those listed in the audit table are logged.
 	Headers map[string][]string
-	// PlainRequest and PlainResponse are the keys of data that are written as they are.
+	// PlainRequest and PlainResponse list the data keys that are not hashed.
 	PlainRequest, PlainResponse []string
 
-	heads *heads // made by the first device
+	heads *heads // allocated on the first write
 }
 
-// heads are those of the devices that have written a request.
-type heads struct{ of []head }
+// heads caches the head of a request for each device.
+type heads struct{ cached []head }
 
-// Answered returns the record of the answer to the request that r is about, which was written
-// before: who asked for what is not encoded again.
+// Answered returns the response record for the request record r, which has already been written.
+// The two records share their cached heads.
 func (r *Record) Answered() *Record {
 	a := *r
 	a.Type = "response"
 	return &a
 }
 
-// short returns r without what a token may have at any length. The death of one whose record fits
-// into no datagram would otherwise keep all later ones from being written down.
+// short returns a copy of r without the token fields of unbounded size. Otherwise a death record
+// that is too large for a datagram would block all later death records.
 func (r *Record) short() *Record {
 	s := *r
 	s.heads, s.Auth = new(heads), r.Auth.short()
@@ -161,8 +161,8 @@ func (r *Record) short() *Record {
 	return &s
 }
 
-// short keeps what names the token, and says among the metadata, where the reference's format has
-// room for it, that the rest is left out.
+// short keeps the fields that identify the token. It notes the omission in the metadata, where
+// Vault's format allows free text.
 func (a *Auth) short() *Auth {
 	if a == nil {
 		return nil

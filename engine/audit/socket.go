@@ -8,7 +8,7 @@ import (
 )
 
 // socket reads the options of a socket device.
-func (p *reader) socket(limit time.Duration) sink {
+func (p *optionParser) socket(timeout time.Duration) sink {
 	address, network := p.text("address", ""), p.text("socket_type", "tcp")
 	if address == "" {
 		p.fail(`"address" is required`)
@@ -18,35 +18,35 @@ func (p *reader) socket(limit time.Duration) sink {
 	default:
 		p.fail("socket_type %q: tcp, udp and unix are allowed", network)
 	}
-	return &socket{network: network, address: address, limit: limit}
+	return &socket{network: network, address: address, timeout: timeout}
 }
 
-// socket sends lines over a connection. A write that a peer has not taken in time, or that finds
-// the connection closed, fails; the next one dials again.
+// socket is a sink that writes to a network connection. After a write times out or finds the
+// connection closed, the next write dials again.
 type socket struct {
 	network, address string
-	limit            time.Duration
-	to               net.Conn
+	timeout          time.Duration
+	conn             net.Conn
 }
 
 func (s *socket) open() error {
-	to, err := net.DialTimeout(s.network, s.address, s.limit)
+	conn, err := net.DialTimeout(s.network, s.address, s.timeout)
 	if err != nil {
 		return fmt.Errorf("unable to reach %s %s: %w", s.network, s.address, err)
 	}
-	s.to = to
+	s.conn = conn
 	return nil
 }
 
 func (s *socket) write(b []byte) (int, error) {
-	if err := s.to.SetWriteDeadline(time.Now().Add(s.limit)); err != nil {
+	if err := s.conn.SetWriteDeadline(time.Now().Add(s.timeout)); err != nil {
 		return 0, err
 	}
-	return s.to.Write(b)
+	return s.conn.Write(b)
 }
 
-func (s *socket) close() { s.to.Close() }
+func (s *socket) close() { s.conn.Close() }
 
-func (s *socket) single() bool {
+func (s *socket) oneLinePerWrite() bool {
 	return strings.HasPrefix(s.network, "udp") || s.network == "unixgram"
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// facilities in the order of their numbers (RFC 3164 §4.1.1).
+// facilities lists the syslog facilities, indexed by their codes (RFC 3164 §4.1.1).
 var facilities = []string{
 	"KERN", "USER", "MAIL", "DAEMON", "AUTH", "SYSLOG", "LPR", "NEWS", "UUCP", "CRON", "AUTHPRIV", "FTP",
 	"", "", "", "", "LOCAL0", "LOCAL1", "LOCAL2", "LOCAL3", "LOCAL4", "LOCAL5", "LOCAL6", "LOCAL7",
@@ -17,11 +17,11 @@ var facilities = []string{
 
 const severityInfo = 6
 
-// syslogPaths are where systems have the socket of their log.
+// syslogPaths are the standard locations of the syslog socket.
 var syslogPaths = []string{"/dev/log", "/var/run/syslog", "/var/run/log"}
 
 // syslog reads the options of a syslog device.
-func (p *reader) syslog(c *Config, limit time.Duration) sink {
+func (p *optionParser) syslog(c *Config, timeout time.Duration) sink {
 	name, tag := strings.ToUpper(p.text("facility", "AUTH")), p.text("tag", "grove")
 	facility := slices.Index(facilities, name)
 	if name == "" || facility < 0 {
@@ -34,24 +34,24 @@ func (p *reader) syslog(c *Config, limit time.Duration) sink {
 	if c.Syslog != "" {
 		paths = []string{c.Syslog}
 	}
-	return &syslog{paths: paths, head: facility<<3 | severityInfo, tag: tag, limit: limit}
+	return &syslog{paths: paths, priority: facility<<3 | severityInfo, tag: tag, timeout: timeout}
 }
 
-// syslog sends lines to the local system's log. It is not log/syslog, which has no write deadline.
+// syslog is a sink for the local syslog daemon. It avoids log/syslog, which has no write deadline.
 type syslog struct {
-	paths []string
-	head  int // facility and severity
-	tag   string
-	limit time.Duration
-	to    socket
+	paths    []string
+	priority int // facility and severity
+	tag      string
+	timeout  time.Duration
+	conn     socket
 }
 
 func (s *syslog) open() error {
 	var all error
 	for _, path := range s.paths {
 		for _, network := range []string{"unixgram", "unix"} {
-			s.to = socket{network: network, address: path, limit: s.limit}
-			err := s.to.open()
+			s.conn = socket{network: network, address: path, timeout: s.timeout}
+			err := s.conn.open()
 			if err == nil {
 				return nil
 			}
@@ -62,11 +62,11 @@ func (s *syslog) open() error {
 }
 
 func (s *syslog) write(b []byte) (int, error) {
-	head := fmt.Sprintf("<%d>%s %s[%d]: ", s.head, time.Now().Format(time.Stamp), s.tag, os.Getpid())
-	n, err := s.to.write(append([]byte(head), b...))
+	head := fmt.Sprintf("<%d>%s %s[%d]: ", s.priority, time.Now().Format(time.Stamp), s.tag, os.Getpid())
+	n, err := s.conn.write(append([]byte(head), b...))
 	return max(0, n-len(head)), err
 }
 
-func (s *syslog) close() { s.to.close() }
+func (s *syslog) close() { s.conn.close() }
 
-func (s *syslog) single() bool { return true }
+func (s *syslog) oneLinePerWrite() bool { return true }

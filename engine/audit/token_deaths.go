@@ -9,9 +9,9 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
-// Store is the replicated machine as Deaths needs it. Its methods end by themselves.
+// Store gives a DeathRecorder access to the replicated state. Its methods have their own timeouts.
 type Store interface {
-	// View runs f under the machine's read lock. f must not block, and not keep m.
+	// View runs f under the state machine's read lock. f must not block or retain m.
 	View(f func(m *fsm.Machine))
 	// Propose replicates a command, applied at most once, and returns its result.
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
@@ -19,54 +19,54 @@ type Store interface {
 	WaitIndex(ctx context.Context, index uint64) error
 }
 
-// DeathRecorder writes a record for every token that has died, whatever killed it, and has it
-// removed then. It runs on every node; one of them works: the leader, and another if nothing was
-// written down for Patience.
+// DeathRecorder writes an audit record for every dead token and then purges the token. It runs on
+// every node, but normally only the leader writes. Another node takes over when there has been no
+// progress for Patience.
 //
-// A death is on record at least once, in the devices of one node. It is there twice when that node
-// fails between the two steps. It waits, as a dead token in the replicated state, as long as no
-// node has a device that works.
+// Each death is recorded at least once, on one node's devices. It is recorded twice if that node
+// fails between writing and purging. While no node has a working device, dead tokens stay in the
+// replicated state.
 type DeathRecorder struct {
 	Broker   *Broker
 	Store    Store
-	Leads    func() bool   // whether this node leads
-	Patience time.Duration // 0: 5 s; different ones keep two nodes from stepping in at once
+	Leads    func() bool   // reports whether this node is the leader
+	Patience time.Duration // 0: 5 s; vary it so that nodes do not take over together
 
 	progress
 }
 
 const (
-	// deathsPause is how often a node looks for deaths.
-	deathsPause = 100 * time.Millisecond
-	// idlePause is how often it does so while there are no devices.
-	idlePause = time.Second
-	// deathsBatch is how many steps of reclaiming are written down together: a millisecond under
-	// the read lock.
+	// pollInterval is the time between checks for dead tokens.
+	pollInterval = 100 * time.Millisecond
+	// idlePollInterval replaces pollInterval while no device is enabled.
+	idlePollInterval = time.Second
+	// deathsBatch is the number of reclaim steps recorded together. Collecting them holds the read
+	// lock for about a millisecond.
 	deathsBatch = 1024
-	// deathsPatience is how long the others wait for a leader that writes nothing down.
-	deathsPatience = 5 * time.Second
+	// defaultPatience is the default of DeathRecorder.Patience.
+	defaultPatience = 5 * time.Second
 )
 
-// progress is what a node knows about who works.
+// progress is the state from which a node decides whether it should write the records.
 type progress struct {
-	after   uint64 // what was buried when this node last looked
+	after   uint64 // purge position at the last check
 	since   time.Time
-	mine    bool          // the last step was this node's
-	failed  bool          // and the last attempt of this node
-	written fsm.PurgeDead // on record here, and perhaps not buried yet
+	active  bool          // this node made the last purge
+	failed  bool          // this node's last write failed
+	written fsm.PurgeDead // the batch written here, which may not be purged yet
 }
 
-// Run works until ctx ends.
+// Run records deaths until ctx ends.
 func (d *DeathRecorder) Run(ctx context.Context) {
 	if d.Patience == 0 {
-		d.Patience = deathsPatience
+		d.Patience = defaultPatience
 	}
 	for {
-		for d.step(ctx) {
+		for d.recordBatch(ctx) {
 		}
-		pause := deathsPause
-		if !d.audited() {
-			pause = idlePause
+		pause := pollInterval
+		if !d.hasDevices() {
+			pause = idlePollInterval
 		}
 		select {
 		case <-time.After(pause):
@@ -76,14 +76,15 @@ func (d *DeathRecorder) Run(ctx context.Context) {
 	}
 }
 
-// audited reports whether there are audit devices.
-func (d *DeathRecorder) audited() (yes bool) {
+// hasDevices reports whether there are audit devices.
+func (d *DeathRecorder) hasDevices() (yes bool) {
 	d.Store.View(func(m *fsm.Machine) { yes = len(m.Audit().Devices) > 0 })
 	return yes
 }
 
-// step writes some deaths down. It reports whether there may be more to do at once.
-func (d *DeathRecorder) step(ctx context.Context) (more bool) {
+// recordBatch records and purges one batch of dead tokens. It reports whether it should be called
+// again immediately.
+func (d *DeathRecorder) recordBatch(ctx context.Context) (more bool) {
 	var devices *table.Table
 	var next fsm.PendingDeaths
 	d.Store.View(func(m *fsm.Machine) {
@@ -95,32 +96,32 @@ func (d *DeathRecorder) step(ctx context.Context) (more bool) {
 	case len(devices.Devices) == 0:
 		return false
 	case !next.Begun:
-		return d.purge(ctx, fsm.PurgeDead{}) // a log of before there were any
+		return d.purge(ctx, fsm.PurgeDead{}) // the first purge turns recording on
 	case next.Steps == 0:
-		d.mine = false
+		d.active = false
 		return false
-	case !d.turn(next.After):
+	case !d.shouldRecord(next.After):
 		return false
 	}
 	if d.written.Steps == 0 || d.written.After != next.After {
 		d.Store.View(func(m *fsm.Machine) { next = m.PendingDeaths(deathsBatch) })
 		if err := d.write(next.Dead); errors.Is(err, errClosed) {
-			return true // the devices are others now
+			return true // the devices have changed
 		} else if err != nil {
-			d.failed, d.mine, d.since = true, false, time.Now()
-			return false // the devices have reported it
+			d.failed, d.active, d.since = true, false, time.Now()
+			return false // already passed to Config.Report
 		}
 		d.written = fsm.PurgeDead{After: next.After, Steps: next.Steps}
 	}
 	return d.purge(ctx, d.written)
 }
 
-// turn reports whether this node is to write down what comes after what was buried.
-func (d *DeathRecorder) turn(after uint64) bool {
+// shouldRecord reports whether this node should record the batch at the purge position after.
+func (d *DeathRecorder) shouldRecord(after uint64) bool {
 	if after != d.after {
 		d.after, d.since = after, time.Now()
 	}
-	return d.mine || time.Since(d.since) >= d.Patience || !d.failed && d.Leads()
+	return d.active || time.Since(d.since) >= d.Patience || !d.failed && d.Leads()
 }
 
 func (d *DeathRecorder) write(dead []fsm.TokenDeath) error {
@@ -135,17 +136,18 @@ func (d *DeathRecorder) write(dead []fsm.TokenDeath) error {
 	return d.Broker.WriteAll(rs)
 }
 
-// purge has removed what is on record.
+// purge proposes the removal of a recorded batch and reports whether it was applied.
 func (d *DeathRecorder) purge(ctx context.Context, b fsm.PurgeDead) bool {
 	r, err := d.Store.Propose(ctx, &b)
 	if err != nil || d.Store.WaitIndex(ctx, r.Index) != nil {
-		return false // it is tried again, and not written again
+		return false // the retry purges without writing the records again
 	}
-	d.mine, d.failed = true, false
+	d.active, d.failed = true, false
 	return ctx.Err() == nil
 }
 
-// deathRecord says who died, where it was issued, why, and which request it was that killed it.
+// deathRecord describes a dead token, its creation path, the reason for its death and the request
+// that caused it.
 func deathRecord(d *fsm.TokenDeath) *Record {
 	t := &d.Token
 	auth := &Auth{

@@ -18,13 +18,13 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// replica is a machine without a log.
+// replica is a Store that applies proposals directly, without Raft.
 type replica struct {
 	*testing.T
 	mu      sync.Mutex
 	machine *fsm.Machine
 	index   uint64
-	// lose makes the answers to so many proposals get lost: half of them are applied.
+	// lose is the number of upcoming proposals whose result is lost. Half of them are applied.
 	lose int
 }
 
@@ -89,9 +89,8 @@ func (r *replica) epoch() (e uint64) {
 	return e
 }
 
-// grow makes n children of a new child of the root token, and returns the child. Accessors are
-// numbered.
-func (r *replica) grow(first, n int) token.Hash {
+// createTree creates a token with n children and returns it. Accessors are numbered from first.
+func (r *replica) createTree(first, n int) token.Hash {
 	r.Helper()
 	parent := root
 	for i := first; i <= first+n; i++ {
@@ -121,18 +120,18 @@ func (r *replica) waiting() (n int) {
 	return n
 }
 
-// worker starts somebody who writes deaths down with devices of its own.
-func (r *replica) worker(c Config, leads bool, patience time.Duration) {
-	tr := New(c)
-	d := &DeathRecorder{Broker: tr, Store: r, Leads: func() bool { return leads }, Patience: patience}
+// startRecorder starts a DeathRecorder with its own Broker.
+func (r *replica) startRecorder(c Config, leads bool, patience time.Duration) {
+	broker := New(c)
+	d := &DeathRecorder{Broker: broker, Store: r, Leads: func() bool { return leads }, Patience: patience}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { d.Run(ctx) })
-	r.Cleanup(func() { cancel(); wg.Wait(); tr.Close() })
+	r.Cleanup(func() { cancel(); wg.Wait(); broker.Close() })
 }
 
-// dead counts the records of deaths by their accessors.
-func dead(t *testing.T, b []byte) map[any]int {
+// countDeaths counts death records by accessor.
+func countDeaths(t *testing.T, b []byte) map[any]int {
 	t.Helper()
 	out := map[any]int{}
 	for _, e := range entries(t, b) {
@@ -143,21 +142,21 @@ func dead(t *testing.T, b []byte) map[any]int {
 	return out
 }
 
-// TestDeaths: every token of a tree has one record, which says what the reference's would.
+// Each token of a revoked tree gets exactly one record, in Vault's format.
 func TestDeaths(t *testing.T) {
 	t.Parallel()
 	d := fileAt("f/", tempFile(t))
 	r := newReplica(t, d)
-	r.worker(Config{}, true, time.Hour)
-	eventually(t, "the beginning", func() (begun bool) {
+	r.startRecorder(Config{}, true, time.Hour)
+	eventually(t, "the first purge", func() (begun bool) {
 		r.View(func(m *fsm.Machine) { begun = m.PendingDeaths(0).Begun })
 		return begun
 	})
 	const n = 3000 // more than a batch
-	r.revoke("the-request", r.grow(0, n))
-	eventually(t, "everybody is buried", func() bool { return r.waiting() == 0 })
+	r.revoke("the-request", r.createTree(0, n))
+	eventually(t, "all dead tokens are purged", func() bool { return r.waiting() == 0 })
 	b := read(t, d.Options["file_path"])
-	got := dead(t, b)
+	got := countDeaths(t, b)
 	for i := range n + 1 {
 		if c := got[Hash(d.Salt, fmt.Sprintf("accessor-%05d", i))]; c != 1 {
 			t.Fatalf("token %d has %d records, want 1", i, c)
@@ -173,26 +172,24 @@ func TestDeaths(t *testing.T) {
 	}
 }
 
-// TestDeathsOfLostAnswers: what was written down is not written again because nobody knows whether
-// it was buried.
-func TestDeathsOfLostAnswers(t *testing.T) {
+// Records are not written again when the outcome of a purge is unknown.
+func TestDeathsAfterLostPurgeResult(t *testing.T) {
 	t.Parallel()
 	d := fileAt("f/", tempFile(t))
 	r := newReplica(t, d)
 	r.do(&fsm.PurgeDead{})
-	r.revoke("r", r.grow(0, 50))
+	r.revoke("r", r.createTree(0, 50))
 	r.lose = 6
-	r.worker(Config{}, true, time.Hour)
-	eventually(t, "everybody is buried", func() bool { return r.waiting() == 0 })
-	for a, n := range dead(t, read(t, d.Options["file_path"])) {
+	r.startRecorder(Config{}, true, time.Hour)
+	eventually(t, "all dead tokens are purged", func() bool { return r.waiting() == 0 })
+	for a, n := range countDeaths(t, read(t, d.Options["file_path"])) {
 		if n != 1 {
 			t.Errorf("%v has %d records", a, n)
 		}
 	}
 }
 
-// TestDeathsWaitForADevice: nobody is buried as long as no device works, and nobody is forgotten;
-// another node steps in for a leader whose devices fail.
+// Dead tokens are not purged while no device works, and all are recorded once one recovers.
 func TestDeathsWaitForADevice(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "not there yet")
@@ -203,28 +200,27 @@ func TestDeathsWaitForADevice(t *testing.T) {
 	r := newReplica(t, d)
 	r.do(&fsm.PurgeDead{})
 	failed := make(chan string, 100)
-	r.worker(Config{Report: func(path string, err error) {
+	r.startRecorder(Config{Report: func(path string, err error) {
 		if err != nil {
 			failed <- path
 		}
 	}}, true, 200*time.Millisecond)
-	r.revoke("r", r.grow(0, 20))
+	r.revoke("r", r.createTree(0, 20))
 	<-failed
 	if n := r.waiting(); n != 21 {
-		t.Fatalf("%d deaths wait, want 21: nobody has written them down", n)
+		t.Fatalf("%d deaths wait, want 21: none has been recorded", n)
 	}
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "everybody is buried", func() bool { return r.waiting() == 0 })
-	if got := dead(t, read(t, d.Options["file_path"])); len(got) != 21 {
+	eventually(t, "all dead tokens are purged", func() bool { return r.waiting() == 0 })
+	if got := countDeaths(t, read(t, d.Options["file_path"])); len(got) != 21 {
 		t.Errorf("%d records, want 21", len(got))
 	}
 }
 
-// TestAnotherNodeStepsIn for a leader whose devices fail; here each node has its own standard
-// output.
-func TestAnotherNodeStepsIn(t *testing.T) {
+// A follower takes over from a leader whose devices fail. Each node has its own standard output.
+func TestFollowerTakesOverRecording(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, fileAt("f/", "stdout"))
 	r.do(&fsm.PurgeDead{})
@@ -238,29 +234,28 @@ func TestAnotherNodeStepsIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { good.Close() })
-	r.worker(Config{Stdout: full}, true, time.Hour)
-	r.worker(Config{Stdout: good}, false, 300*time.Millisecond)
-	r.revoke("r", r.grow(0, 2500))
-	eventually(t, "everybody is buried", func() bool { return r.waiting() == 0 })
-	if got := dead(t, read(t, good.Name())); len(got) != 2501 {
+	r.startRecorder(Config{Stdout: full}, true, time.Hour)
+	r.startRecorder(Config{Stdout: good}, false, 300*time.Millisecond)
+	r.revoke("r", r.createTree(0, 2500))
+	eventually(t, "all dead tokens are purged", func() bool { return r.waiting() == 0 })
+	if got := countDeaths(t, read(t, good.Name())); len(got) != 2501 {
 		t.Errorf("%d records, want 2501", len(got))
 	}
 }
 
-// TestWriteAll: without a device nothing is written, and nobody is told that it is; a datagram
-// holds one record.
+// WriteAll fails without devices, and sends one record per datagram.
 func TestWriteAll(t *testing.T) {
 	t.Parallel()
 	rs := []*Record{sample("request"), sample("response")}
 	if New(Config{}).WriteAll(rs) == nil {
-		t.Error("written to no device")
+		t.Error("WriteAll succeeded without devices")
 	}
 	c, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := opened(t, Config{}, socketAt("s/", "udp", c.LocalAddr().String())).WriteAll(rs); err != nil {
+	if err := newBroker(t, Config{}, socketAt("s/", "udp", c.LocalAddr().String())).WriteAll(rs); err != nil {
 		t.Fatal(err)
 	}
 	for range rs {
@@ -273,8 +268,7 @@ func TestWriteAll(t *testing.T) {
 	}
 }
 
-// TestLongRecord: a record that fits into no datagram is written without what makes it long, so
-// that the death of its token holds up no other.
+// A record that is too large for a datagram is shortened, so that it does not block later ones.
 func TestLongRecord(t *testing.T) {
 	t.Parallel()
 	c, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -284,12 +278,12 @@ func TestLongRecord(t *testing.T) {
 	defer c.Close()
 	d := socketAt("s/", "udp", c.LocalAddr().String())
 	failed := make(chan error, 8)
-	tr := opened(t, Config{Report: func(_ string, err error) { failed <- err }}, d)
-	long := map[string]string{"a": strings.Repeat("<", 20_000)} // six bytes each
+	broker := newBroker(t, Config{Report: func(_ string, err error) { failed <- err }}, d)
+	long := map[string]string{"a": strings.Repeat("<", 20_000)} // JSON escapes "<" to six bytes
 	answer := sample("response")
 	answer.Response.Auth.Metadata = long
-	mustWrite(t, tr, answer)
-	if err := tr.WriteAll([]*Record{deathRecord(&fsm.TokenDeath{Token: token.Record{Accessor: "new-accessor", Meta: long}}), sample("request")}); err != nil {
+	mustWrite(t, broker, answer)
+	if err := broker.WriteAll([]*Record{deathRecord(&fsm.TokenDeath{Token: token.Record{Accessor: "new-accessor", Meta: long}}), sample("request")}); err != nil {
 		t.Fatal(err)
 	}
 	if len(failed) > 0 {

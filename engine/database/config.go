@@ -15,35 +15,35 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// config is a connection as it is stored.
+// config is the stored form of a connection.
 type config struct {
 	Plugin       string   `json:"plugin"`
 	AllowedRoles []string `json:"allowed_roles,omitempty"`
-	Rotation     []string `json:"rotation,omitempty"` // statements that change the account's own password
+	Rotation     []string `json:"rotation,omitempty"` // statements for rotate-root
 	Unverified   bool     `json:"unverified,omitempty"`
-	// Resets counts: another number makes every node connect anew.
+	// Resets counts calls of reset/NAME. A change makes every node reconnect.
 	Resets int    `json:"resets,omitempty"`
-	Sealed []byte `json:"sealed"` // an account
-	// UsernameTemplate says how users are named; "": newUsername.
+	Sealed []byte `json:"sealed"` // the encrypted account
+	// UsernameTemplate, if set, replaces the default username format.
 	UsernameTemplate string `json:"username_template,omitempty"`
-	// PasswordPolicy names the policy by which passwords are minted; "": newPassword.
+	// PasswordPolicy, if set, names the policy that generates passwords.
 	PasswordPolicy string `json:"password_policy,omitempty"`
-	// Pending is since when the account's password may be either of two.
+	// Pending is the time of the last attempt at an unfinished root rotation, or 0.
 	Pending token.Instant `json:"pending,omitempty"`
-	// Place counts the databases that the connection has led to; see former.
-	Place int `json:"place,omitempty"`
+	// Generation numbers the databases that this connection has pointed to; see retiredConfig.
+	Generation int `json:"place,omitempty"`
 }
 
-// account is how a database is reached: what is secret of a config.
+// account is the secret part of a config: the address and credentials of the database.
 type account struct {
 	Username string `json:"username,omitempty"`
 	Password string `json:"password,omitempty"`
-	// Next, unless "", is a password that was about to be set when this was written. Either may
-	// hold.
+	// Next is the new password of an unfinished root rotation. While it is set, either Next or
+	// Password may be the valid one.
 	Next   string                     `json:"next,omitempty"`
-	Values map[string]json.RawMessage `json:"values,omitempty"` // the plugin's
-	// Sent are those of Values that are no texts, as they were written: clients compare what they
-	// read with that.
+	Values map[string]json.RawMessage `json:"values,omitempty"` // plugin-specific fields
+	// Sent holds the non-string Values in the form that the client sent. Reads return that form,
+	// because clients compare it with their own configuration.
 	Sent map[string]json.RawMessage `json:"sent,omitempty"`
 }
 
@@ -52,21 +52,21 @@ var configFields = engine.Fields{
 	"verify_connection": engine.Boolean, "password_policy": engine.Text, "username_template": engine.Text,
 }
 
-// configFields are the common ones and those of all plugins.
-func (d *databases) configFields() engine.Fields {
+// configFields returns the common fields and those of all plugins.
+func (d *backend) configFields() engine.Fields {
 	all := configFields
-	for _, name := range d.names() {
+	for _, name := range d.pluginNames() {
 		all = d.plugins[name].Fields().With(all)
 	}
 	return all
 }
 
-func (d *databases) names() []string { return slices.Sorted(maps.Keys(d.plugins)) }
+func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plugins)) }
 
-// loadConfig reads a connection that must be there.
+// loadConfig loads and decrypts a connection. It fails if the connection does not exist.
 func loadConfig(rq *engine.Request, name string) (*config, *account, error) {
 	c := &config{}
-	ok, err := rq.Storage.Load(configs+name, c)
+	ok, err := rq.Storage.Load(configPrefix+name, c)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -79,7 +79,7 @@ func loadConfig(rq *engine.Request, name string) (*config, *account, error) {
 
 func (c *config) account(rq *engine.Request, name string) (*account, error) {
 	a := &account{}
-	plain, err := rq.Open(configs+name, c.Sealed)
+	plain, err := rq.Open(configPrefix+name, c.Sealed)
 	if err == nil {
 		err = json.Unmarshal(plain, a)
 	}
@@ -91,14 +91,14 @@ func (c *config) save(rq *engine.Request, name string, a *account) error {
 	if err != nil {
 		return fmt.Errorf("encoding connection %q: %w", name, err)
 	}
-	if c.Sealed, err = rq.Seal(configs+name, plain); err != nil {
+	if c.Sealed, err = rq.Seal(configPrefix+name, plain); err != nil {
 		return err
 	}
-	return rq.Storage.Save(configs+name, c)
+	return rq.Storage.Save(configPrefix+name, c)
 }
 
-func (d *databases) readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	if !existsIn(configs)(rq) {
+func (d *backend) readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	if !existsIn(configPrefix)(rq) {
 		return nil, engine.ErrNotFound
 	}
 	c, a, err := loadConfig(rq, rq.Text("name"))
@@ -115,8 +115,8 @@ func (d *databases) readConfig(_ context.Context, rq *engine.Request) (*engine.R
 	}}, nil
 }
 
-// details are what a client may see of an account.
-func (d *databases) details(c *config, a *account) (map[string]any, error) {
+// details returns the connection_details of a read response, without secrets.
+func (d *backend) details(c *config, a *account) (map[string]any, error) {
 	details := map[string]any{}
 	if a.Username != "" {
 		details["username"] = a.Username
@@ -132,15 +132,15 @@ func (d *databases) details(c *config, a *account) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	for name, x := range v { // order: a map of them
+	for name, x := range v { // order: fills a map
 		if text, ok := a.Sent[name]; ok {
 			d := json.NewDecoder(bytes.NewReader(text))
 			d.UseNumber()
 			if err := d.Decode(&x); err != nil {
-				return nil, fmt.Errorf("what was sent of %s: %w", name, err)
+				return nil, fmt.Errorf("decoding the original value of field %s: %w", name, err)
 			}
 		}
-		if x, ok := shown(x); ok {
+		if x, ok := redact(x); ok {
 			details[name] = x
 		}
 	}
@@ -154,11 +154,12 @@ func orEmpty(s []string) []string {
 	return s
 }
 
-// shown returns what a client may see of a value: no private key, and no password in a URL.
-func shown(x any) (any, bool) {
+// redact prepares a value for a read response. It masks the password in a URL, and returns false
+// for a private key, which must be omitted.
+func redact(x any) (any, bool) {
 	switch x := x.(type) {
 	case time.Duration:
-		return x.String(), true // Terraform reads no number
+		return x.String(), true // Terraform cannot parse a number here
 	case string:
 		if u, err := url.Parse(x); err == nil {
 			if password, ok := u.User.Password(); ok && password != "" && password != "{{password}}" {
@@ -170,7 +171,7 @@ func shown(x any) (any, bool) {
 	return x, true
 }
 
-// rawPassword is the password of a URL as it is written there.
+// rawPassword returns the password of a URL without unescaping it.
 func rawPassword(text string) string {
 	_, rest, _ := strings.Cut(text, "://")
 	host := strings.IndexAny(rest, "/?#")
@@ -189,19 +190,19 @@ func cutLast(s, sep string) (before, after string, found bool) {
 	return s, "", false
 }
 
-// writeConfig makes a connection, or changes what was sent of it.
-func (d *databases) writeConfig(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+// writeConfig creates or updates a connection.
+func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
 	c, a := &config{}, &account{}
-	exists := existsIn(configs)(rq)
+	exists := existsIn(configPrefix)(rq)
 	if exists {
 		var err error
 		if c, a, err = loadConfig(rq, name); err != nil {
 			return nil, err
 		}
 	}
-	stored, before := *c, a.place(c)
-	warnings, err := c.mintBy(rq)
+	stored, before := *c, a.databaseID(c)
+	warnings, err := c.updateGenerators(rq)
 	if err != nil {
 		return nil, err
 	}
@@ -217,35 +218,35 @@ func (d *databases) writeConfig(ctx context.Context, rq *engine.Request) (*engin
 	}
 	p := d.plugins[c.Plugin]
 	if p == nil {
-		return nil, engine.Invalid("plugin_name %q is not known: allowed are %s", c.Plugin, strings.Join(d.names(), ", "))
+		return nil, engine.Invalid("plugin_name %q is not known: allowed are %s", c.Plugin, strings.Join(d.pluginNames(), ", "))
 	}
-	if err := a.take(rq, p.Fields()); err != nil {
+	if err := a.updateValues(rq, p.Fields()); err != nil {
 		return nil, err
 	}
-	warnings = append(warnings, d.foreign(rq, c.Plugin)...)
-	// It has a line of its own: those who wait for a dead database must not keep an operator from
-	// writing where it is now.
-	if err := d.waitLimits.use(rq.Mount.UUID+"/"+name+"/config", name, func() error { return a.try(ctx, p, !c.Unverified) }); err != nil {
+	warnings = append(warnings, d.ignoredFieldWarnings(rq, c.Plugin)...)
+	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
+	// operator from correcting its address.
+	if err := d.waitLimits.use(rq.Mount.UUID+"/"+name+"/config", name, func() error { return a.verify(ctx, p, !c.Unverified) }); err != nil {
 		return nil, err
 	}
 	rs := &engine.Response{Warnings: warnings}
-	moved := exists && before != a.place(c)
+	moved := exists && before != a.databaseID(c)
 	if moved {
-		rs.Warnings = append(rs.Warnings, "users of leases that are still open are dropped at the old address, and at the new one if the old one does not answer")
+		rs.Warnings = append(rs.Warnings, "users of existing leases will be dropped at the old address, and also at the new one if that fails")
 		if err := stored.retire(rq, name); err != nil {
 			return nil, err
 		}
 	}
 	if moved || !exists {
-		if err := a.number(rq, name, c); err != nil {
+		if err := a.assignGeneration(rq, name, c); err != nil {
 			return nil, err
 		}
 	}
 	return rs, c.save(rq, name, a)
 }
 
-// foreign warns of fields that only other plugins have: they are not kept.
-func (d *databases) foreign(rq *engine.Request, plugin string) (warnings []string) {
+// ignoredFieldWarnings warns about fields that belong to other plugins and are not stored.
+func (d *backend) ignoredFieldWarnings(rq *engine.Request, plugin string) (warnings []string) {
 	known := d.plugins[plugin].Fields().With(configFields)
 	for _, name := range slices.Sorted(maps.Keys(rq.Values)) {
 		if _, ok := known[name]; !ok && name != "name" {
@@ -255,8 +256,8 @@ func (d *databases) foreign(rq *engine.Request, plugin string) (warnings []strin
 	return warnings
 }
 
-// mintBy takes how names and passwords are minted.
-func (c *config) mintBy(rq *engine.Request) (warnings []string, err error) {
+// updateGenerators applies and validates password_policy and username_template.
+func (c *config) updateGenerators(rq *engine.Request) (warnings []string, err error) {
 	engine.Set(rq.Values, "password_policy", &c.PasswordPolicy)
 	engine.Set(rq.Values, "username_template", &c.UsernameTemplate)
 	if c.UsernameTemplate != "" {
@@ -267,19 +268,19 @@ func (c *config) mintBy(rq *engine.Request) (warnings []string, err error) {
 	return c.checkPolicy(rq)
 }
 
-// take changes what was sent of the plugin's own fields.
-func (a *account) take(rq *engine.Request, fields engine.Fields) error {
-	for name, kind := range fields { // order: a map of them
+// updateValues applies the plugin-specific fields of the request.
+func (a *account) updateValues(rq *engine.Request, fields engine.Fields) error {
+	for name, kind := range fields { // order: fills a map
 		x, ok := rq.Values[name]
 		if !ok {
 			continue
 		}
-		if err := put(&a.Values, name, x); err != nil {
+		if err := putJSON(&a.Values, name, x); err != nil {
 			return err
 		}
 		delete(a.Sent, name)
 		if sent, ok := rq.Client.Sent[name]; ok && kind != engine.Text {
-			if err := put(&a.Sent, name, sent); err != nil {
+			if err := putJSON(&a.Sent, name, sent); err != nil {
 				return err
 			}
 		}
@@ -287,7 +288,7 @@ func (a *account) take(rq *engine.Request, fields engine.Fields) error {
 	return nil
 }
 
-func put(into *map[string]json.RawMessage, name string, x any) error {
+func putJSON(into *map[string]json.RawMessage, name string, x any) error {
 	text, err := json.Marshal(x)
 	if err != nil {
 		return fmt.Errorf("encoding %s: %w", name, err)
@@ -299,17 +300,17 @@ func put(into *map[string]json.RawMessage, name string, x any) error {
 	return nil
 }
 
-// decode gives the plugin's own fields the types that engine.Values promises.
+// decode converts the stored plugin-specific fields to the Go types of engine.Values.
 func (a *account) decode(fields engine.Fields) (engine.Values, error) {
 	v := engine.Values{}
-	for name, text := range a.Values { // order: a map of them
+	for name, text := range a.Values { // order: fills a map
 		k, ok := fields[name]
 		if !ok {
-			continue // of another plugin, before
+			continue // left over from a previous plugin
 		}
 		x, err := decoders[k](text)
 		if err != nil {
-			return nil, fmt.Errorf("what is stored of %s: %w", name, err)
+			return nil, fmt.Errorf("decoding stored field %s: %w", name, err)
 		}
 		v[name] = x
 	}
@@ -317,24 +318,24 @@ func (a *account) decode(fields engine.Fields) (engine.Values, error) {
 }
 
 var decoders = map[engine.Kind]func([]byte) (any, error){
-	engine.Text: as[string], engine.Integer: as[int64], engine.Boolean: as[bool], engine.Seconds: as[time.Duration], engine.SignedSeconds: as[time.Duration],
-	engine.Strings: as[[]string], engine.Array: as[[]string], engine.Pairs: as[map[string]string], engine.Object: as[map[string]any],
+	engine.Text: decodeAs[string], engine.Integer: decodeAs[int64], engine.Boolean: decodeAs[bool], engine.Seconds: decodeAs[time.Duration], engine.SignedSeconds: decodeAs[time.Duration],
+	engine.Strings: decodeAs[[]string], engine.Array: decodeAs[[]string], engine.Pairs: decodeAs[map[string]string], engine.Object: decodeAs[map[string]any],
 }
 
-func as[T any](text []byte) (any, error) {
+func decodeAs[T any](text []byte) (any, error) {
 	var x T
 	err := json.Unmarshal(text, &x)
 	return x, err
 }
 
-// connection is what the plugin gets.
+// connection returns the argument for Plugin.Open.
 func (a *account) connection(p Plugin, password string) (*Connection, error) {
 	v, err := a.decode(p.Fields())
 	return &Connection{Username: a.Username, Password: password, Values: v}, err
 }
 
-// try opens the database as it would be used, and has it answer if that is wanted.
-func (a *account) try(ctx context.Context, p Plugin, ping bool) error {
+// verify checks that the plugin accepts the settings and, if ping is set, that a login succeeds.
+func (a *account) verify(ctx context.Context, p Plugin, ping bool) error {
 	c, err := a.connection(p, a.Password)
 	if err != nil {
 		return err

@@ -8,21 +8,21 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// database is a connection as a request found it.
+// database is a decrypted connection, loaded for one request.
 type database struct {
-	d      *databases
+	d      *backend
 	name   string
-	key    string // of its pool
+	key    string // key in pools and waitLimits
 	plugin Plugin
 	config *config
 	*account
-	// worker: it is the leader who asks, and no client. It has connections of its own, as those of
-	// clients may all be waited for.
+	// worker marks background work on the leader. It uses a separate pool, because client requests
+	// may occupy all connections of theirs.
 	worker bool
 }
 
-// find reads the connection of a name.
-func (d *databases) find(rq *engine.Request, name string) (*database, error) {
+// load loads the named connection.
+func (d *backend) load(rq *engine.Request, name string) (*database, error) {
 	c, a, err := loadConfig(rq, name)
 	if err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func (d *databases) find(rq *engine.Request, name string) (*database, error) {
 	return d.open(rq, name, c, a)
 }
 
-func (d *databases) open(rq *engine.Request, name string, c *config, a *account) (*database, error) {
+func (d *backend) open(rq *engine.Request, name string, c *config, a *account) (*database, error) {
 	p := d.plugins[c.Plugin]
 	if p == nil {
 		return nil, engine.Invalid("this server has no plugin %q, which connection %q uses", c.Plugin, name)
@@ -38,30 +38,30 @@ func (d *databases) open(rq *engine.Request, name string, c *config, a *account)
 	return &database{d: d, name: name, key: rq.Mount.UUID + "/" + name, plugin: p, config: c, account: a}, nil
 }
 
-// findForWorker is find for what the leader does by itself.
-func (d *databases) findForWorker(rq *engine.Request, name string) (*database, error) {
-	db, err := d.find(rq, name)
+// loadForWorker is like load, for background work on the leader.
+func (d *backend) loadForWorker(rq *engine.Request, name string) (*database, error) {
+	db, err := d.load(rq, name)
 	if err == nil {
 		db.worker = true
 	}
 	return db, err
 }
 
-// do calls f with the database.
+// do calls f with a pool that uses the account's current password.
 func (db *database) do(ctx context.Context, f func(Database) error) error {
 	if db.Next == "" {
-		return db.as(db.Password, "", f)
+		return db.withPassword(db.Password, "", f)
 	}
 	password, err := db.currentPassword(ctx)
 	if err != nil {
 		return err
 	}
-	return db.as(password, "", f)
+	return db.withPassword(password, "", f)
 }
 
-// as calls f with the database under a password. Everything that is asked of a configured database
-// goes through here.
-func (db *database) as(password, purpose string, f func(Database) error) error {
+// withPassword calls f with a pool that uses password. purpose selects a separate pool. All calls
+// to a stored connection go through this method.
+func (db *database) withPassword(password, purpose string, f func(Database) error) error {
 	c, err := db.connection(db.plugin, password)
 	if err != nil {
 		return err
@@ -75,28 +75,28 @@ func (db *database) as(password, purpose string, f func(Database) error) error {
 	return db.d.waitLimits.use(db.key, db.name, func() error { return use(db.key + purpose) })
 }
 
-// currentPassword finds out which password of the account holds, when a change of it was not seen
-// to end.
+// currentPassword returns the account's password. During an unfinished root rotation, it tries a
+// login to choose between the old and the new one.
 func (db *database) currentPassword(ctx context.Context) (string, error) {
 	if db.Next == "" {
 		return db.Password, nil
 	}
-	err := db.as(db.Next, "/next", func(x Database) error { return x.Ping(ctx) })
+	err := db.withPassword(db.Next, "/next", func(x Database) error { return x.Ping(ctx) })
 	switch e := new(fsm.Error); {
 	case err == nil:
 		return db.Next, nil
 	case errors.As(err, &e) && e.Code == fsm.Invalid:
 		return db.Password, nil
 	}
-	return "", err // nobody knows
+	return "", err // either password may be valid
 }
 
-// confirmed returns the password that the account gets in with at this moment. That the next one is
-// refused does not say that the other holds: the server may refuse everybody.
-func (db *database) confirmed(ctx context.Context) (string, error) {
+// verifiedPassword is like currentPassword, but also requires a successful login. A refusal of the
+// new password does not prove that the old one is valid: the server may refuse all logins.
+func (db *database) verifiedPassword(ctx context.Context) (string, error) {
 	password, err := db.currentPassword(ctx)
 	if err != nil {
 		return "", err
 	}
-	return password, db.as(password, "", func(x Database) error { return x.Ping(ctx) })
+	return password, db.withPassword(password, "", func(x Database) error { return x.Ping(ctx) })
 }

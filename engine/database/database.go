@@ -8,44 +8,44 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// databases implements engine.Secrets and engine.Periodic for all mounts.
-type databases struct {
+// backend implements engine.LeaseEngine and engine.Periodic for all database mounts.
+type backend struct {
 	plugins    map[string]Plugin
 	pools      pools
 	waitLimits waitLimits
 }
 
-// New returns the engine. The names of the plugins are what configurations call them.
+// New returns the engine. The keys of plugins are the valid values of plugin_name.
 func New(plugins map[string]Plugin) engine.LeaseEngine {
-	return &databases{plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now}, waitLimits: waitLimits{turns: map[string]remote.Semaphore{}}}
+	return &backend{plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now}, waitLimits: waitLimits{active: map[string]remote.Semaphore{}}}
 }
 
 type ops = map[engine.Operation]engine.Handler
 
-// Paths implements engine.Secrets.
-func (d *databases) Paths() []engine.Path {
+// Paths implements engine.LeaseEngine.
+func (d *backend) Paths() []engine.Path {
 	const read, write, remove, list = engine.Read, engine.Write, engine.Delete, engine.List
 	return []engine.Path{
-		{Pattern: "config", Ops: ops{list: listOf(configs)}},
-		{Pattern: "config/{name}", Fields: d.configFields(), Exists: existsIn(configs), Ops: ops{read: d.readConfig, write: d.writeConfig, remove: deleteConfig}},
+		{Pattern: "config", Ops: ops{list: listOf(configPrefix)}},
+		{Pattern: "config/{name}", Fields: d.configFields(), Exists: existsIn(configPrefix), Ops: ops{read: d.readConfig, write: d.writeConfig, remove: deleteConfig}},
 		{Pattern: "reset/{name}", Ops: ops{write: reset}},
 		{Pattern: "rotate-root/{name}", Ops: ops{write: d.rotateRoot}},
-		{Pattern: "roles", Ops: ops{list: listOf(roles)}},
-		{Pattern: "roles/{name}", Fields: roleFields, Exists: existsIn(roles), Ops: ops{read: readRole, write: writeRole, remove: removeFrom(roles)}},
+		{Pattern: "roles", Ops: ops{list: listOf(rolePrefix)}},
+		{Pattern: "roles/{name}", Fields: roleFields, Exists: existsIn(rolePrefix), Ops: ops{read: readRole, write: writeRole, remove: removeFrom(rolePrefix)}},
 		{Pattern: "creds/{name}", Lends: true, Ops: ops{read: d.issue}},
-		{Pattern: "static-roles", Ops: ops{list: listOf(statics)}},
-		{Pattern: "static-roles/{name}", Fields: staticFields, Exists: existsIn(statics), Ops: ops{read: readStatic, write: d.writeStatic, remove: removeFrom(statics)}},
+		{Pattern: "static-roles", Ops: ops{list: listOf(staticPrefix)}},
+		{Pattern: "static-roles/{name}", Fields: staticFields, Exists: existsIn(staticPrefix), Ops: ops{read: readStatic, write: d.writeStatic, remove: removeFrom(staticPrefix)}},
 		{Pattern: "static-creds/{name}", Ops: ops{read: staticCreds}},
 		{Pattern: "rotate-role/{name}", Ops: ops{write: d.rotateRole}},
 	}
 }
 
-// What is stored, by the beginning of its keys.
+// Prefixes of storage keys.
 const (
-	configs        = "config/"
-	roles          = "role/"
-	statics        = "static/"
-	retiredConfigs = "former/"
+	configPrefix  = "config/"
+	rolePrefix    = "role/"
+	staticPrefix  = "static/"
+	retiredPrefix = "former/"
 )
 
 func listOf(prefix string) engine.Handler {

@@ -16,16 +16,16 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// server is a database of the tests, with the account "root".
+// server is a fake Plugin and database with the account "root".
 type server struct {
 	mu        sync.Mutex
 	passwords map[string]string
 	ends      map[string]time.Time
 	down      bool
-	// lost: what is asked for is done, and the answer does not arrive.
-	lost bool
-	// full: nobody gets in, whatever the password.
-	full         bool
+	// loseReplies makes calls take effect but return an error.
+	loseReplies bool
+	// refuseLogins makes all logins fail, even with the right password.
+	refuseLogins bool
 	opened, open int
 	dropped      []string // statements
 }
@@ -53,14 +53,14 @@ type session struct {
 	name, password string
 }
 
-// as runs f if the account gets in.
-func (c *session) as(f func() error) error {
+// authenticated runs f if the session's credentials are accepted.
+func (c *session) authenticated(f func() error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.down:
 		return engine.Unreachable("the database is down")
-	case c.full:
+	case c.refuseLogins:
 		return engine.Invalid("too many errors")
 	case c.passwords[c.name] != c.password:
 		return engine.Invalid("wrong password")
@@ -68,17 +68,17 @@ func (c *session) as(f func() error) error {
 	if err := f(); err != nil {
 		return err
 	}
-	if c.lost {
+	if c.loseReplies {
 		return engine.Unreachable("no answer")
 	}
 	return nil
 }
 
 func (c *session) Ping(context.Context) error {
-	if c.lost {
+	if c.loseReplies {
 		return nil
 	}
-	return c.as(func() error { return nil })
+	return c.authenticated(func() error { return nil })
 }
 
 func (c *session) Close() error {
@@ -89,21 +89,21 @@ func (c *session) Close() error {
 }
 
 func (c *session) Create(_ context.Context, u User, statements []string) error {
-	return c.as(func() error {
+	return c.authenticated(func() error {
 		c.passwords[u.Name], c.ends[u.Name] = u.Password, u.Expires
 		return nil
 	})
 }
 
 func (c *session) Renew(_ context.Context, name string, until time.Time, _ []string) error {
-	return c.as(func() error {
+	return c.authenticated(func() error {
 		c.ends[name] = until
 		return nil
 	})
 }
 
 func (c *session) Drop(_ context.Context, name string, statements []string) error {
-	return c.as(func() error {
+	return c.authenticated(func() error {
 		delete(c.passwords, name)
 		c.dropped = append(c.dropped, statements...)
 		return nil
@@ -111,7 +111,7 @@ func (c *session) Drop(_ context.Context, name string, statements []string) erro
 }
 
 func (c *session) SetPassword(_ context.Context, name, password string, _ []string) error {
-	return c.as(func() error {
+	return c.authenticated(func() error {
 		if c.passwords[name] == "" {
 			return engine.Invalid("no user %q", name)
 		}
@@ -120,8 +120,8 @@ func (c *session) SetPassword(_ context.Context, name, password string, _ []stri
 	})
 }
 
-// method lets a mount of enginetest run the engine.
-type method struct{ *databases }
+// method adapts the engine to engine.Method, which enginetest requires.
+type method struct{ *backend }
 
 func (m method) Renew(context.Context, *engine.Request, *token.Record) (engine.RenewalTTLs, error) {
 	return engine.RenewalTTLs{}, nil
@@ -131,12 +131,12 @@ func (m method) Renew(context.Context, *engine.Request, *token.Record) (engine.R
 type testMount struct {
 	*enginetest.TestMount
 	*server
-	d *databases
+	d *backend
 }
 
 func newTestMount(t *testing.T) *testMount {
 	s := &server{passwords: map[string]string{"root": "first", "app": "old", "web": "old"}, ends: map[string]time.Time{}}
-	d := New(map[string]Plugin{"fake": s}).(*databases)
+	d := New(map[string]Plugin{"fake": s}).(*backend)
 	w := &testMount{enginetest.New(t, method{d}), s, d}
 	d.pools.now = func() time.Time { return w.Now.Time() }
 	w.Write("config/main", engine.Values{"plugin_name": "fake", "username": "root", "password": "first", "allowed_roles": []string{"r*", "app", "web"}})
@@ -144,7 +144,7 @@ func newTestMount(t *testing.T) *testMount {
 	return w
 }
 
-// issue makes a user, as the API would, and returns its lease.
+// issue creates a user as the API does and returns its lease.
 func (w *testMount) issue() (name string, l *engine.Lease) {
 	w.Helper()
 	rs, err := w.Do(engine.Read, "creds/r", nil)
@@ -171,7 +171,7 @@ func (w *testMount) due() {
 func TestLease(t *testing.T) {
 	w := newTestMount(t)
 	name, l := w.issue()
-	if w.passwords[name] == "" || !w.ends[name].Equal(w.Now.Time().Add(time.Minute+grace)) {
+	if w.passwords[name] == "" || !w.ends[name].Equal(w.Now.Time().Add(time.Minute+expiryGrace)) {
 		t.Errorf("%q ends at %s", name, w.ends[name])
 	}
 	rq := func() *engine.Request { return w.Request(engine.Write, "", engine.Values{}) }
@@ -180,7 +180,7 @@ func TestLease(t *testing.T) {
 		t.Fatalf("renewal %+v, %v", r, err)
 	}
 	until := w.Now.Time().Add(time.Hour)
-	if err := r.Make(t.Context(), until); err != nil || !w.ends[name].Equal(until.Add(grace)) {
+	if err := r.Make(t.Context(), until); err != nil || !w.ends[name].Equal(until.Add(expiryGrace)) {
 		t.Errorf("renewed to %s, %v", w.ends[name], err)
 	}
 	w.Must(engine.Delete, "roles/r", nil)
@@ -231,19 +231,19 @@ func TestConfig(t *testing.T) {
 	w.Refused(fsm.Invalid, "not an allowed role", engine.Read, "creds/r", nil)
 }
 
-// TestOwnPassword: the account's password is never lost, whatever becomes of the change.
-func TestOwnPassword(t *testing.T) {
+// An interrupted root rotation never loses the account's password.
+func TestRootRotation(t *testing.T) {
 	w := newTestMount(t)
 	w.Write("rotate-root/main", nil)
 	second := w.passwords["root"]
-	if second == "first" || len(second) != random {
+	if second == "first" || len(second) != randomLength {
 		t.Fatalf("changed to %q", second)
 	}
 	w.issue()
 
-	w.lost = true // it is changed, and nobody knows
+	w.loseReplies = true // the password changes, but the engine sees an error
 	w.Refused(fsm.Unavailable, "no answer", engine.Write, "rotate-root/main", nil)
-	w.lost = false
+	w.loseReplies = false
 	third := w.passwords["root"]
 	if third == second {
 		t.Fatal("the server has not changed it")
@@ -251,23 +251,23 @@ func TestOwnPassword(t *testing.T) {
 	w.issue()
 	w.Refused(fsm.Unavailable, "being changed already", engine.Write, "rotate-root/main", nil)
 
-	w.Now = w.Now.Add(attempt)
+	w.Now = w.Now.Add(rotationTimeout)
 	w.down = true
 	w.due()
 	w.down = false
-	w.due() // not yet: somebody has just tried
-	w.Now = w.Now.Add(attempt)
-	w.full = true // which says nothing about either password
+	w.due() // too soon after the last attempt
+	w.Now = w.Now.Add(rotationTimeout)
+	w.refuseLogins = true // proves nothing about either password
 	w.due()
-	w.full = false
+	w.refuseLogins = false
 	w.issue()
 	if c := w.config("main"); c.Pending != w.Now {
 		t.Errorf("pending since %s, want %s", c.Pending.Time(), w.Now.Time())
 	}
-	w.Now = w.Now.Add(attempt)
+	w.Now = w.Now.Add(rotationTimeout)
 	w.due()
 	if c := w.config("main"); c.Pending != 0 {
-		t.Error("not settled")
+		t.Error("the rotation is still pending")
 	}
 	w.issue()
 	w.Write("rotate-root/main", nil)
@@ -285,18 +285,18 @@ func (w *testMount) config(name string) *config {
 	return c
 }
 
-// TestStatic: what a change that was cut short has set is what is handed out in the end.
+// The password set by an interrupted rotation is eventually returned to clients.
 func TestStatic(t *testing.T) {
 	w := newTestMount(t)
 	app := engine.Values{"db_name": "main", "username": "app", "rotation_period": time.Hour}
-	w.lost = true
+	w.loseReplies = true
 	w.Refused(fsm.Unavailable, "no answer", engine.Write, "static-roles/app", app)
 	w.Refused(fsm.Unavailable, "not set yet", engine.Read, "static-creds/app", nil)
 	set := w.passwords["app"]
-	w.lost = false
+	w.loseReplies = false
 	w.due() // too early
 	w.Refused(fsm.Unavailable, "not set yet", engine.Read, "static-creds/app", nil)
-	w.Now = w.Now.Add(attempt)
+	w.Now = w.Now.Add(rotationTimeout)
 	w.due()
 	w.Is(w.Must(engine.Read, "static-creds/app", nil), "password", set)
 
@@ -315,15 +315,15 @@ func TestStatic(t *testing.T) {
 	if w.passwords["app"] == set {
 		t.Error("not changed")
 	}
-	w.lost = true
+	w.loseReplies = true
 	w.Refused(fsm.Unavailable, "no answer", engine.Write, "rotate-role/app", nil)
-	w.lost = false
+	w.loseReplies = false
 	w.Refused(fsm.Unavailable, "being changed already", engine.Write, "rotate-role/app", nil)
-	w.Now = w.Now.Add(attempt)
+	w.Now = w.Now.Add(rotationTimeout)
 	w.Write("rotate-role/app", nil)
 	w.Is(w.Must(engine.Read, "static-creds/app", nil), "password", w.passwords["app"])
 	for text, v := range map[string]engine.Values{
-		"keeps its username": {"username": "web"}, "5s or more": {"rotation_period": time.Second}, "rotation_schedule": {"rotation_schedule": "* * * * *"},
+		"cannot be changed": {"username": "web"}, "5s or more": {"rotation_period": time.Second}, "rotation_schedule": {"rotation_schedule": "* * * * *"},
 		"password is allowed": {"credential_type": "rsa_private_key"},
 	} {
 		w.Refused(fsm.Invalid, text, engine.Write, "static-roles/app", v)
@@ -332,14 +332,13 @@ func TestStatic(t *testing.T) {
 	w.Refused(fsm.Invalid, "not an allowed role", engine.Write, "static-roles/x", engine.Values{"db_name": "main", "username": "web", "rotation_period": time.Hour})
 }
 
-// TestDownHoldsUpNobody: passwords in a database that works are changed in time though many others
-// cannot be.
-func TestDownHoldsUpNobody(t *testing.T) {
+// Passwords in a healthy database are rotated on time while many in a dead one are overdue.
+func TestDeadDatabaseDoesNotDelayRotation(t *testing.T) {
 	w := newTestMount(t)
 	dead := &server{passwords: map[string]string{"root": "x"}, ends: map[string]time.Time{}}
 	w.d.plugins["dead"] = dead
 	w.Write("config/dead", engine.Values{"plugin_name": "dead", "username": "root", "password": "x", "allowed_roles": []string{"*"}})
-	for i := range 3 * together {
+	for i := range 3 * rotationBatch {
 		name := fmt.Sprintf("u%d", i)
 		dead.passwords[name] = "old"
 		w.Write("static-roles/"+name, engine.Values{"db_name": "dead", "username": name, "rotation_period": time.Hour})
@@ -380,7 +379,7 @@ func TestPools(t *testing.T) {
 		}
 	}
 	use("a", func() {
-		w.Now = w.Now.Add(2 * idle)
+		w.Now = w.Now.Add(2 * poolIdleTimeout)
 		use("b", func() {})
 		if w.open != 2 {
 			t.Errorf("%d are open, want 2: one that is used stays, the idle one goes", w.open)
@@ -404,7 +403,7 @@ func TestNames(t *testing.T) {
 		rq := w.Request(engine.Read, "", engine.Values{})
 		rq.Client.DisplayName = `ldap-J"örg;`
 		name, err := new(config).newUsername(rq, "read'er-of-all", 63)
-		if err != nil || plain("name", name) != nil || !strings.HasPrefix(name, "v-ldap-J---read-er--") || len(name) != 51 || seen[name] {
+		if err != nil || checkQuotable("name", name) != nil || !strings.HasPrefix(name, "v-ldap-J---read-er--") || len(name) != 51 || seen[name] {
 			t.Fatalf("name %q, %v", name, err)
 		}
 		seen[name] = true
@@ -412,7 +411,7 @@ func TestNames(t *testing.T) {
 			t.Fatalf("name %q, %v", short, err)
 		}
 		p, err := newPassword(rq.Rand)
-		if err != nil || len(p) != random || plain("password", p) != nil || !strings.ContainsAny(p, digits) || !strings.Contains(p, "-") || seen[p] {
+		if err != nil || len(p) != randomLength || checkQuotable("password", p) != nil || !strings.ContainsAny(p, digits) || !strings.Contains(p, "-") || seen[p] {
 			t.Fatalf("password %q, %v", p, err)
 		}
 		seen[p] = true

@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// TestDetailsAsWritten: clients such as Terraform compare what they read of a connection with what
-// they wrote, and read a time as the type that they sent.
+// Reads return connection details in the form that was written. Clients such as Terraform compare
+// the two and expect the same types.
 func TestDetailsAsWritten(t *testing.T) {
 	w := newTestMount(t)
 	write := func(decoded engine.Values, sent map[string]any) {

@@ -3,8 +3,8 @@
 //
 // # Contract
 //
-// A Plugin has everything that depends on the kind of database. The engine chooses names and
-// passwords before anything is made. Requests under one configuration share their connections.
+// A Plugin contains all code specific to one type of database. The engine chooses names and
+// passwords before it creates a user. Requests under one configuration share their connections.
 //
 // Storage:
 //

@@ -11,24 +11,25 @@ import (
 )
 
 const (
-	lower   = "abcdefghijklmnopqrstuvwxyz"
-	upper   = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	digits  = "0123456789"
-	letters = lower + upper + digits
-	// random is how many random characters a password has, and a name if there is room.
-	random = 20
+	lower        = "abcdefghijklmnopqrstuvwxyz"
+	upper        = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	digits       = "0123456789"
+	alphanumeric = lower + upper + digits
+	// randomLength is the length of a default password and of the random part of a default username
+	// before truncation.
+	randomLength = 20
 )
 
-// mint returns n random characters of an alphabet.
-func mint(r io.Reader, n int, alphabet string) (string, error) {
-	most := 256 - 256%len(alphabet) // bytes from there on would prefer the first characters
+// randomString returns n random characters from alphabet.
+func randomString(r io.Reader, n int, alphabet string) (string, error) {
+	limit := 256 - 256%len(alphabet) // reject bytes from here on to avoid modulo bias
 	out, b := make([]byte, 0, n), make([]byte, n)
 	for len(out) < n {
 		if _, err := io.ReadFull(r, b); err != nil {
-			return "", fmt.Errorf("minting: %w", err)
+			return "", fmt.Errorf("generating random characters: %w", err)
 		}
 		for _, x := range b {
-			if int(x) < most && len(out) < n {
+			if int(x) < limit && len(out) < n {
 				out = append(out, alphabet[int(x)%len(alphabet)])
 			}
 		}
@@ -36,11 +37,11 @@ func mint(r io.Reader, n int, alphabet string) (string, error) {
 	return string(out), nil
 }
 
-// newPassword mints one that meets what databases usually want: some of every kind, and nothing
-// that needs quoting.
+// newPassword generates a password that meets common complexity rules. It contains every character
+// class and needs no escaping.
 func newPassword(r io.Reader) (string, error) {
 	for {
-		p, err := mint(r, random, letters+"-")
+		p, err := randomString(r, randomLength, alphanumeric+"-")
 		if err != nil || (strings.ContainsAny(p, lower) && strings.ContainsAny(p, upper) && strings.ContainsAny(p, digits) && strings.Contains(p[1:], "-") && p[0] != '-') {
 			return p, err
 		}
@@ -50,7 +51,7 @@ func newPassword(r io.Reader) (string, error) {
 // unquotable are characters that could end the quotes around a name or password in a statement.
 const unquotable = "'\"`\\;"
 
-// newPassword mints a password by the connection's password_policy.
+// newPassword generates a password with the connection's password_policy, if it has one.
 func (c *config) newPassword(rq *engine.Request) (string, error) {
 	if c.PasswordPolicy == "" {
 		return newPassword(rq.Rand)
@@ -67,8 +68,8 @@ func (c *config) newPassword(rq *engine.Request) (string, error) {
 	return p.Generate(rq.Rand)
 }
 
-// checkPolicy returns a warning if no password can be minted by a password_policy that was sent.
-// The policy may be written after the connection, so that this is no error.
+// checkPolicy returns a warning if the password_policy in the request cannot generate a password.
+// This is not an error, because the policy may be written after the connection.
 func (c *config) checkPolicy(rq *engine.Request) ([]string, error) {
 	if rq.Text("password_policy") == "" {
 		return nil, nil
@@ -80,30 +81,30 @@ func (c *config) checkPolicy(rq *engine.Request) ([]string, error) {
 	return nil, err
 }
 
-// isInvalid reports whether err is a refusal that will be the same next time.
+// isInvalid reports whether err is a permanent refusal.
 func isInvalid(err error) bool {
 	refusal := new(fsm.Error)
 	return errors.As(err, &refusal) && refusal.Code == fsm.Invalid
 }
 
-// newUsername mints a name by the connection's template, or the reference's
-// "v-DISPLAY-ROLE-RANDOM-TIME", cut to what the database takes.
+// newUsername generates a username from the connection's template. Without a template, it uses
+// Vault's format "v-DISPLAY-ROLE-RANDOM-TIME", truncated to length.
 func (c *config) newUsername(rq *engine.Request, role string, length int) (string, error) {
 	if c.UsernameTemplate != "" {
 		return templatedUsername(rq, c.UsernameTemplate, role, length)
 	}
-	s, err := mint(rq.Rand, random, letters)
+	s, err := randomString(rq.Rand, randomLength, alphanumeric)
 	if err != nil {
 		return "", err
 	}
-	name := fmt.Sprintf("v-%s-%s-%s-%d", short(rq.Client.DisplayName), short(role), s, rq.Now.Time().Unix())
+	name := fmt.Sprintf("v-%s-%s-%s-%d", usernamePart(rq.Client.DisplayName), usernamePart(role), s, rq.Now.Time().Unix())
 	return name[:min(len(name), length)], nil
 }
 
-// short is at most eight characters, without any that a statement would have to quote.
-func short(s string) string {
+// usernamePart truncates s to eight characters and replaces those that could need escaping.
+func usernamePart(s string) string {
 	s = strings.Map(func(c rune) rune {
-		if strings.ContainsRune(letters+"_.-", c) {
+		if strings.ContainsRune(alphanumeric+"_.-", c) {
 			return c
 		}
 		return '-'
@@ -111,10 +112,10 @@ func short(s string) string {
 	return s[:min(len(s), 8)]
 }
 
-// plain refuses a name or password that could end the quotes around it.
-func plain(what, s string) error {
+// checkQuotable rejects a name or password that could break out of its quotes in a statement.
+func checkQuotable(field, s string) error {
 	if s == "" || strings.ContainsAny(s, unquotable) || strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f }) {
-		return engine.Invalid("%s %q is not possible: it may not be empty, and has no quotes, backslashes, semicolons and control characters", what, s)
+		return engine.Invalid("%s %q is invalid: it must be non-empty and contain no quotes, backslashes, semicolons or control characters", field, s)
 	}
 	return nil
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// TestPasswordPolicy: all passwords are minted by the policy of their connection, as it is at that
-// time.
+// All passwords are generated with the current version of the connection's policy.
 func TestPasswordPolicy(t *testing.T) {
 	w := newTestMount(t)
 	w.Policies = map[string]string{"ab": `length = 12 rule "charset" { charset = "ab" }`}
@@ -36,11 +35,11 @@ func TestPasswordPolicy(t *testing.T) {
 
 	w.Write("config/main", engine.Values{"password_policy": ""})
 	user, _ = w.issue()
-	minted(user, letters+"-", random)
+	minted(user, alphanumeric+"-", randomLength)
 }
 
-// TestUnusablePasswordPolicy: a policy that is gone, or allows quotes, is named to whoever needs a
-// password, and holds up no role of another connection.
+// A policy that is missing or allows quotes is named in errors and does not block the roles of
+// other connections.
 func TestUnusablePasswordPolicy(t *testing.T) {
 	w := newTestMount(t)
 	w.Write("config/other", engine.Values{"plugin_name": "fake", "username": "root", "password": "first", "allowed_roles": []string{"*"}})
@@ -75,7 +74,7 @@ func TestUnusablePasswordPolicy(t *testing.T) {
 	if w.passwords["app"] != app {
 		t.Error("tried again at once, want a minute later")
 	}
-	w.Now = w.Now.Add(attempt)
+	w.Now = w.Now.Add(rotationTimeout)
 	w.due()
 	if w.passwords["app"] == app {
 		t.Error("want the password changed once the policy is there")

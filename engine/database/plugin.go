@@ -7,53 +7,51 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// Plugin speaks to databases of one kind. One value serves all connections of that kind, and is
-// safe for concurrent use.
+// Plugin is the driver for one type of database. One value serves all connections of that type and
+// is safe for concurrent use.
 type Plugin interface {
-	// Fields are what a connection of this kind is configured with besides the fields that all
-	// have, such as "connection_url".
+	// Fields returns the plugin-specific configuration fields, such as "connection_url".
 	Fields() engine.Fields
-	// UsernameLength is how many bytes the name of a user may have.
+	// UsernameLength returns the maximum length of a username in bytes.
 	UsernameLength() int
-	// Open prepares a connection, or says why the configuration is wrong, as an engine.Invalid. It
-	// need not reach the database: the calls of Database do, each under its ctx.
+	// Open validates the configuration and reports problems with engine.Invalid. It need not
+	// connect: the methods of Database do that, each under its own context.
 	Open(c *Connection) (Database, error)
 }
 
-// Connection is how a database is reached.
+// Connection holds the settings for connecting to a database.
 type Connection struct {
-	// Username and Password are of the account that makes others; the password is the one that
-	// holds now.
+	// Username and Password are the current credentials of the account that manages users.
 	Username, Password string
-	// Values are the other fields of the configuration, those of Plugin.Fields among them.
+	// Values holds the other configuration fields, including those of Plugin.Fields.
 	engine.Values
 }
 
-// Database is one that can be reached. All calls may run at the same time, end with ctx, and fail
-// with engine.Unreachable if the database did not answer, with engine.Invalid if it refused. No
-// error holds a password.
+// Database is a handle to a database. Its methods are safe for concurrent use and return when ctx
+// ends. They fail with engine.Unreachable if the database does not respond and with engine.Invalid
+// if it refuses. Errors never contain passwords.
 type Database interface {
 	Users
-	// Ping logs in, and does nothing.
+	// Ping checks that the account can log in.
 	Ping(ctx context.Context) error
-	// Close gives up its connections. No call runs then, and none follows.
+	// Close releases the connections. No other method is called during or after Close.
 	Close() error
 }
 
-// Users are those of a database. Statements are those of the role, with placeholders that Fill
-// fills in; none: the plugin's own.
+// Users manages the users of a database. statements come from the role and contain placeholders;
+// see Fill. If they are empty, the plugin uses its defaults.
 type Users interface {
-	// Create makes a user who can log in until u.Expires.
+	// Create creates a user that can log in until u.Expires.
 	Create(ctx context.Context, u User, statements []string) error
-	// Renew moves the end of a user.
+	// Renew changes the expiry time of a user.
 	Renew(ctx context.Context, name string, until time.Time, statements []string) error
-	// Drop removes a user with all that it holds, and takes one who is not there for done.
+	// Drop removes a user and its privileges. It succeeds if the user does not exist.
 	Drop(ctx context.Context, name string, statements []string) error
-	// SetPassword changes the password of a user who exists.
+	// SetPassword changes the password of an existing user.
 	SetPassword(ctx context.Context, name, password string, statements []string) error
 }
 
-// User is one that shall be made.
+// User describes a user to create.
 type User struct {
 	Name, Password string
 	Expires        time.Time

@@ -8,92 +8,91 @@ import (
 	"time"
 )
 
-// idle is how long an open database is kept that nobody uses.
-const idle = 10 * time.Minute
+// poolIdleTimeout is how long an unused pool stays open.
+const poolIdleTimeout = 10 * time.Minute
 
-// pools are the databases that this node has opened.
+// pools caches the connection pools that this node has opened.
 type pools struct {
 	now func() time.Time
 
 	mu   sync.Mutex
-	open map[string]*pool // by what they were opened for
+	open map[string]*pool // by mount, connection name and purpose
 }
 
-// pool is one of them. It is closed by whoever uses it last after it was given up.
+// pool is a reference-counted Database. After it is evicted, its last user closes it.
 type pool struct {
 	Database
-	made  [sha256.Size]byte // of what
-	users int
-	last  time.Time
-	gone  bool
+	configHash [sha256.Size]byte // hash of the settings that it was opened with
+	users      int
+	lastUsed   time.Time
+	evicted    bool
 }
 
-// use calls f with the database of a connection. It is opened if what is open under key was made of
-// something else; config is what it is made of besides.
+// use calls f with the pool cached under key. It opens a new pool if there is none, or if c or
+// config has changed.
 func (ps *pools) use(key string, plugin Plugin, config any, c *Connection, f func(Database) error) error {
 	text, err := json.Marshal([]any{config, c})
 	if err != nil {
 		return fmt.Errorf("encoding a connection: %w", err)
 	}
-	p, over, err := ps.take(key, plugin, c, sha256.Sum256(text))
-	closeAll(over)
+	p, toClose, err := ps.acquire(key, plugin, c, sha256.Sum256(text))
+	closeAll(toClose)
 	if err != nil {
 		return err
 	}
-	defer func() { closeAll(ps.leave(p)) }()
+	defer func() { closeAll(ps.release(p)) }()
 	return f(p)
 }
 
-// closeAll closes databases that nobody uses. It is not done under the lock, because one that does
-// not answer can take seconds.
-func closeAll(over []*pool) {
-	for _, p := range over {
-		p.Close() // an error changes nothing: nobody will use it
+// closeAll closes evicted pools. Call it without the lock: closing can take seconds if the database
+// does not respond.
+func closeAll(toClose []*pool) {
+	for _, p := range toClose {
+		p.Close() // an error is irrelevant for a discarded pool
 	}
 }
 
-// take returns the database to use, and those to close.
-func (ps *pools) take(key string, plugin Plugin, c *Connection, made [sha256.Size]byte) (p *pool, over []*pool, err error) {
+// acquire returns the pool to use, and evicted pools that the caller must close.
+func (ps *pools) acquire(key string, plugin Plugin, c *Connection, configHash [sha256.Size]byte) (p *pool, toClose []*pool, err error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	now := ps.now()
 	p = ps.open[key]
-	if p == nil || p.made != made {
+	if p == nil || p.configHash != configHash {
 		db, err := plugin.Open(c)
 		if err != nil {
 			return nil, nil, err
 		}
 		if p != nil {
-			over = p.giveUp(over)
+			toClose = p.evict(toClose)
 		}
-		p = &pool{Database: db, made: made}
+		p = &pool{Database: db, configHash: configHash}
 		ps.open[key] = p
 	}
 	p.users++
-	p.last = now
-	for k, other := range ps.open { // order: each for itself
-		if other.users == 0 && now.Sub(other.last) > idle {
+	p.lastUsed = now
+	for k, other := range ps.open { // order: pools are independent
+		if other.users == 0 && now.Sub(other.lastUsed) > poolIdleTimeout {
 			delete(ps.open, k)
-			over = other.giveUp(over)
+			toClose = other.evict(toClose)
 		}
 	}
-	return p, over, nil
+	return p, toClose, nil
 }
 
-func (ps *pools) leave(p *pool) (over []*pool) {
+func (ps *pools) release(p *pool) (toClose []*pool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if p.users--; p.gone {
-		return p.giveUp(nil)
+	if p.users--; p.evicted {
+		return p.evict(nil)
 	}
 	return nil
 }
 
-// giveUp adds the database to those to close, unless somebody uses it still: whoever leaves last
-// does it then.
-func (p *pool) giveUp(over []*pool) []*pool {
-	if p.gone = true; p.users > 0 {
-		return over
+// evict marks p as evicted and, if it has no users, appends it to toClose.
+func (p *pool) evict(toClose []*pool) []*pool {
+	if p.evicted = true; p.users > 0 {
+		return toClose
 	}
-	return append(over, p)
+	return append(toClose, p)
 }

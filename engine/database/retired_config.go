@@ -8,126 +8,126 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// retiredConfig is a connection that was deleted, or leads to another database now. It stays as
-// long as there are leases of its time, because their users must be dropped where they were made.
-// Its key is formers, the name, a slash and config.Place.
+// retiredConfig is the previous version of a connection that was deleted or pointed to another
+// database. It is kept while its leases may exist, because users must be dropped in the database in
+// which they were created.
 type retiredConfig struct {
 	config
-	Until token.Instant `json:"until"` // when it was replaced
-	Look  token.Instant `json:"look"`  // when the worker looks whether it is still needed
+	RetiredAt token.Instant `json:"until"`
+	NextCheck token.Instant `json:"look"` // when pruneRetired next checks for leases
 }
 
 const (
-	// settling is longer than a request takes that began under the former connection.
-	settling = time.Minute
-	// lookAgain is the time between two looks at all leases.
-	lookAgain = time.Hour
+	// retireGrace outlasts any request that started before the connection was retired.
+	retireGrace = time.Minute
+	// pruneInterval is the time between two scans for the leases of a retired connection.
+	pruneInterval = time.Hour
 )
 
-func formerKey(name string, place int) string {
-	return retiredConfigs + name + "/" + strconv.Itoa(place)
+func retiredKey(name string, generation int) string {
+	return retiredPrefix + name + "/" + strconv.Itoa(generation)
 }
 
-// retire keeps the connection for the leases that were made with it.
+// retire stores a copy of the connection for its existing leases.
 func (c *config) retire(rq *engine.Request, name string) error {
-	return rq.Storage.Save(formerKey(name, c.Place), &retiredConfig{config: *c, Until: rq.Now, Look: rq.Now.Add(settling)})
+	return rq.Storage.Save(retiredKey(name, c.Generation), &retiredConfig{config: *c, RetiredAt: rq.Now, NextCheck: rq.Now.Add(retireGrace)})
 }
 
-// deleteConfig deletes a connection. Open leases go on, and their users are dropped in the end.
+// deleteConfig deletes a connection. Its leases stay valid and can still be revoked.
 func deleteConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
 	c := &config{}
-	ok, err := rq.Storage.Load(configs+name, c)
+	ok, err := rq.Storage.Load(configPrefix+name, c)
 	if err != nil || !ok {
 		return nil, err
 	}
-	rq.Storage.Delete(configs + name)
+	rq.Storage.Delete(configPrefix + name)
 	return nil, c.retire(rq, name)
 }
 
-// number gives a new connection, or one that leads elsewhere now, the number of its place: that
-// which it had if it was there before.
-func (a *account) number(rq *engine.Request, name string, c *config) error {
-	place, next := a.place(c), c.Place
-	for _, n := range rq.Storage.List(retiredConfigs + name + "/") {
-		f := &retiredConfig{}
-		if _, err := rq.Storage.Load(retiredConfigs+name+"/"+n, f); err != nil {
+// assignGeneration sets the generation of a new or redirected connection. If a retired version
+// pointed to the same database, the connection takes over its generation and replaces it.
+func (a *account) assignGeneration(rq *engine.Request, name string, c *config) error {
+	id, next := a.databaseID(c), c.Generation
+	for _, n := range rq.Storage.List(retiredPrefix + name + "/") {
+		retired := &retiredConfig{}
+		if _, err := rq.Storage.Load(retiredPrefix+name+"/"+n, retired); err != nil {
 			return err
 		}
-		before, err := f.account(rq, name)
+		before, err := retired.account(rq, name)
 		if err != nil {
 			return err
 		}
-		if before.place(&f.config) == place {
-			c.Place = f.Place
-			rq.Storage.Delete(retiredConfigs + name + "/" + n)
+		if before.databaseID(&retired.config) == id {
+			c.Generation = retired.Generation
+			rq.Storage.Delete(retiredPrefix + name + "/" + n)
 			return nil
 		}
-		next = max(next, f.Place+1)
+		next = max(next, retired.Generation+1)
 	}
-	c.Place = next
+	c.Generation = next
 	return nil
 }
 
-// connectionOf returns the connection with which a user was made, and the present one of that name
-// if that is another.
-func (d *databases) connectionOf(rq *engine.Request, in *dynamicUser) (made, present *database, err error) {
-	c, f := &config{}, &retiredConfig{}
-	there, err := rq.Storage.Load(configs+in.DB, c)
+// connectionOf returns the connection that created a user. If that one is retired, it also returns
+// the current connection of the same name, if there is one.
+func (d *backend) connectionOf(rq *engine.Request, user *dynamicUser) (original, current *database, err error) {
+	c, retired := &config{}, &retiredConfig{}
+	exists, err := rq.Storage.Load(configPrefix+user.DB, c)
 	if err != nil {
 		return nil, nil, err
 	}
-	if !there || c.Place != in.Place {
-		if ok, err := rq.Storage.Load(formerKey(in.DB, in.Place), f); err != nil {
+	if !exists || c.Generation != user.Generation {
+		if ok, err := rq.Storage.Load(retiredKey(user.DB, user.Generation), retired); err != nil {
 			return nil, nil, err
 		} else if ok {
-			return d.findRetired(rq, in.DB, f, there)
+			return d.loadRetired(rq, user.DB, retired, exists)
 		}
 	}
-	made, err = d.find(rq, in.DB)
-	return made, nil, err
+	original, err = d.load(rq, user.DB)
+	return original, nil, err
 }
 
-func (d *databases) findRetired(rq *engine.Request, name string, f *retiredConfig, there bool) (made, present *database, err error) {
-	a, err := f.account(rq, name)
+func (d *backend) loadRetired(rq *engine.Request, name string, retired *retiredConfig, exists bool) (original, current *database, err error) {
+	a, err := retired.account(rq, name)
 	if err != nil {
 		return nil, nil, err
 	}
-	if made, err = d.open(rq, name, &f.config, a); err != nil {
+	if original, err = d.open(rq, name, &retired.config, a); err != nil {
 		return nil, nil, err
 	}
-	made.key += "/former/" + strconv.Itoa(f.Place)
-	if !there {
-		return made, nil, nil
+	original.key += "/former/" + strconv.Itoa(retired.Generation)
+	if !exists {
+		return original, nil, nil
 	}
-	if present, err = d.find(rq, name); err != nil {
-		return made, nil, nil // it is of no use, and not needed
+	if current, err = d.load(rq, name); err != nil {
+		return original, nil, nil // the current connection is only a fallback
 	}
-	if a.Username == present.Username && a.server(&f.config) == present.server(present.config) {
-		a.Password, a.Next = present.Password, present.Next // it may have been changed since
+	if a.Username == current.Username && a.serverID(&retired.config) == current.serverID(current.config) {
+		a.Password, a.Next = current.Password, current.Next // may have been rotated since
 	}
-	return made, present, nil
+	return original, current, nil
 }
 
-// server is where a connection leads, without the database there.
-func (a *account) server(c *config) string {
+// serverID identifies the server of a connection, regardless of the database.
+func (a *account) serverID(c *config) string {
 	host, _, _ := strings.Cut(a.address(), "/")
 	return fmt.Sprintf("%s %s %s %s", c.Plugin, host, a.Values["host"], a.Values["port"])
 }
 
-// place is which database a connection leads to.
-func (a *account) place(c *config) string {
+// databaseID identifies the server and database of a connection.
+func (a *account) databaseID(c *config) string {
 	return fmt.Sprintf("%s %s %s %s", c.Plugin, a.address(), a.Values["host"], a.Values["port"])
 }
 
-// address is what connection_url says about the place: host and database. How to get in, and
-// options, are none of it.
+// address returns the host and database from connection_url, without credentials and options.
 func (a *account) address() string {
 	var url string
-	if x, err := as[string](a.Values["connection_url"]); err == nil {
+	if x, err := decodeAs[string](a.Values["connection_url"]); err == nil {
 		url = x.(string)
 	}
 	_, rest, isURL := strings.Cut(url, "://")
@@ -137,30 +137,30 @@ func (a *account) address() string {
 	if _, host, ok := cutLast(rest, "@"); ok {
 		rest = host
 	}
-	if place, _, _ := strings.Cut(rest, "?"); strings.Trim(place, "/") != "" {
-		return place
+	if id, _, _ := strings.Cut(rest, "?"); strings.Trim(id, "/") != "" {
+		return id
 	}
 	return rest // the host is among the options
 }
 
-// forget deletes a former connection that no lease needs any more. It does one at a time.
-func forget(rq *engine.Request) error {
-	for _, name := range rq.Storage.Names(retiredConfigs, "", most) {
-		for _, n := range rq.Storage.Names(retiredConfigs+name, "", most) {
-			f := &retiredConfig{}
-			key := retiredConfigs + name + n
-			if err := peek(rq, key, f); err != nil {
+// pruneRetired checks at most one retired connection and deletes it if no lease needs it.
+func pruneRetired(rq *engine.Request) error {
+	for _, name := range rq.Storage.Names(retiredPrefix, "", storage.MaxListed) {
+		for _, n := range rq.Storage.Names(retiredPrefix+name, "", storage.MaxListed) {
+			retired := &retiredConfig{}
+			key := retiredPrefix + name + n
+			if err := peek(rq, key, retired); err != nil {
 				return err
 			}
-			if rq.Now < f.Look {
+			if rq.Now < retired.NextCheck {
 				continue
 			}
-			if _, err := rq.Storage.Load(key, f); err != nil { // what is written relies on it
+			if _, err := rq.Storage.Load(key, retired); err != nil { // detects conflicts
 				return err
 			}
-			if rq.HasLeasesBefore == nil || rq.HasLeasesBefore(f.Until.Add(settling)) {
-				f.Look = rq.Now.Add(lookAgain)
-				return rq.Storage.Save(key, f)
+			if rq.HasLeasesBefore == nil || rq.HasLeasesBefore(retired.RetiredAt.Add(retireGrace)) {
+				retired.NextCheck = rq.Now.Add(pruneInterval)
+				return rq.Storage.Save(key, retired)
 			}
 			rq.Storage.Delete(key)
 			return nil

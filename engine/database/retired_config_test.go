@@ -9,8 +9,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// drops revokes a lease, and wants its user to be gone from a server.
-func (w *testMount) drops(from *server, name string, l *engine.Lease) {
+// wantDropped revokes a lease and checks that its user is removed from the given server.
+func (w *testMount) wantDropped(from *server, name string, l *engine.Lease) {
 	w.Helper()
 	if from.passwords[name] == "" {
 		w.Errorf("user %q is not there before the lease is revoked", name)
@@ -20,8 +20,7 @@ func (w *testMount) drops(from *server, name string, l *engine.Lease) {
 	}
 }
 
-// TestDeletedConnection: users are dropped with the connection that made them, also when it was
-// deleted and written again.
+// Users are dropped even after their connection was deleted, or deleted and recreated.
 func TestDeletedConnection(t *testing.T) {
 	w := newTestMount(t)
 	first, one := w.issue()
@@ -29,17 +28,16 @@ func TestDeletedConnection(t *testing.T) {
 	w.Must(engine.Delete, "roles/r", nil)
 	w.Must(engine.Delete, "config/main", nil)
 	w.Refused(fsm.NotFound, "", engine.Read, "config/main", nil)
-	w.drops(w.server, first, one)
+	w.wantDropped(w.server, first, one)
 	w.passwords["root"] = "changed"
 	w.Write("config/main", engine.Values{"plugin_name": "fake", "username": "root", "password": "changed"})
-	w.drops(w.server, second, two)
-	if n := w.Keys(retiredConfigs); n != 0 {
-		t.Errorf("%d former connections are kept, want none: it is there again", n)
+	w.wantDropped(w.server, second, two)
+	if n := w.Keys(retiredPrefix); n != 0 {
+		t.Errorf("%d retired connections are kept, want none after it was recreated", n)
 	}
 }
 
-// TestMovedConnection: users are dropped where they were made, and not where the connection leads
-// now.
+// Users are dropped on their original server after the connection points to another one.
 func TestMovedConnection(t *testing.T) {
 	w := newTestMount(t)
 	other := &server{passwords: map[string]string{"root": "second"}, ends: map[string]time.Time{}}
@@ -48,8 +46,8 @@ func TestMovedConnection(t *testing.T) {
 	second, two := w.issue()
 	w.Write("config/main", engine.Values{"plugin_name": "other", "password": "second"})
 	third, three := w.issue()
-	w.drops(w.server, first, one)
-	w.drops(other, third, three)
+	w.wantDropped(w.server, first, one)
+	w.wantDropped(other, third, three)
 
 	w.down = true
 	other.passwords[second] = "copied"
@@ -58,47 +56,46 @@ func TestMovedConnection(t *testing.T) {
 		t.Error("a user who moved with the server is not dropped while the old address does not answer")
 	}
 	w.down = false
-	w.drops(w.server, second, two)
+	w.wantDropped(w.server, second, two)
 }
 
-// TestOtherDatabaseOfServer: a former connection to the same server gets in with the account's
-// present password.
+// A retired connection to the same server logs in with the account's current password.
 func TestOtherDatabaseOfServer(t *testing.T) {
 	w := newTestMount(t)
 	w.Write("config/main", engine.Values{"connection_url": "db://{{username}}:{{password}}@host/one"})
 	name, l := w.issue()
 	w.Write("config/main", engine.Values{"connection_url": "db://{{username}}:{{password}}@host/two"})
 	w.Write("rotate-root/main", nil)
-	w.drops(w.server, name, l)
+	w.wantDropped(w.server, name, l)
 	w.Write("config/main", engine.Values{"connection_url": "db://{{username}}:{{password}}@host/two?tls=true"})
-	if n := w.Keys(retiredConfigs + "main/"); n != 2 {
-		t.Errorf("%d former connections, want 2: options are not another place", n)
+	if n := w.Keys(retiredPrefix + "main/"); n != 2 {
+		t.Errorf("%d retired connections, want 2: options do not start a new generation", n)
 	}
 }
 
-// TestFormerConnectionsEnd when the last lease of their time has.
-func TestFormerConnectionsEnd(t *testing.T) {
+// A retired connection is deleted after its last lease has ended.
+func TestRetiredConnectionsArePruned(t *testing.T) {
 	w := newTestMount(t)
 	w.Must(engine.Delete, "config/main", nil)
-	lent := true
+	hasLeases := true
 	due := func() {
 		t.Helper()
 		rq := w.Request(engine.Write, "", engine.Values{})
-		rq.HasLeasesBefore = func(before token.Instant) bool { return lent }
+		rq.HasLeasesBefore = func(before token.Instant) bool { return hasLeases }
 		if _, err := w.Serve(t.Context(), rq, w.d.Due); err != nil {
 			t.Error(err)
 		}
 	}
 	for _, want := range []int{1, 1, 0} {
 		due()
-		if n := w.Keys(retiredConfigs); n != want {
-			t.Errorf("%d former connections, want %d", n, want)
+		if n := w.Keys(retiredPrefix); n != want {
+			t.Errorf("%d retired connections, want %d", n, want)
 		}
-		w.Now = w.Now.Add(settling)
-		if want == 1 && lent {
+		w.Now = w.Now.Add(retireGrace)
+		if want == 1 && hasLeases {
 			due() // there are leases
-			lent = false
-			w.Now = w.Now.Add(lookAgain - time.Second)
+			hasLeases = false
+			w.Now = w.Now.Add(pruneInterval - time.Second)
 		} else {
 			w.Now = w.Now.Add(time.Second)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// role is how dynamic users are made.
+// role holds the statements and TTLs for dynamic users.
 type role struct {
 	DB         string        `json:"db_name"`
 	Creation   []string      `json:"creation,omitempty"`
@@ -25,7 +25,7 @@ var roleFields = engine.Fields{
 
 func loadRole(rq *engine.Request, name string) (*role, error) {
 	r := &role{}
-	ok, err := rq.Storage.Load(roles+name, r)
+	ok, err := rq.Storage.Load(rolePrefix+name, r)
 	if err == nil && !ok {
 		err = engine.Invalid("unknown role: %s", name)
 	}
@@ -33,7 +33,7 @@ func loadRole(rq *engine.Request, name string) (*role, error) {
 }
 
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	if !existsIn(roles)(rq) {
+	if !existsIn(rolePrefix)(rq) {
 		return nil, engine.ErrNotFound
 	}
 	r, err := loadRole(rq, rq.Text("name"))
@@ -49,7 +49,7 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
 	r := &role{}
-	if _, err := rq.Storage.Load(roles+name, r); err != nil {
+	if _, err := rq.Storage.Load(rolePrefix+name, r); err != nil {
 		return nil, err
 	}
 	engine.Set(rq.Values, "db_name", &r.DB)
@@ -61,19 +61,19 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	engine.Set(rq.Values, "max_ttl", &r.MaxTTL)
 	switch {
 	case r.DB == "":
-		return nil, engine.Invalid("db_name is missing: the name of a connection, as in %sconfig/NAME", rq.Mount.Path)
+		return nil, engine.Invalid("db_name is missing: set it to the name of a connection, as in %sconfig/NAME", rq.Mount.Path)
 	case r.MaxTTL > 0 && r.DefaultTTL > r.MaxTTL:
 		return nil, engine.Invalid("default_ttl %s is longer than max_ttl %s", r.DefaultTTL, r.MaxTTL)
 	}
-	if err := onlyPasswords(rq); err != nil {
+	if err := checkCredentialType(rq); err != nil {
 		return nil, err
 	}
-	return nil, rq.Storage.Save(roles+name, r)
+	return nil, rq.Storage.Save(rolePrefix+name, r)
 }
 
-func onlyPasswords(rq *engine.Request) error {
+func checkCredentialType(rq *engine.Request) error {
 	if t := rq.Text("credential_type"); t != "" && t != "password" {
-		return engine.Invalid("credential_type %q is not possible: password is allowed", t)
+		return engine.Invalid("credential_type %q is not supported: password is allowed", t)
 	}
 	return nil
 }

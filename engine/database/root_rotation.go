@@ -6,31 +6,32 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/storage"
 )
 
-// attempt is longer than anybody works on a change of a password. What was begun before that, and
-// has not ended, was cut short.
-const attempt = time.Minute
+// rotationTimeout outlasts any attempt to rotate a password. A rotation that is still pending after
+// this time was interrupted.
+const rotationTimeout = time.Minute
 
-// reset has every node connect anew.
+// reset makes every node reconnect to the database.
 func reset(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
 	c := &config{}
-	switch ok, err := rq.Storage.Load(configs+name, c); {
+	switch ok, err := rq.Storage.Load(configPrefix+name, c); {
 	case err != nil:
 		return nil, err
 	case !ok:
 		return nil, engine.Invalid("there is no connection %q", name)
 	}
 	c.Resets++
-	return nil, rq.Storage.Save(configs+name, c)
+	return nil, rq.Storage.Save(configPrefix+name, c)
 }
 
-// rotateRoot gives the account of a connection a password that nobody but Grove knows. Until it is
-// known to hold, both that and the one before are kept.
-func (d *databases) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+// rotateRoot gives the connection's account a password that only Grove knows. Both the old and the
+// new password are stored until the change is confirmed.
+func (d *backend) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
-	db, err := d.find(rq, name)
+	db, err := d.load(rq, name)
 	if err != nil {
 		return nil, err
 	}
@@ -42,68 +43,68 @@ func (d *databases) rotateRoot(ctx context.Context, rq *engine.Request) (*engine
 	case db.Username == "" || db.Password == "":
 		return nil, engine.Invalid("connection %q has no username and password that could be changed", name)
 	case url != "" && !strings.Contains(url, "{{password}}"):
-		return nil, engine.Invalid("connection_url has a password of its own: write {{password}} there, and the password into the field password")
-	case db.config.Pending > 0 && rq.Now < db.config.Pending.Add(attempt):
+		return nil, engine.Invalid("connection_url has a password in it: replace it with {{password}} and set the password field")
+	case db.config.Pending > 0 && rq.Now < db.config.Pending.Add(rotationTimeout):
 		return nil, engine.Unreachable("the password of connection %q is being changed already: try again in a minute", name)
 	}
-	if err := plain("username", db.Username); err != nil {
+	if err := checkQuotable("username", db.Username); err != nil {
 		return nil, err
 	}
-	// A database that is down, or has too many waiting, is found out before there are two passwords
-	// of which either may hold.
-	if db.Password, err = db.confirmed(ctx); err != nil {
+	// Detect an unavailable or overloaded database before storing a second candidate password.
+	if db.Password, err = db.verifiedPassword(ctx); err != nil {
 		return nil, err
 	}
 	if db.Next, err = db.config.newPassword(rq); err != nil {
 		return nil, err
 	}
 	db.config.Pending = rq.Now
-	return &engine.Response{Then: d.setRoot(name)}, db.config.save(rq, name, db.account)
+	return &engine.Response{Then: d.applyRootPassword(name)}, db.config.save(rq, name, db.account)
 }
 
-// setRoot sets what rotateRoot has written.
-func (d *databases) setRoot(name string) engine.Handler {
+// applyRootPassword returns a handler that sets the password stored by rotateRoot.
+func (d *backend) applyRootPassword(name string) engine.Handler {
 	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-		db, err := d.find(rq, name)
+		db, err := d.load(rq, name)
 		if err != nil {
 			return nil, err
 		}
 		if db.Next == "" {
-			return nil, nil // somebody has found out that it holds
+			return nil, nil // already resolved concurrently
 		}
-		err = db.as(db.Password, "", func(x Database) error { return x.SetPassword(ctx, db.Username, db.Next, db.config.Rotation) })
+		err = db.withPassword(db.Password, "", func(x Database) error { return x.SetPassword(ctx, db.Username, db.Next, db.config.Rotation) })
 		if err != nil {
-			return nil, err // settle finds out whether it holds
+			return nil, err // recoverRootRotation will determine the valid password
 		}
-		return nil, db.settled(rq, name, db.Next)
+		return nil, db.finishRootRotation(rq, name, db.Next)
 	}
 }
 
-// settled keeps the one password that holds.
-func (db *database) settled(rq *engine.Request, name, password string) error {
+// finishRootRotation stores password as the account's only password.
+func (db *database) finishRootRotation(rq *engine.Request, name, password string) error {
 	db.Password, db.Next, db.config.Pending = password, "", 0
 	return db.config.save(rq, name, db.account)
 }
 
-// settle finds out what became of changes of accounts' passwords that were cut short.
-func (d *databases) settle(ctx context.Context, rq *engine.Request) error {
-	for _, name := range rq.Storage.Names(configs, "", most) {
+// recoverRootRotation determines the valid password after an interrupted root rotation. It handles
+// at most one connection per call.
+func (d *backend) recoverRootRotation(ctx context.Context, rq *engine.Request) error {
+	for _, name := range rq.Storage.Names(configPrefix, "", storage.MaxListed) {
 		c := &config{}
-		if err := peek(rq, configs+name, c); err != nil {
+		if err := peek(rq, configPrefix+name, c); err != nil {
 			return err
 		}
-		if c.Pending == 0 || rq.Now < c.Pending.Add(attempt) {
+		if c.Pending == 0 || rq.Now < c.Pending.Add(rotationTimeout) {
 			continue
 		}
-		db, err := d.findForWorker(rq, name)
+		db, err := d.loadForWorker(rq, name)
 		if err != nil {
 			return err
 		}
-		password, err := db.confirmed(ctx)
+		password, err := db.verifiedPassword(ctx)
 		if err == nil {
-			return db.settled(rq, name, password)
+			return db.finishRootRotation(rq, name, password)
 		}
-		db.config.Pending = rq.Now // not before the next attempt
+		db.config.Pending = rq.Now // retry after rotationTimeout
 		return db.config.save(rq, name, db.account)
 	}
 	return nil

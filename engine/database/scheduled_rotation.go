@@ -15,99 +15,97 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-const (
-	most = storage.MaxListed
-	// together is how many passwords are changed at once.
-	together = 16
-)
+// rotationBatch is the maximum number of passwords rotated concurrently.
+const rotationBatch = 16
 
-// Due implements engine.Periodic: it changes the passwords whose time has come. Those that wait
-// longest come first, so that a database that is down holds up nobody's but its own.
-func (d *databases) Due(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+// Due implements engine.Periodic. It rotates a batch of static passwords that are due. If there are
+// none, it recovers interrupted root rotations and prunes retired connections.
+func (d *backend) Due(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	type row struct {
 		name string
 		due  token.Instant
 	}
 	var rows []row
-	for _, name := range rq.Storage.Names(statics, "", most) {
-		s := &static{}
-		if err := peek(rq, statics+name, s); err != nil {
+	for _, name := range rq.Storage.Names(staticPrefix, "", storage.MaxListed) {
+		s := &staticRole{}
+		if err := peek(rq, staticPrefix+name, s); err != nil {
 			return nil, err
 		}
-		if at := s.due(rq.Mount.Restored); at <= rq.Now {
+		if at := s.nextRotation(rq.Mount.Restored); at <= rq.Now {
 			rows = append(rows, row{name, at})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.due, b.due) })
 	var names []string
-	for _, r := range rows[:min(len(rows), together)] {
+	for _, r := range rows[:min(len(rows), rotationBatch)] {
 		s, err := loadStatic(rq, r.name)
 		if err != nil {
 			return nil, err
 		}
-		switch err := s.begin(rq, r.name); {
+		switch err := s.beginRotation(rq, r.name); {
 		case err == nil:
 			names = append(names, r.name)
 		case !isInvalid(err):
 			return nil, err
-		default: // the password policy is gone or unusable, which must not hold up other roles
+		default: // a missing or unusable password policy must not block other roles
 			s.Pending, s.Error = rq.Now, err.Error()
-			if err := rq.Storage.Save(statics+r.name, s); err != nil {
+			if err := rq.Storage.Save(staticPrefix+r.name, s); err != nil {
 				return nil, err
 			}
 		}
 	}
 	if len(names) == 0 {
-		if err := d.settle(ctx, rq); err != nil || rq.Storage.Written() {
+		if err := d.recoverRootRotation(ctx, rq); err != nil || rq.Storage.Written() {
 			return nil, err
 		}
-		return nil, forget(rq)
+		return nil, pruneRetired(rq)
 	}
 	return &engine.Response{Then: func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-		return &engine.Response{Then: saveEach(d.set(ctx, rq, names, d.findForWorker), nil)}, nil
+		return &engine.Response{Then: saveEach(d.applyPasswords(ctx, rq, names, d.loadForWorker), nil)}, nil
 	}}, nil
 }
 
-// saveEach writes down what came of changes, each by itself, so that none is lost for another.
-func saveEach(changes []*change, errs []error) engine.Handler {
+// saveEach stores the result of each rotation in a separate transaction, so that a conflict or
+// error in one does not lose the others.
+func saveEach(rotations []*rotation, errs []error) engine.Handler {
 	return func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-		if len(changes) == 0 {
+		if len(rotations) == 0 {
 			return nil, errors.Join(errs...)
 		}
-		err := changes[0].save(rq)
-		return &engine.Response{Then: saveEach(changes[1:], append(errs[:len(errs):len(errs)], err))}, nil
+		err := rotations[0].save(rq)
+		return &engine.Response{Then: saveEach(rotations[1:], append(errs[:len(errs):len(errs)], err))}, nil
 	}
 }
 
-// peek reads what is stored without a promise that it stays.
+// peek is like Tx.Load, but a concurrent change of key does not cause a conflict.
 func peek(rq *engine.Request, key string, v any) error {
 	b, ok := rq.Storage.Peek(key)
 	if !ok {
 		return nil
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		return fmt.Errorf("what is stored at %q: %w", key, err)
+		return fmt.Errorf("decoding storage entry %q: %w", key, err)
 	}
 	return nil
 }
 
-// change is one password that is changed.
-type change struct {
-	*static
+// rotation is one attempt to set the password of a static role.
+type rotation struct {
+	*staticRole
 	name     string
 	password string
 	db       *database
 	err      error
 }
 
-// set sets the passwords of static roles that are written down as their next, all at once. find is
-// how their databases are found: for a client or for the worker.
-func (d *databases) set(ctx context.Context, rq *engine.Request, names []string, find finder) []*change {
-	var all []*change
+// applyPasswords concurrently sets the pending passwords of the named static roles in their
+// databases. load selects the pools for clients or those for background work.
+func (d *backend) applyPasswords(ctx context.Context, rq *engine.Request, names []string, load loadFunc) []*rotation {
+	var all []*rotation
 	for _, name := range names {
-		c := &change{name: name}
-		if c.static, c.err = loadStatic(rq, name); c.err == nil && c.Next != nil {
-			c.err = c.prepare(rq, find)
+		c := &rotation{name: name}
+		if c.staticRole, c.err = loadStatic(rq, name); c.err == nil && c.Next != nil {
+			c.err = c.prepare(rq, load)
 		}
 		all = append(all, c)
 	}
@@ -123,36 +121,36 @@ func (d *databases) set(ctx context.Context, rq *engine.Request, names []string,
 	return all
 }
 
-type finder func(rq *engine.Request, name string) (*database, error)
+type loadFunc func(rq *engine.Request, name string) (*database, error)
 
-func (c *change) prepare(rq *engine.Request, find finder) error {
-	plain, err := rq.Open(statics+c.name, c.Next)
+func (c *rotation) prepare(rq *engine.Request, load loadFunc) error {
+	plain, err := rq.Open(staticPrefix+c.name, c.Next)
 	if err != nil {
 		return err
 	}
 	c.password = string(plain)
-	c.db, err = find(rq, c.DB)
+	c.db, err = load(rq, c.DB)
 	return err
 }
 
-// save writes down what came of it, and relies on nothing but the role. One that somebody else has
-// ended, or whose role is gone, is left alone.
-func (c *change) save(rq *engine.Request) error {
-	now, ok, err := c.present(rq)
+// save stores the result of the rotation. It reads only the role, so other writes cannot conflict
+// with it. It does nothing if the role was deleted or another attempt has finished the rotation.
+func (c *rotation) save(rq *engine.Request) error {
+	stored, ok, err := c.reload(rq)
 	if err != nil || !ok {
 		return err
 	}
 	if c.err != nil {
-		now.Error = c.err.Error()
+		stored.Error = c.err.Error()
 	} else {
-		now.Password, now.Next, now.Pending, now.Rotated, now.Error = now.Next, nil, 0, rq.Now, ""
+		stored.Password, stored.Next, stored.Pending, stored.Rotated, stored.Error = stored.Next, nil, 0, rq.Now, ""
 	}
-	return rq.Storage.Save(statics+c.name, now)
+	return rq.Storage.Save(staticPrefix+c.name, stored)
 }
 
-// present returns the role as it is now, and whether the change is still its present one.
-func (c *change) present(rq *engine.Request) (now *static, ok bool, err error) {
-	now = &static{}
-	_, err = rq.Storage.Load(statics+c.name, now)
-	return now, c.Next != nil && bytes.Equal(now.Next, c.Next), err
+// reload returns the stored role and reports whether this rotation is still pending in it.
+func (c *rotation) reload(rq *engine.Request) (stored *staticRole, ok bool, err error) {
+	stored = &staticRole{}
+	_, err = rq.Storage.Load(staticPrefix+c.name, stored)
+	return stored, c.Next != nil && bytes.Equal(stored.Next, c.Next), err
 }

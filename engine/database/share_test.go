@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// TestUserHasOneRole: nobody's password is changed by two.
+// A static role cannot share its user with another role or a connection on the same server.
 func TestUserHasOneRole(t *testing.T) {
 	w := newTestMount(t)
 	w.Write("config/same", engine.Values{"plugin_name": "fake", "username": "root", "password": "first", "allowed_roles": []string{"*"}})

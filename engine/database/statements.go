@@ -2,10 +2,9 @@ package database
 
 import "strings"
 
-// Fill makes of what was configured the statements to send: those between semicolons one by one,
-// without empty ones, and with values in the place of {{name}}. Nothing is quoted: statements bring
-// their quotes, and neither the names that an engine chooses or takes, nor the passwords that it
-// mints, hold any.
+// Fill splits statements at semicolons, drops empty ones and replaces each {{key}} with its value.
+// It does not quote or escape: the statements supply the quotes, and the engine allows none in
+// usernames and passwords.
 func Fill(statements []string, values map[string]string) []string {
 	var pairs, all []string
 	for name, v := range values { // order: no placeholder is a part of another

@@ -13,23 +13,24 @@ import (
 )
 
 const (
-	// leastRandom is how many random characters each name must have: a name that is already there
-	// is that of another lease, and would be dropped with this one.
-	leastRandom = 8
-	mostRandom  = 100
+	// minRandom is the minimum number of random characters in a username. If two leases shared a
+	// name, revoking one would drop the user of the other.
+	minRandom   = 8
+	maxRandom   = 100
 	maxTemplate = 1024
-	// mark stands for a random character while a template is checked.
-	mark = "\x01"
+	// randomMarker replaces each random character while a template is validated.
+	randomMarker = "\x01"
 )
 
-// wide finds formats that make long texts of short ones.
-var wide = regexp.MustCompile(`%[^a-zA-Z%]*(\d{3}|\*)`)
+// wideFormat matches printf verbs whose width could produce very large output.
+var wideFormat = regexp.MustCompile(`%[^a-zA-Z%]*(\d{3}|\*)`)
 
-// person is what a template can use.
-type person struct{ DisplayName, RoleName string }
+// templateData is the input of a username_template.
+type templateData struct{ DisplayName, RoleName string }
 
-// nameFunctions are those of the reference's templates. Random characters come from mint.
-func nameFunctions(rq *engine.Request, mint func(n int) (string, error)) template.FuncMap {
+// templateFuncs returns the functions of Vault's username templates. generate supplies random
+// characters.
+func templateFuncs(rq *engine.Request, generate func(n int) (string, error)) template.FuncMap {
 	now := rq.Now.Time().UTC()
 	truncate := func(n int, s string) (string, error) {
 		if n <= 0 {
@@ -38,10 +39,10 @@ func nameFunctions(rq *engine.Request, mint func(n int) (string, error)) templat
 		return strings.ToValidUTF8(s[:min(n, len(s))], ""), nil
 	}
 	random := func(n int) (string, error) {
-		if n <= 0 || n > mostRandom {
-			return "", fmt.Errorf("random %d: want 1 to %d", n, mostRandom)
+		if n <= 0 || n > maxRandom {
+			return "", fmt.Errorf("random %d: want 1 to %d", n, maxRandom)
 		}
-		return mint(n)
+		return generate(n)
 	}
 	return template.FuncMap{
 		"random": random, "truncate": truncate, "uppercase": strings.ToUpper, "lowercase": strings.ToLower,
@@ -58,7 +59,7 @@ func nameFunctions(rq *engine.Request, mint func(n int) (string, error)) templat
 			return s[:n-8] + fmt.Sprintf("%x", sha256.Sum256([]byte(s[n-8:])))[:8], nil
 		},
 		"printf": func(format string, args ...any) (string, error) {
-			if wide.MatchString(format) {
+			if wideFormat.MatchString(format) {
 				return "", fmt.Errorf("printf %q: the width is too large", format)
 			}
 			return fmt.Sprintf(format, args...), nil
@@ -66,53 +67,53 @@ func nameFunctions(rq *engine.Request, mint func(n int) (string, error)) templat
 	}
 }
 
-// fillName makes a name by a username_template.
-func fillName(text string, who person, functions template.FuncMap) (string, error) {
+// renderUsername executes a username_template.
+func renderUsername(text string, data templateData, functions template.FuncMap) (string, error) {
 	t, err := template.New("username_template").Funcs(functions).Parse(text)
 	if err != nil {
 		return "", engine.Invalid("%v", err)
 	}
 	if t.Tree == nil || len(t.Templates()) > 1 {
-		return "", engine.Invalid("username_template: templates in it are not possible")
+		return "", engine.Invalid("username_template: nested templates are not supported")
 	}
 	for _, n := range t.Root.Nodes {
 		switch n.(type) {
 		case *parse.TextNode, *parse.ActionNode:
 		default:
-			return "", engine.Invalid("username_template: %s is not possible: there are texts and values only", n)
+			return "", engine.Invalid("username_template: %s is not supported: use only text and pipelines", n)
 		}
 	}
 	var b strings.Builder
-	if err := t.Execute(&b, who); err != nil {
+	if err := t.Execute(&b, data); err != nil {
 		return "", engine.Invalid("%v", err)
 	}
 	return b.String(), nil
 }
 
-// checkTemplate refuses a username_template by which two users could get the same name.
+// checkTemplate rejects a username_template that is invalid or could produce duplicate names.
 func checkTemplate(rq *engine.Request, text string) error {
 	if len(text) > maxTemplate {
 		return engine.Invalid("username_template has %d bytes, at most %d are allowed", len(text), maxTemplate)
 	}
 	long := strings.Repeat("x", 64)
-	name, err := fillName(text, person{long, long}, nameFunctions(rq, func(n int) (string, error) { return strings.Repeat(mark, n), nil }))
+	name, err := renderUsername(text, templateData{long, long}, templateFuncs(rq, func(n int) (string, error) { return strings.Repeat(randomMarker, n), nil }))
 	if err != nil {
 		return err
 	}
-	if n := strings.Count(name, mark); n < leastRandom {
-		return engine.Invalid("username_template: names have %d random characters, at least %d are needed, also where role and display name are long: use {{random 20}}", n, leastRandom)
+	if n := strings.Count(name, randomMarker); n < minRandom {
+		return engine.Invalid("username_template: names have %d random characters, at least %d are needed, even with long role and display names: use {{random 20}}", n, minRandom)
 	}
-	return plain("the name by username_template", strings.ReplaceAll(name, mark, "x"))
+	return checkQuotable("generated username", strings.ReplaceAll(name, randomMarker, "x"))
 }
 
-// templatedUsername mints a name by the template of a connection.
+// templatedUsername generates and validates a username from a template.
 func templatedUsername(rq *engine.Request, text, role string, length int) (string, error) {
-	name, err := fillName(text, person{rq.Client.DisplayName, role}, nameFunctions(rq, func(n int) (string, error) { return mint(rq.Rand, n, letters) }))
+	name, err := renderUsername(text, templateData{rq.Client.DisplayName, role}, templateFuncs(rq, func(n int) (string, error) { return randomString(rq.Rand, n, alphanumeric) }))
 	if err != nil {
 		return "", err
 	}
 	if len(name) > length {
-		return "", engine.Invalid("username_template makes a name of %d bytes, the database takes %d: use truncate", len(name), length)
+		return "", engine.Invalid("username_template generates a name of %d bytes, the database allows %d: use truncate", len(name), length)
 	}
-	return name, plain("the name by username_template", name)
+	return name, checkQuotable("generated username", name)
 }

@@ -8,8 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// TestUsernameTemplate: users get the names that the connection's template says, and no two the
-// same.
+// Usernames follow the connection's template. Templates that risk duplicates are rejected.
 func TestUsernameTemplate(t *testing.T) {
 	w := newTestMount(t)
 	const usual = `{{ printf "v-%s-%s-%s-%s" (.DisplayName | truncate 8) (.RoleName | truncate 8) (random 20) (unix_time) | truncate 40 }}`
@@ -30,8 +29,8 @@ func TestUsernameTemplate(t *testing.T) {
 	for text, v := range map[string]string{
 		"random characters":    `v-{{.RoleName}}`,
 		"have 0 random":        `{{ printf "%s-%s" .RoleName (random 20) | truncate 20 }}`,
-		"is not possible":      `{{range 1000000000}}{{random 20}}{{end}}`,
-		"templates in it":      `{{define "a"}}{{end}}{{random 20}}`,
+		"is not supported":     `{{range 1000000000}}{{random 20}}{{end}}`,
+		"nested templates":     `{{define "a"}}{{end}}{{random 20}}`,
 		"width is too large":   `{{printf "%1000s" (random 20)}}`,
 		"want 1 to 100":        `{{random 1000}}`,
 		"not defined":          `{{randm 20}}`,
@@ -41,7 +40,7 @@ func TestUsernameTemplate(t *testing.T) {
 		w.Refused(fsm.Invalid, text, engine.Write, "config/main", engine.Values{"username_template": v})
 	}
 	w.Write("config/main", engine.Values{"username_template": `{{random 60}}`})
-	w.Refused(fsm.Invalid, "the database takes 40", engine.Read, "creds/r", nil)
+	w.Refused(fsm.Invalid, "the database allows 40", engine.Read, "creds/r", nil)
 	w.Write("config/main", engine.Values{"username_template": ""})
 	w.Must(engine.Read, "creds/r", nil)
 }

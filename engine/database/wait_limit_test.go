@@ -13,36 +13,36 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// mute is a kind of database whose server takes connections, and answers on none until it is awake;
-// what waits by then waits on.
-type mute struct {
+// hangingServer is a Plugin whose calls hang unless awake is set. Setting it does not release calls
+// that already hang.
+type hangingServer struct {
 	*server
 	addr  string
 	awake atomic.Bool
 	asked atomic.Int32
 }
 
-func newMute(t *testing.T) *mute {
+func newHangingServer(t *testing.T) *hangingServer {
 	host, port := testservices.Silent(t)
-	return &mute{
+	return &hangingServer{
 		server: &server{passwords: map[string]string{"root": "first", "app": "old"}, ends: map[string]time.Time{}},
 		addr:   net.JoinHostPort(host, strconv.Itoa(port)),
 	}
 }
 
-func (m *mute) Open(c *Connection) (Database, error) {
+func (m *hangingServer) Open(c *Connection) (Database, error) {
 	db, err := m.server.Open(c)
-	return &muteSession{Database: db, of: m, free: make(chan struct{}, 2)}, err
+	return &hangingSession{Database: db, of: m, free: make(chan struct{}, 2)}, err
 }
 
-// muteSession has few connections, as all kinds have.
-type muteSession struct {
+// hangingSession has a small connection pool, like the real plugins.
+type hangingSession struct {
 	Database
-	of   *mute
+	of   *hangingServer
 	free chan struct{}
 }
 
-func (c *muteSession) ask(ctx context.Context, f func() error) error {
+func (c *hangingSession) ask(ctx context.Context, f func() error) error {
 	late, awake := engine.Unreachable("the database did not answer in time"), c.of.awake.Load()
 	c.of.asked.Add(1)
 	select {
@@ -62,25 +62,25 @@ func (c *muteSession) ask(ctx context.Context, f func() error) error {
 		return late
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	conn.Read(make([]byte, 1)) // nothing comes
+	conn.Read(make([]byte, 1)) // blocks until ctx ends
 	return late
 }
 
-func (c *muteSession) Ping(ctx context.Context) error {
+func (c *hangingSession) Ping(ctx context.Context) error {
 	return c.ask(ctx, func() error { return c.Database.Ping(ctx) })
 }
 
-func (c *muteSession) Drop(ctx context.Context, name string, statements []string) error {
+func (c *hangingSession) Drop(ctx context.Context, name string, statements []string) error {
 	return c.ask(ctx, func() error { return c.Database.Drop(ctx, name, statements) })
 }
 
-func (c *muteSession) SetPassword(ctx context.Context, name, password string, statements []string) error {
+func (c *hangingSession) SetPassword(ctx context.Context, name, password string, statements []string) error {
 	return c.ask(ctx, func() error { return c.Database.SetPassword(ctx, name, password, statements) })
 }
 
-// crowd sends more requests than may wait, returns when those beyond were refused, and leaves the
-// others waiting for m until the test ends.
-func (w *testMount) crowd(m *mute, h engine.Handler, path string, v engine.Values) {
+// saturate sends more than maxWaiting requests and returns once the excess has been refused. The
+// others keep waiting for m until the test ends.
+func (w *testMount) saturate(m *hangingServer, h engine.Handler, path string, v engine.Values) {
 	w.Helper()
 	const beyond = 8
 	before := m.asked.Load()
@@ -108,7 +108,7 @@ func (w *testMount) crowd(m *mute, h engine.Handler, path string, v engine.Value
 			w.Fatalf("%d requests of %d were refused, want %d", i, maxWaiting+beyond, beyond)
 		}
 	}
-	for m.asked.Load()-before < maxWaiting { // who has a place is still on the way
+	for m.asked.Load()-before < maxWaiting { // admitted requests may not have reached m yet
 		select {
 		case <-late:
 			w.Fatalf("%d requests wait for the database, want %d", m.asked.Load()-before, maxWaiting)
@@ -117,24 +117,23 @@ func (w *testMount) crowd(m *mute, h engine.Handler, path string, v engine.Value
 	}
 }
 
-// newMuteWorld has the connection "dead" to a database that never answers, beside "main".
-func newMuteWorld(t *testing.T) (*testMount, *mute) {
-	w, m := newTestMount(t), newMute(t)
+// newHangingMount returns a test mount with a second connection, "dead", to a hangingServer.
+func newHangingMount(t *testing.T) (*testMount, *hangingServer) {
+	w, m := newTestMount(t), newHangingServer(t)
 	w.d.plugins["mute"] = m
 	w.Write("config/dead", engine.Values{"plugin_name": "mute", "username": "root", "password": "first", "allowed_roles": []string{"*"}, "verify_connection": false})
 	w.Write("roles/dead", engine.Values{"db_name": "dead", "default_ttl": time.Minute})
 	return w, m
 }
 
-// TestDeadDatabaseKeepsFewWaiting: who would be one too many is refused at once, whatever they want
-// of it, and other databases work.
-func TestDeadDatabaseKeepsFewWaiting(t *testing.T) {
-	w, m := newMuteWorld(t)
+// Excess requests of any kind to a dead database are refused at once, and other databases work.
+func TestWaitLimit(t *testing.T) {
+	w, m := newHangingMount(t)
 	m.awake.Store(true)
 	w.Write("static-roles/app", engine.Values{"db_name": "dead", "username": "app", "rotation_period": time.Hour})
 	lease := &engine.Lease{ID: "x/2", Internal: []byte(`{"role":"dead","db":"dead","username":"v-x"}`)}
 	m.awake.Store(false)
-	w.crowd(m, w.d.issue, "creds/dead", engine.Values{"name": "dead"})
+	w.saturate(m, w.d.issue, "creds/dead", engine.Values{"name": "dead"})
 
 	const full = `database "dead" is slow, and 128 requests wait for it already`
 	r, err := w.d.Renew(t.Context(), w.Request(engine.Write, "", engine.Values{}), lease)
@@ -143,10 +142,9 @@ func TestDeadDatabaseKeepsFewWaiting(t *testing.T) {
 	}
 	w.Fails(fsm.Unavailable, full, r.Make(t.Context(), w.Now.Time()))
 	w.Refused(fsm.Unavailable, full, engine.Write, "rotate-role/app", nil)
-	w.issue() // of "main"
+	w.issue() // uses the connection "main"
 
-	// The leader's work does not wait behind them: it gets through as soon as the database answers
-	// anybody.
+	// Background work does not queue behind these requests. It succeeds once the database responds.
 	m.awake.Store(true)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -159,7 +157,7 @@ func TestDeadDatabaseKeepsFewWaiting(t *testing.T) {
 	if m.passwords["app"] == before {
 		t.Error("the password that was due was not changed")
 	}
-	// Nor does an operator who writes where the database is now.
+	// An operator can also still update the connection.
 	w.Write("config/dead", engine.Values{"verify_connection": true})
 	w.Refused(fsm.Unavailable, full, engine.Write, "rotate-root/dead", nil)
 	if c := w.config("dead"); c.Pending != 0 {
@@ -167,10 +165,10 @@ func TestDeadDatabaseKeepsFewWaiting(t *testing.T) {
 	}
 }
 
-// TestVerifyingKeepsFewWaiting: the same for connections that are tried before they are written.
-func TestVerifyingKeepsFewWaiting(t *testing.T) {
-	w, m := newMuteWorld(t)
-	w.crowd(m, w.d.writeConfig, "config/dead", engine.Values{"name": "dead", "verify_connection": true})
+// The verification of new connection settings has a wait limit, too.
+func TestVerificationWaitLimit(t *testing.T) {
+	w, m := newHangingMount(t)
+	w.saturate(m, w.d.writeConfig, "config/dead", engine.Values{"name": "dead", "verify_connection": true})
 	w.Write("config/main", engine.Values{"verify_connection": true})
 	w.issue()
 }

@@ -1,13 +1,10 @@
-// Package periodic has lease engines do what is due without a request, such as changing a password
-// that is old.
+// Package periodic runs the background work of lease engines, such as password rotation.
 //
-// Contract: a Worker runs on the leader alone, for as long as that leads, and keeps nothing but
-// which mounts it is busy with. It asks every engine that is an engine.Periodic for each of its
-// mounts, and replicates what that writes, unless what was read has changed meanwhile: then it asks
-// again.
+// A Worker runs only on the leader and has no durable state. It calls engine.Periodic.Due for each
+// mount and replicates the writes. A step whose reads have become stale runs again.
 //
-// Invariants: a mount is asked once at a time; each step ends by its deadline; a mount that fails
-// is left alone for a while.
+// Calls for one mount never overlap, each step has a timeout, and a mount is skipped for a while
+// after a failure.
 package periodic
 
 import (
@@ -25,44 +22,44 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Store is the replicated machine as the worker needs it. All methods are safe for concurrent use,
-// and end within a bound of their own.
+// Store gives a Worker access to the replicated state. Its methods are safe for concurrent use and
+// have their own timeouts.
 type Store interface {
-	// View runs f under the machine's read lock. f must not block, and not keep m.
+	// View runs f under the state machine's read lock. f must not block or retain m.
 	View(f func(m *fsm.Machine))
 	// Propose replicates a command, applied at most once, and returns its result.
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
 }
 
-// Config is what New needs. Zero values are documented.
+// Config configures a Worker.
 type Config struct {
-	// by type; those that are no engine.Periodic have nothing to do
+	// Engines maps mount types to engines. Those that do not implement engine.Periodic are skipped.
 	Engines map[string]engine.LeaseEngine
 	Sealer  engine.Sealer
-	// Log takes what operators should know: that an engine has failed.
-	Log   func(text string, args ...any) // nil: nobody
+	// Log reports engine failures to operators.
+	Log   func(text string, args ...any) // nil: no logging
 	Now   func() time.Time               // nil: time.Now
 	Rand  io.Reader                      // for engines
-	Pause time.Duration                  // between two looks at all mounts; 0: a second
+	Pause time.Duration                  // polling interval; 0: 1 s
 }
 
 const (
-	// step bounds each call of an engine.
-	step = 20 * time.Second
-	// rest is how long a mount whose engine has failed is left alone.
-	rest = 30 * time.Second
+	// stepTimeout limits each call to an engine.
+	stepTimeout = 20 * time.Second
+	// failureBackoff is how long a mount is skipped after a failure.
+	failureBackoff = 30 * time.Second
 )
 
-// Worker asks engines what is due.
+// Worker runs the periodic work of all mounts.
 type Worker struct {
 	cfg Config
 
 	mu   sync.Mutex
-	busy map[string]bool      // mounts, by UUID
-	next map[string]time.Time // when mounts that have failed are asked again
+	busy map[string]bool      // UUIDs of mounts with work in progress
+	next map[string]time.Time // earliest retry of each failed mount
 }
 
-// New makes a worker. Run may be called again and again, also while the last call still ends.
+// New returns a Worker. Run may be called repeatedly, even before the previous call has returned.
 func New(c Config) *Worker {
 	if c.Log == nil {
 		c.Log = func(string, ...any) {}
@@ -76,8 +73,7 @@ func New(c Config) *Worker {
 	return &Worker{cfg: c, busy: map[string]bool{}, next: map[string]time.Time{}}
 }
 
-// Run asks engines what is due until ctx ends, and then waits for those that are busy, which end
-// with it.
+// Run polls the engines until ctx ends, and then waits for the canceled calls to return.
 func (w *Worker) Run(ctx context.Context, s Store) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -88,15 +84,15 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 		s.View(func(m *fsm.Machine) { mounts = m.Mounts() })
 		for _, mt := range mounts {
 			e, ok := w.cfg.Engines[mt.Type].(engine.Periodic)
-			if !ok || mt.Auth() || !w.begin(mt.UUID) {
+			if !ok || mt.Auth() || !w.acquire(mt.UUID) {
 				continue
 			}
 			running.Go(func() {
-				err := w.serve(ctx, s, e, &mt)
+				err := w.runMount(ctx, s, e, &mt)
 				if err != nil && ctx.Err() == nil {
-					w.cfg.Log("what is due in a mount could not be done, and is tried again", "mount", mt.Path, "error", err)
+					w.cfg.Log("periodic work of a mount failed: will retry", "mount", mt.Path, "error", err)
 				}
-				w.end(mt.UUID, err)
+				w.release(mt.UUID, err)
 			})
 		}
 		select {
@@ -107,8 +103,8 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 	}
 }
 
-// begin reports whether a mount may be asked now.
-func (w *Worker) begin(uuid string) bool {
+// acquire marks a mount as busy. It returns false if the mount is already busy or backing off.
+func (w *Worker) acquire(uuid string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.busy[uuid] || w.cfg.Now().Before(w.next[uuid]) {
@@ -118,25 +114,25 @@ func (w *Worker) begin(uuid string) bool {
 	return true
 }
 
-func (w *Worker) end(uuid string, err error) {
+func (w *Worker) release(uuid string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.busy, uuid)
 	delete(w.next, uuid)
 	if err != nil {
-		w.next[uuid] = w.cfg.Now().Add(rest)
+		w.next[uuid] = w.cfg.Now().Add(failureBackoff)
 	}
 }
 
-// serve has the engine do what is due in one mount, one step after the other.
-func (w *Worker) serve(ctx context.Context, s Store, e engine.Periodic, mt *mount.Mount) (err error) {
+// runMount runs Due and its chain of Then handlers for one mount.
+func (w *Worker) runMount(ctx context.Context, s Store, e engine.Periodic, mt *mount.Mount) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the engine panicked: %v", p)
 		}
 	}()
 	for next := e.Due; next != nil; {
-		rs, err := w.take(ctx, s, next, mt)
+		rs, err := w.runStep(ctx, s, next, mt)
 		if err != nil || rs == nil {
 			return err
 		}
@@ -145,15 +141,13 @@ func (w *Worker) serve(ctx context.Context, s Store, e engine.Periodic, mt *moun
 	return nil
 }
 
-// attempts is how often a step runs while others change what it relies on. After that, the mount is
-// looked at again.
-const attempts = 16
+// maxAttempts limits the runs of a step whose reads keep becoming stale. The next poll starts over.
+const maxAttempts = 16
 
-// take runs one step, and replicates what it has written. If somebody else has changed what the
-// step relied on, it runs again.
-func (w *Worker) take(ctx context.Context, s Store, h engine.Handler, mt *mount.Mount) (*engine.Response, error) {
-	for range attempts {
-		rs, stale, err := w.try(ctx, s, h, mt)
+// runStep runs h and replicates its writes. It retries if the reads have become stale.
+func (w *Worker) runStep(ctx context.Context, s Store, h engine.Handler, mt *mount.Mount) (*engine.Response, error) {
+	for range maxAttempts {
+		rs, stale, err := w.tryStep(ctx, s, h, mt)
 		if err != nil || !stale {
 			return rs, err
 		}
@@ -161,8 +155,8 @@ func (w *Worker) take(ctx context.Context, s Store, h engine.Handler, mt *mount.
 	return nil, nil
 }
 
-func (w *Worker) try(ctx context.Context, s Store, h engine.Handler, mt *mount.Mount) (rs *engine.Response, stale bool, err error) {
-	bounded, cancel := context.WithTimeout(ctx, step)
+func (w *Worker) tryStep(ctx context.Context, s Store, h engine.Handler, mt *mount.Mount) (rs *engine.Response, stale bool, err error) {
+	bounded, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	rq, epoch := w.request(s, mt)
 	rs, err = h(bounded, rq)
@@ -171,7 +165,7 @@ func (w *Worker) try(ctx context.Context, s Store, h engine.Handler, mt *mount.M
 	}
 	c := &fsm.Transact{Caller: fsm.Caller{Epoch: epoch}, Mount: mt.Path, UUID: mt.UUID}
 	rq.Storage.Into(c)
-	// What was done outside counts also when this node leads no more.
+	// Record external changes even if this node has lost leadership.
 	r, err := s.Propose(context.WithoutCancel(ctx), c)
 	if err == nil && !r.Stale {
 		err = r.Err()
@@ -179,32 +173,32 @@ func (w *Worker) try(ctx context.Context, s Store, h engine.Handler, mt *mount.M
 	return rs, r.Stale, err
 }
 
-// request is what the engine gets: the mount as it is now.
+// request returns an engine request on the mount's current storage, and the current epoch.
 func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
-	var kept storage.Store
+	var store storage.Store
 	var epoch uint64
 	var restored engine.Restore
 	now := token.InstantOf(w.cfg.Now())
 	s.View(func(m *fsm.Machine) {
-		kept, epoch, now = m.Storage(mt.UUID), m.Epoch(), m.Now(now)
+		store, epoch, now = m.Storage(mt.UUID), m.Epoch(), m.Now(now)
 		restored.At, restored.Foreign = m.Restored()
 	})
 	return &engine.Request{
-		Op: engine.Write, Storage: engine.NewTx(kept), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
+		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
 		Mount:  engine.Mount{Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL, Restored: restored},
 		Client: engine.Client{Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
 		PasswordPolicy:  func(name string) (*password.Policy, error) { return password.Load(s, name) },
-		HasLeasesBefore: func(before token.Instant) bool { return lent(s, mt.UUID, before) },
+		HasLeasesBefore: func(before token.Instant) bool { return hasLeasesBefore(s, mt.UUID, before) },
 	}, epoch
 }
 
-// leasesAtOnce is how many leases are looked at under the read lock.
-const leasesAtOnce = 4096
+// leaseScanBatch is the number of leases scanned per acquisition of the read lock.
+const leaseScanBatch = 4096
 
-// lent reports whether a mount has leases that were issued before a time.
-func lent(s Store, uuid string, before token.Instant) (found bool) {
+// hasLeasesBefore implements engine.Request.HasLeasesBefore for one mount.
+func hasLeasesBefore(s Store, uuid string, before token.Instant) (found bool) {
 	for after, more := "", true; more && !found; {
-		s.View(func(m *fsm.Machine) { found, after, more = m.LeasesIssuedBefore(uuid, before, after, leasesAtOnce) })
+		s.View(func(m *fsm.Machine) { found, after, more = m.LeasesIssuedBefore(uuid, before, after, leaseScanBatch) })
 	}
 	return found
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// state is a machine as a worker has it: what is proposed is applied at once.
+// state is a Store that applies proposals directly, without Raft.
 type state struct {
 	mu    sync.RWMutex
 	m     *fsm.Machine
@@ -42,7 +42,7 @@ func (s *state) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	return rs[0], rs[0].Err()
 }
 
-// fake is an engine that does what the test says.
+// fake is an engine with a Due function that the test supplies.
 type fake struct {
 	engine.LeaseEngine
 	due engine.Handler
@@ -52,7 +52,7 @@ func (f fake) Due(ctx context.Context, rq *engine.Request) (*engine.Response, er
 	return f.due(ctx, rq)
 }
 
-// newState has the mount a/.
+// newState returns a state with the mount a/.
 func newState(t *testing.T) *state {
 	t.Helper()
 	s := &state{m: fsm.New()}
@@ -71,9 +71,9 @@ func newState(t *testing.T) *state {
 	return s
 }
 
-// work runs a worker until done is closed, and returns what it has logged. A second passes whenever
-// it looks at its clock.
-func work(t *testing.T, s *state, due engine.Handler, done chan struct{}) (logged []string) {
+// runWorker runs a Worker until done is closed and returns its log. Each reading of the clock
+// advances it by a second.
+func runWorker(t *testing.T, s *state, due engine.Handler, done chan struct{}) (logged []string) {
 	t.Helper()
 	var mu sync.Mutex
 	now := time.Now()
@@ -101,8 +101,7 @@ func work(t *testing.T, s *state, due engine.Handler, done chan struct{}) (logge
 	return logged
 }
 
-// TestSteps: what is written is replicated before the next step, and one that relied on what has
-// changed is begun again.
+// Writes are replicated before the next step, and a step with stale reads runs again.
 func TestSteps(t *testing.T) {
 	t.Parallel()
 	done, tries := make(chan struct{}), 0
@@ -124,7 +123,7 @@ func TestSteps(t *testing.T) {
 			}
 			return nil, nil // nothing is due
 		}
-		if tries++; tries == 1 { // somebody else is faster
+		if tries++; tries == 1 { // simulate a conflicting write
 			var epoch uint64
 			s.View(func(m *fsm.Machine) { epoch = m.Epoch() })
 			if r, err := s.Propose(context.Background(), &fsm.Transact{
@@ -136,12 +135,12 @@ func TestSteps(t *testing.T) {
 		rq.Storage.Put("step", []byte("1"))
 		return &engine.Response{Then: second}, nil
 	}
-	if logged := work(t, s, due, done); len(logged) > 0 || tries != 2 {
+	if logged := runWorker(t, s, due, done); len(logged) > 0 || tries != 2 {
 		t.Errorf("%d tries, and the log says %q; want 2 and nothing", tries, logged)
 	}
 }
 
-// TestFailure: an engine that fails or panics is said to, and left alone for a while.
+// An engine's error or panic is logged, and its mount backs off.
 func TestFailure(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func() error{"error": func() error { return errors.New("no") }, "panic": func() error { panic("no") }} {
@@ -149,7 +148,7 @@ func TestFailure(t *testing.T) {
 			var calls []token.Instant
 			done := make(chan struct{})
 			s := newState(t)
-			logged := work(t, s, func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+			logged := runWorker(t, s, func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 				calls = append(calls, rq.Now)
 				switch len(calls) {
 				case 1:
@@ -162,8 +161,8 @@ func TestFailure(t *testing.T) {
 			if len(calls) < 2 || len(logged) != 1 {
 				t.Fatalf("called %d times, the log says %q; want one failure, and another call", len(calls), logged)
 			}
-			if waited := calls[1].Sub(calls[0]); waited < rest || waited > 2*rest {
-				t.Errorf("called again after %s, want some %s", waited, rest)
+			if waited := calls[1].Sub(calls[0]); waited < failureBackoff || waited > 2*failureBackoff {
+				t.Errorf("called again after %s, want some %s", waited, failureBackoff)
 			}
 		})
 	}

@@ -11,60 +11,61 @@ import (
 )
 
 const (
-	// slowAfter is how long an attempt counts as one that will end soon. After that its place goes
-	// to the next one, if the engine names its targets: whoever answers late holds up nobody.
+	// slowAfter is the age at which an attempt of an engine.Targeted counts as slow. A slow attempt
+	// frees its concurrency slot, so that a slow service does not delay others.
 	slowAfter = 250 * time.Millisecond
-	// slowFactor is how many times the bounds of Limits slow attempts may reach.
+	// slowFactor multiplies the concurrency limits to give the limits that include slow attempts.
 	slowFactor = 16
-	// maxWalk is how many due rows of one mount are looked at.
-	maxWalk = 20_000
-	// maxUnknown is how many rows are opened in one go, to learn their targets.
+	// maxScan limits the due revocations scanned per mount.
+	maxScan = 20_000
+	// maxUnknown limits the leases decrypted in one pass to resolve their targets.
 	maxUnknown = 512
-	// maxTargets bounds the targets that are remembered; beyond it, they are learned anew.
+	// maxTargets limits the target cache, which is cleared when it is full.
 	maxTargets = 100_000
 )
 
-// target is what an attempt needs outside: a service that the engine has named, or the whole mount.
+// target is the unit of Limits.PerMount: a service named by the engine, or else the whole mount.
 type target struct{ mount, service string }
 
-// attempt is one that is under way.
+// attempt is a revocation in flight.
 type attempt struct {
 	target
 	begun time.Time
 }
 
-// load is how many attempts are under way: all, and those that are not slow.
-type load struct{ all, prompt int }
+// load counts attempts in flight: all of them, and those that are not yet slow.
+type load struct{ all, recent int }
 
-// due begins attempts for at most limit rows, those that wait longest, and returns the rows.
-func (w *Worker) due(s Store, limit int) []fsm.LeaseRevocation {
+// claimDue marks at most limit due revocations as in flight and returns them, oldest first.
+func (w *Worker) claimDue(s Store, limit int) []fsm.LeaseRevocation {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	rows, unknown := w.look(s, limit)
+	rows, unknown := w.scanDue(s, limit)
 	if len(unknown) > 0 {
 		for i := range unknown {
-			w.learnTarget(&unknown[i])
+			w.resolveTarget(&unknown[i])
 		}
-		rows, _ = w.look(s, limit)
+		rows, _ = w.scanDue(s, limit)
 	}
 	for i := range rows {
 		to, _ := w.targetOf(&rows[i])
-		w.underway[rows[i].ID] = attempt{to, w.cfg.Now()}
+		w.inFlight[rows[i].ID] = attempt{to, w.cfg.Now()}
 	}
 	return rows
 }
 
-// look returns rows that may be tried now, and rows whose target is not known yet. w.mu is held.
-func (w *Worker) look(s Store, limit int) (rows, unknown []fsm.LeaseRevocation) {
+// scanDue returns the due revocations that fit the concurrency limits, and those whose target is
+// not yet resolved. The caller holds w.mu.
+func (w *Worker) scanDue(s Store, limit int) (rows, unknown []fsm.LeaseRevocation) {
 	total, busy := w.loads()
-	if limit = min(limit, w.cfg.Concurrency-total.prompt, slowFactor*w.cfg.Concurrency-total.all); limit <= 0 {
+	if limit = min(limit, w.cfg.Concurrency-total.recent, slowFactor*w.cfg.Concurrency-total.all); limit <= 0 {
 		return nil, nil
 	}
-	walked, now := map[string]int{}, token.InstantOf(w.cfg.Now())
+	scanned, now := map[string]int{}, token.InstantOf(w.cfg.Now())
 	s.View(func(m *fsm.Machine) {
 		m.DueRevocations(now, func(r fsm.LeaseRevocation) bool {
-			walked[r.Lease.Mount]++
-			if _, is := w.underway[r.ID]; is {
+			scanned[r.Lease.Mount]++
+			if _, ok := w.inFlight[r.ID]; ok {
 				return true
 			}
 			to, known := w.targetOf(&r)
@@ -72,12 +73,12 @@ func (w *Worker) look(s Store, limit int) (rows, unknown []fsm.LeaseRevocation) 
 				unknown = append(unknown, r)
 				return len(unknown) < maxUnknown
 			}
-			if l := busy[to]; l.prompt < w.cfg.PerMount && l.all < slowFactor*w.cfg.PerMount {
-				busy[to] = load{l.all + 1, l.prompt + 1}
+			if l := busy[to]; l.recent < w.cfg.PerMount && l.all < slowFactor*w.cfg.PerMount {
+				busy[to] = load{l.all + 1, l.recent + 1}
 				rows = append(rows, r)
 				return true
 			}
-			return to.service != "" && walked[r.Lease.Mount] < maxWalk
+			return to.service != "" && scanned[r.Lease.Mount] < maxScan
 		})
 	})
 	slices.SortFunc(rows, func(a, b fsm.LeaseRevocation) int {
@@ -86,24 +87,24 @@ func (w *Worker) look(s Store, limit int) (rows, unknown []fsm.LeaseRevocation) 
 	return rows[:min(len(rows), limit)], unknown
 }
 
-// loads counts the attempts under way, together and by target. w.mu is held.
+// loads counts the attempts in flight, in total and by target. The caller holds w.mu.
 func (w *Worker) loads() (total load, by map[target]load) {
 	now := w.cfg.Now()
 	by = map[target]load{}
-	for _, a := range w.underway { // order: a sum
+	for _, a := range w.inFlight { // order: a sum
 		l := by[a.target]
 		l.all++
 		total.all++
 		if a.service == "" || now.Sub(a.begun) < slowAfter {
-			l.prompt++
-			total.prompt++
+			l.recent++
+			total.recent++
 		}
 		by[a.target] = l
 	}
 	return total, by
 }
 
-// targetOf returns what an attempt needs, if that is known. w.mu is held.
+// targetOf returns the target of r, if it is known. The caller holds w.mu.
 func (w *Worker) targetOf(r *fsm.LeaseRevocation) (target, bool) {
 	if _, ok := w.cfg.Engines[r.Mount.Type].(engine.Targeted); !ok {
 		return target{mount: r.Lease.Mount}, true
@@ -112,9 +113,9 @@ func (w *Worker) targetOf(r *fsm.LeaseRevocation) (target, bool) {
 	return to, ok
 }
 
-// learnTarget asks the engine what the revocation of a lease needs. A lease that cannot be opened
-// counts for its mount: the attempt will say why. w.mu is held.
-func (w *Worker) learnTarget(r *fsm.LeaseRevocation) {
+// resolveTarget gets the target of r from the engine and caches it. A lease that cannot be
+// decrypted counts against its mount, and its attempt reports the error. The caller holds w.mu.
+func (w *Worker) resolveTarget(r *fsm.LeaseRevocation) {
 	if len(w.targets) >= maxTargets {
 		clear(w.targets)
 	}
@@ -125,10 +126,10 @@ func (w *Worker) learnTarget(r *fsm.LeaseRevocation) {
 	w.targets[r.ID] = to
 }
 
-// end forgets an attempt.
-func (w *Worker) end(r *fsm.LeaseRevocation) {
+// release removes a finished attempt and its cached target.
+func (w *Worker) release(r *fsm.LeaseRevocation) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.underway, r.ID)
+	delete(w.inFlight, r.ID)
 	delete(w.targets, r.ID)
 }

@@ -18,14 +18,14 @@ import (
 
 var root = token.Hash{0xff}
 
-// testReplica is a machine as a worker has it: what is proposed is applied at once.
+// testReplica is a Store that applies proposals directly, without Raft.
 type testReplica struct {
 	*testing.T
 	mu    sync.RWMutex
 	m     *fsm.Machine
 	index uint64
 	at    token.Instant
-	down  bool // nothing can be proposed
+	down  bool // makes proposals fail
 
 	changed chan struct{} // closed when an entry was applied, or time has passed
 }
@@ -38,7 +38,7 @@ func newTestReplica(t *testing.T) *testReplica {
 		Root: token.Record{Hash: root, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root"},
 	})
 	for _, path := range []string{"a/", "b/"} {
-		p.must(&fsm.EnableMount{Caller: p.asker(), Mount: mount.Mount{Path: path, Type: "fake", UUID: "u" + path, Accessor: path}})
+		p.must(&fsm.EnableMount{Caller: p.caller(), Mount: mount.Mount{Path: path, Type: "fake", UUID: "u" + path, Accessor: path}})
 	}
 	return p
 }
@@ -49,7 +49,7 @@ func (p *testReplica) now() time.Time {
 	return p.at.Time()
 }
 
-func (p *testReplica) pass(d time.Duration) {
+func (p *testReplica) advance(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.at = p.at.Add(d)
@@ -103,7 +103,7 @@ func (p *testReplica) Propose(_ context.Context, c fsm.Command) (fsm.Result, err
 	return rs[0], nil
 }
 
-func (p *testReplica) asker() (c fsm.Caller) {
+func (p *testReplica) caller() (c fsm.Caller) {
 	p.View(func(m *fsm.Machine) { c = fsm.Caller{Token: root, Epoch: m.Epoch()} })
 	return c
 }
@@ -116,37 +116,37 @@ func (p *testReplica) must(c fsm.Command) {
 	}
 }
 
-func (p *testReplica) lends(mt, name, resource string) {
+func (p *testReplica) issue(mt, name, resource string) {
 	p.Helper()
 	p.must(&fsm.IssueLease{
-		Step:  fsm.Transact{Caller: p.asker(), Mount: mt, UUID: "u" + mt},
+		Step:  fsm.Transact{Caller: p.caller(), Mount: mt, UUID: "u" + mt},
 		Draft: fsm.LeaseDraft{ID: mt + name, TTL: time.Hour, MaxTTL: time.Hour, Resource: resource},
 	})
 }
 
-// dies makes a lease, and revokes it.
-func (p *testReplica) dies(mt, name, resource string) {
+// enqueue issues a lease and revokes it.
+func (p *testReplica) enqueue(mt, name, resource string) {
 	p.Helper()
-	p.lends(mt, name, resource)
-	p.must(&fsm.RevokeLease{Caller: p.asker(), ID: mt + name})
+	p.issue(mt, name, resource)
+	p.must(&fsm.RevokeLease{Caller: p.caller(), ID: mt + name})
 }
 
-func (p *testReplica) tally() (t lease.RevocationCounts) {
+func (p *testReplica) counts() (t lease.RevocationCounts) {
 	p.View(func(m *fsm.Machine) { t = m.CountRevocations(0) })
 	return t
 }
 
-// until waits for something that happens on other goroutines.
-func (p *testReplica) until(what string, is func() bool) {
+// waitUntil polls a condition for up to a minute.
+func (p *testReplica) waitUntil(what string, ok func() bool) {
 	p.Helper()
-	for end := time.Now().Add(time.Minute); !is(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			p.Fatalf("not %s: %+v", what, p.tally())
+			p.Fatalf("not %s: %+v", what, p.counts())
 		}
 	}
 }
 
-// fake is an engine that does what the test says.
+// fake is an engine that records calls of Revoke and passes them to do.
 type fake struct {
 	mu    sync.Mutex
 	calls []string

@@ -9,35 +9,35 @@ import (
 )
 
 const (
-	// ownersAtOnce is how many of them are looked at under the read lock.
-	ownersAtOnce = 2048
-	// recordPatience is how long deaths may wait to be recorded before leases end without that.
-	// Until then, leases end in the order of the deaths.
-	recordPatience = time.Second
+	// ownerScanBatch is the number of lease owners scanned per acquisition of the read lock.
+	ownerScanBatch = 2048
+	// auditStallTimeout is how long the audit records of dead tokens may stall before their leases
+	// end without them. Until then, leases end in the order of the deaths.
+	auditStallTimeout = time.Second
 )
 
-// endLeases ends the leases of dead tokens while no audit device takes the records of their deaths.
-// The records wait, and what the tokens were lent does not.
+// endLeases ends the leases of dead tokens while no audit device can record the deaths. Otherwise
+// an audit outage would keep their credentials valid.
 func (w *Worker) endLeases(ctx context.Context, s Store) {
 	var after token.Hash
-	var buried uint64
+	var purged uint64
 	since := time.Now()
 	for ctx.Err() == nil {
 		waitForChange(ctx, s)
 		var dead []token.Hash
 		s.View(func(m *fsm.Machine) {
-			if d := m.PendingDeaths(1); d.Steps == 0 || d.After != buried {
-				buried, since = d.After, time.Now()
+			if d := m.PendingDeaths(1); d.Steps == 0 || d.After != purged {
+				purged, since = d.After, time.Now()
 			}
-			if time.Since(since) >= recordPatience {
-				dead, after = m.DeadOwners(token.InstantOf(w.cfg.Now()), after, ownersAtOnce)
+			if time.Since(since) >= auditStallTimeout {
+				dead, after = m.DeadOwners(token.InstantOf(w.cfg.Now()), after, ownerScanBatch)
 			}
 		})
 		if len(dead) == 0 {
 			continue
 		}
 		if _, err := s.Propose(ctx, &fsm.EndLeases{Tokens: dead}); err != nil && ctx.Err() == nil {
-			w.cfg.Log("the leases of dead tokens could not be ended, which is tried again", "tokens", len(dead), "error", err)
+			w.cfg.Log("failed to end the leases of dead tokens: will retry", "tokens", len(dead), "error", err)
 		}
 	}
 }

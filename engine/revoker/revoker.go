@@ -1,17 +1,17 @@
-// Package revoker takes back what dead leases stand for.
+// Package revoker revokes the external resources of leases that have ended.
 //
-// Contract: a Worker runs on the leader alone, for as long as that leads. What is due, in which
-// order, and what has failed how often is in the replicated state; the Worker keeps nothing but
-// which attempts it has under way. So it can end at any moment, and the next leader's goes on. What
-// it has found out becomes a command, which the next leader may find applied or not: then it tries
-// once more, and an engine takes what is gone for taken back.
+// A Worker runs only on the leader. The queue, its order and the failure counts are replicated, and
+// the Worker tracks only its attempts in flight. It can therefore stop at any time, and the next
+// leader continues. Each result is proposed as a command. If that command is lost, the attempt is
+// repeated, which is safe because Revoke is idempotent.
 //
-// Invariants: of a row one attempt is under way at a time, and of a line of rows only the first; an
-// attempt ends by its deadline; all of them together, and those that need one service, are bounded;
-// a failure makes nothing live longer, it only makes what is dead stay in the queue.
+// Each lease has at most one attempt in flight, and leases of the same resource are revoked in
+// order. Attempts have a deadline, and their concurrency is limited in total and per service. A
+// failure never extends a lease or a token; the revocation just stays in the queue.
 package revoker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,10 +27,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Store is the replicated machine as the worker needs it. All methods are safe for concurrent use,
-// and end within a bound of their own.
+// Store gives a Worker access to the replicated state. Its methods are safe for concurrent use and
+// have their own timeouts.
 type Store interface {
-	// View runs f under the machine's read lock. f must not block, and not keep m.
+	// View runs f under the state machine's read lock. f must not block or retain m.
 	View(f func(m *fsm.Machine))
 	// Propose replicates a command, applied at most once, and returns its result.
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
@@ -38,73 +38,64 @@ type Store interface {
 	WaitIndex(ctx context.Context, index uint64) error
 }
 
-// Config is what New needs. Zero values are documented.
+// Config configures a Worker.
 type Config struct {
-	Engines map[string]engine.LeaseEngine // by type
+	Engines map[string]engine.LeaseEngine // by mount type
 	Sealer  engine.Sealer
-	// Log takes what operators should know: that something was given up.
-	Log  func(text string, args ...any) // nil: nobody
+	// Log reports abandoned revocations and failed proposals to operators.
+	Log  func(text string, args ...any) // nil: no logging
 	Now  func() time.Time               // nil: time.Now
 	Rand io.Reader                      // for engines
 	Limits
 }
 
-// Limits bound what a worker does at once, and how long it tries. Zero values are documented.
+// Limits controls the concurrency and the retries of a Worker.
 type Limits struct {
-	// after which a revocation is parked; 0: 24, some two and a half hours
+	// Attempts is the number of failures after which a revocation is parked, that is, no longer
+	// retried. The default is 24, about two and a half hours.
 	Attempts    uint32
-	Concurrency int // attempts that are under way at once, but for slow ones; 0: 32
-	// … of one mount, or of one service if the engine is engine.Targeted; 0: 8
+	Concurrency int // attempts in flight, not counting slow ones; 0: 32
+	// PerMount is the same limit per mount, or per service for an engine.Targeted; 0: 8.
 	PerMount int
-	Rate     int           // attempts that are begun in a second; 0: 200
-	Deadline time.Duration // of an attempt; 0: 20 s
-	Longest  time.Duration // wait between two attempts; 0: 10 min
+	Rate     int           // attempts started per second; 0: 200
+	Deadline time.Duration // timeout of an attempt; 0: 20 s
+	Longest  time.Duration // maximum backoff between attempts; 0: 10 min
 }
 
-func (l *Limits) fill() {
-	l.Attempts, l.Concurrency, l.PerMount, l.Rate = or(l.Attempts, 24), or(l.Concurrency, 32), or(l.PerMount, 8), or(l.Rate, 200)
-	l.Deadline, l.Longest = or(l.Deadline, 20*time.Second), or(l.Longest, 10*time.Minute)
-}
-
-func or[T comparable](v, usual T) T {
-	var zero T
-	if v == zero {
-		return usual
-	}
-	return v
+func (l *Limits) setDefaults() {
+	l.Attempts, l.Concurrency, l.PerMount, l.Rate = cmp.Or(l.Attempts, 24), cmp.Or(l.Concurrency, 32), cmp.Or(l.PerMount, 8), cmp.Or(l.Rate, 200)
+	l.Deadline, l.Longest = cmp.Or(l.Deadline, 20*time.Second), cmp.Or(l.Longest, 10*time.Minute)
 }
 
 const (
-	// busyPause is the least time between two looks at a state that changes.
-	busyPause = 50 * time.Millisecond
-	// idlePause is the longest time between two looks. Retries are due by the clock, without a
-	// change.
-	idlePause = 500 * time.Millisecond
+	// minPoll is the polling interval while the state is changing.
+	minPoll = 50 * time.Millisecond
+	// maxPoll is the polling interval otherwise. Retries become due without a state change.
+	maxPoll = 500 * time.Millisecond
 )
 
-// Worker takes back what is due.
+// Worker processes the revocation queue.
 type Worker struct {
 	cfg Config
 
 	mu       sync.Mutex
-	underway map[string]attempt // by lease
-	targets  map[string]target  // of leases of the queue; see targetOf
+	inFlight map[string]attempt // by lease ID
+	targets  map[string]target  // cache for targetOf, by lease ID
 }
 
-// New makes a worker. Run may be called again and again, also while the last call still ends.
+// New returns a Worker. Run may be called repeatedly, even before the previous call has returned.
 func New(c Config) *Worker {
-	c.Limits.fill()
+	c.Limits.setDefaults()
 	if c.Log == nil {
 		c.Log = func(string, ...any) {}
 	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	return &Worker{cfg: c, underway: map[string]attempt{}, targets: map[string]target{}}
+	return &Worker{cfg: c, inFlight: map[string]attempt{}, targets: map[string]target{}}
 }
 
-// Run takes back what is due until ctx ends, and then waits for the attempts under way, which end
-// with it.
+// Run processes due revocations until ctx ends, and then waits for the canceled attempts to return.
 func (w *Worker) Run(ctx context.Context, s Store) {
 	var attempts sync.WaitGroup
 	defer attempts.Wait()
@@ -120,13 +111,13 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 		}
 	})
 	rate := float64(w.cfg.Rate)
-	b := budget{rate: rate, left: rate, last: w.cfg.Now()}
+	b := tokenBucket{rate: rate, left: rate, last: w.cfg.Now()}
 	for ctx.Err() == nil {
-		for _, r := range w.due(s, b.at(w.cfg.Now())) {
+		for _, r := range w.claimDue(s, b.refill(w.cfg.Now())) {
 			b.left--
 			attempts.Go(func() {
 				w.attempt(ctx, s, &r)
-				w.end(&r)
+				w.release(&r)
 				select {
 				case ended <- struct{}{}:
 				default:
@@ -141,85 +132,83 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 	}
 }
 
-// waitForChange waits for busyPause, and then for the next log entry, up to idlePause.
+// waitForChange waits for the next log entry, at least for minPoll and at most for maxPoll.
 func waitForChange(ctx context.Context, s Store) {
 	var index uint64
 	s.View(func(m *fsm.Machine) { index = m.Index() })
 	select {
-	case <-time.After(busyPause):
+	case <-time.After(minPoll):
 	case <-ctx.Done():
 	}
-	ctx, cancel := context.WithTimeout(ctx, idlePause-busyPause)
+	ctx, cancel := context.WithTimeout(ctx, maxPoll-minPoll)
 	defer cancel()
-	s.WaitIndex(ctx, index+1) // an error says that nothing has changed
+	s.WaitIndex(ctx, index+1) // a timeout only means that nothing has changed
 }
 
-// budget is how many attempts may be begun: as many as the rate gives, and at most a second's worth
-// at once.
-type budget struct {
+// tokenBucket limits the rate at which attempts start. Its burst is one second's worth.
+type tokenBucket struct {
 	rate, left float64
 	last       time.Time
 }
 
-// at returns how many may be begun at a time.
-func (b *budget) at(now time.Time) int {
+// refill updates the bucket and returns the number of attempts that may start now.
+func (b *tokenBucket) refill(now time.Time) int {
 	b.left = min(b.rate, b.left+max(0, now.Sub(b.last).Seconds())*b.rate)
 	b.last = now
 	return int(b.left)
 }
 
-// attempt tries one row, and has the result replicated. It is under way until that is so, or else
-// the same row would be found due again.
+// attempt tries one revocation and replicates the result. It must stay in flight until then, or the
+// next scan would start the same revocation again.
 func (w *Worker) attempt(ctx context.Context, s Store, r *fsm.LeaseRevocation) {
 	err := w.revoke(ctx, s, r)
 	v := &r.Revocation
 	var c fsm.Command = &fsm.FinishRevocation{ID: r.ID, Turn: v.Turn}
 	if err != nil {
 		if ctx.Err() != nil {
-			return // it was cut short: that says nothing about what is outside
+			return // a canceled attempt is not a failure of the service
 		}
-		if w.hastened(s, r) {
-			// somebody wants another try, perhaps because the engine is configured anew: this one
-			// does not count
+		if w.retryRequested(s, r) {
+			// The configuration may have been fixed since this attempt began, so do not count it.
 			return
 		}
 		failures := v.Attempts + 1
 		c = &fsm.FailRevocation{
-			ID: r.ID, Turn: v.Turn, Attempts: v.Attempts, Error: err.Error(), Wait: w.waitAfter(err, v.Attempts), Park: failures >= w.cfg.Attempts,
+			ID: r.ID, Turn: v.Turn, Attempts: v.Attempts, Error: err.Error(), Wait: w.retryDelay(err, v.Attempts), Park: failures >= w.cfg.Attempts,
 		}
 		switch {
 		case v.Forced:
-			w.cfg.Log("a lease was forgotten by force though it could not be taken back", "lease", r.ID, "error", err)
+			w.cfg.Log("forced revocation failed: dropping the lease, its resource may still exist", "lease", r.ID, "error", err)
 		case failures >= w.cfg.Attempts:
-			w.cfg.Log("a lease could not be taken back and is parked: see sys/grove/revocations", "lease", r.ID, "attempts", failures, "error", err)
+			w.cfg.Log("revocation failed too often and is parked: see sys/grove/revocations", "lease", r.ID, "attempts", failures, "error", err)
 		}
 	}
-	// The result counts also when this node leads no more: the next leader then need not try again.
+	// Record the result even if this node has lost leadership, to spare the next leader a retry.
 	if _, err := s.Propose(context.WithoutCancel(ctx), c); err != nil {
-		w.cfg.Log("what became of taking back a lease is not recorded: it is tried again", "lease", r.ID, "error", err)
+		w.cfg.Log("failed to record the result of a revocation: will retry", "lease", r.ID, "error", err)
 	}
 }
 
-// hastened reports whether somebody has asked for another try since r was read. A lease that was
-// forced meanwhile would otherwise be forgotten for an attempt that began before.
-func (w *Worker) hastened(s Store, r *fsm.LeaseRevocation) (is bool) {
+// retryRequested reports whether a client has retried or forced the revocation since r was read.
+// Without this check, a forced lease could be dropped because an earlier attempt failed.
+func (w *Worker) retryRequested(s Store, r *fsm.LeaseRevocation) (requested bool) {
 	s.View(func(m *fsm.Machine) {
 		now, ok := m.Revocation(r.ID)
-		is = ok && now.Revocation != r.Revocation
+		requested = ok && now.Revocation != r.Revocation
 	})
-	return is
+	return requested
 }
 
-// wait is how long to wait after a number of failures before. It differs a little each time, so
-// that what failed together is not tried together for ever.
-func (w *Worker) wait(failures uint32) time.Duration {
+// backoff returns the delay after the given number of earlier failures. Jitter spreads out
+// revocations that failed together.
+func (w *Worker) backoff(failures uint32) time.Duration {
 	d := lease.Backoff(failures, w.cfg.Longest)
 	return d - time.Duration(rand.Int64N(int64(d)/5+1))
 }
 
-// waitAfter is wait, or longer if the service has asked for it.
-func (w *Worker) waitAfter(err error, failures uint32) time.Duration {
-	d := w.wait(failures)
+// retryDelay returns the backoff, or a longer delay if the service has asked for one.
+func (w *Worker) retryDelay(err error, failures uint32) time.Duration {
+	d := w.backoff(failures)
 	if later := new(engine.RetryLater); errors.As(err, &later) {
 		d = max(d, min(later.Wait, w.cfg.Longest))
 	}
@@ -250,14 +239,14 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 	return err
 }
 
-// request is what the engine gets: the mount as it is now, read only.
+// request returns an engine request on the mount's current storage. Its writes are discarded.
 func (w *Worker) request(s Store, r *fsm.LeaseRevocation) *engine.Request {
-	var kept storage.Store
+	var store storage.Store
 	now := token.InstantOf(w.cfg.Now())
-	s.View(func(m *fsm.Machine) { kept, now = m.Storage(r.Lease.Mount), m.Now(now) })
+	s.View(func(m *fsm.Machine) { store, now = m.Storage(r.Lease.Mount), m.Now(now) })
 	mt := &r.Mount
 	return &engine.Request{
-		Op: engine.Delete, Storage: engine.NewTx(kept), Path: r.Path(), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
+		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
 		Mount:  engine.Mount{Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL},
 		Client: engine.Client{Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
 	}

@@ -16,21 +16,21 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 )
 
-func TestTakesBackWhatIsDead(t *testing.T) {
+func TestRevokesEndedLeases(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	for i := range 100 {
-		p.dies("a/", fmt.Sprint("x/", i), "")
+		p.enqueue("a/", fmt.Sprint("x/", i), "")
 	}
 	p.start(f, Limits{})
-	p.until("empty", func() bool { return p.tally() == lease.RevocationCounts{} })
-	p.dies("b/", "y", "")
-	p.until("empty", func() bool { return p.tally() == lease.RevocationCounts{} })
+	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
+	p.enqueue("b/", "y", "")
+	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
 	if got := f.called(); len(got) != 101 {
 		t.Errorf("%d calls, want 101", len(got))
 	}
 }
 
-// TestFailuresAreRetriedAndParked: each failure lengthens the wait, and the last one parks.
+// Each failure increases the backoff, and the last one parks the revocation.
 func TestFailuresAreRetriedAndParked(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	f.do = func(_ context.Context, l *engine.Lease) error {
@@ -39,12 +39,12 @@ func TestFailuresAreRetriedAndParked(t *testing.T) {
 		}
 		return fmt.Errorf("failure %d", l.Attempt)
 	}
-	p.dies("a/", "x", "")
+	p.enqueue("a/", "x", "")
 	p.start(f, Limits{Attempts: 3, Longest: time.Hour})
 	for n, wait := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second} {
-		p.until("tried", func() bool { return len(f.called()) == n+1 })
+		p.waitUntil("tried", func() bool { return len(f.called()) == n+1 })
 		var r fsm.LeaseRevocation
-		p.until("noted", func() bool {
+		p.waitUntil("noted", func() bool {
 			p.View(func(m *fsm.Machine) { r, _ = m.Revocation("a/x") })
 			return int(r.Revocation.Attempts) == n+1
 		})
@@ -52,21 +52,20 @@ func TestFailuresAreRetriedAndParked(t *testing.T) {
 		if got := r.Revocation.Next.Sub(p.at); got > wait || got < wait*8/10 || !strings.Contains(r.Revocation.Error, text) {
 			t.Errorf("after failure %d: again in %s because of %q, want some %s and %q", n+1, got, r.Revocation.Error, wait, text)
 		}
-		p.pass(wait)
+		p.advance(wait)
 	}
-	if got := p.tally(); got != (lease.RevocationCounts{Parked: 1}) {
+	if got := p.counts(); got != (lease.RevocationCounts{Parked: 1}) {
 		t.Errorf("%+v, want one that is parked", got)
 	}
 	f.mu.Lock()
 	f.do = nil
 	f.mu.Unlock()
-	p.must(&fsm.RetryRevocation{Caller: p.asker(), ID: "a/x"})
-	p.until("empty", func() bool { return p.tally() == lease.RevocationCounts{} })
+	p.must(&fsm.RetryRevocation{Caller: p.caller(), ID: "a/x"})
+	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
 }
 
-// TestOneAfterTheOther: of a resource, one attempt at a time, in the order of deaths, whatever
-// fails.
-func TestOneAfterTheOther(t *testing.T) {
+// Leases of one resource are revoked one at a time and in order, even when attempts fail.
+func TestResourceOrder(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	var mu sync.Mutex
 	busy, done := 0, []string{}
@@ -88,18 +87,18 @@ func TestOneAfterTheOther(t *testing.T) {
 	}
 	var want []string
 	for _, i := range []int{3, 1, 2, 0} {
-		p.dies("a/", fmt.Sprint("x/", i), "r")
+		p.enqueue("a/", fmt.Sprint("x/", i), "r")
 		want = append(want, fmt.Sprint("a/x/", i))
 	}
 	p.start(f, Limits{})
-	p.until("empty", func() bool { p.pass(10 * time.Millisecond); return p.tally() == lease.RevocationCounts{} })
+	p.waitUntil("empty", func() bool { p.advance(10 * time.Millisecond); return p.counts() == lease.RevocationCounts{} })
 	if !slices.Equal(done, want) {
 		t.Errorf("done %q, want %q", done, want)
 	}
 }
 
-// TestBounds: a mount that hangs leaves room for others, and everything together has a bound.
-func TestBounds(t *testing.T) {
+// A hanging mount uses only its own share of the concurrency limit.
+func TestConcurrencyLimits(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	free := make(chan struct{})
 	var mu sync.Mutex
@@ -124,24 +123,24 @@ func TestBounds(t *testing.T) {
 		return nil
 	}
 	for i := range 50 {
-		p.dies("a/", fmt.Sprint("x/", i), "")
+		p.enqueue("a/", fmt.Sprint("x/", i), "")
 	}
-	p.dies("b/", "y", "")
+	p.enqueue("b/", "y", "")
 	p.start(f, Limits{Concurrency: 5, PerMount: 3})
-	p.until("past the mount that hangs", func() bool { return slices.Contains(f.called(), "b/y") })
-	p.until("at the bound of the mount that hangs", func() bool {
+	p.waitUntil("past the mount that hangs", func() bool { return slices.Contains(f.called(), "b/y") })
+	p.waitUntil("at the bound of the mount that hangs", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return busy["a/"] == 3
 	})
 	close(free)
-	p.until("empty", func() bool { return p.tally() == lease.RevocationCounts{} })
+	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
 	if most != 3 {
 		t.Errorf("%d at once at one mount, want 3", most)
 	}
 }
 
-// TestBacklog: however much one mount has waiting in front, others are not held up.
+// A large backlog in one mount does not delay other mounts.
 func TestBacklog(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	f.do = func(ctx context.Context, l *engine.Lease) error {
@@ -151,25 +150,24 @@ func TestBacklog(t *testing.T) {
 		return ctx.Err()
 	}
 	for i := range 10_050 {
-		p.lends("a/", fmt.Sprint("x/", i), "")
+		p.issue("a/", fmt.Sprint("x/", i), "")
 	}
-	p.must(&fsm.RevokePrefix{Caller: p.asker(), Prefix: "a/x"})
+	p.must(&fsm.RevokePrefix{Caller: p.caller(), Prefix: "a/x"})
 	for p.m.ReclaimPending() {
 		p.must(&fsm.Tick{})
 	}
-	p.pass(time.Second)
-	p.dies("b/", "y", "")
+	p.advance(time.Second)
+	p.enqueue("b/", "y", "")
 	p.start(f, Limits{Deadline: time.Hour})
-	p.until("past the mount that hangs", func() bool { return slices.Contains(f.called(), "b/y") })
+	p.waitUntil("past the mount that hangs", func() bool { return slices.Contains(f.called(), "b/y") })
 }
 
-// targeted is a fake whose services are the first letters of the lease's names.
+// targeted is a fake that uses the first letter of a lease's name as its target.
 type targeted struct{ *fake }
 
 func (targeted) Target(l *engine.Lease) string { return strings.TrimPrefix(l.ID, "a/")[:1] }
 
-// TestSlowService: a service that answers late, or never, holds up no other of the same mount, and
-// gets a bounded number of calls.
+// A slow service gets a limited number of calls and does not delay other services of its mount.
 func TestSlowService(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	var hanging atomic.Int64
@@ -185,27 +183,26 @@ func TestSlowService(t *testing.T) {
 		return ctx.Err()
 	}
 	for i := range 300 {
-		p.dies("a/", fmt.Sprint("slow/", i), "")
+		p.enqueue("a/", fmt.Sprint("slow/", i), "")
 	}
-	p.dies("a/", "quick/1", "")
+	p.enqueue("a/", "quick/1", "")
 	p.start(targeted{f}, Limits{PerMount: 2, Deadline: time.Hour})
-	p.until("past the service that hangs", func() bool { return slices.Contains(f.called(), "a/quick/1") })
+	p.waitUntil("past the service that hangs", func() bool { return slices.Contains(f.called(), "a/quick/1") })
 	if n := hanging.Load(); n > 2 {
 		t.Errorf("%d calls at once, want 2 at most", n)
 	}
-	p.until("at the bound of slow calls", func() bool { p.pass(slowAfter); return hanging.Load() == 2*slowFactor })
-	p.dies("a/", "other/1", "")
-	p.until("past the service that hangs", func() bool { return slices.Contains(f.called(), "a/other/1") })
+	p.waitUntil("at the bound of slow calls", func() bool { p.advance(slowAfter); return hanging.Load() == 2*slowFactor })
+	p.enqueue("a/", "other/1", "")
+	p.waitUntil("past the service that hangs", func() bool { return slices.Contains(f.called(), "a/other/1") })
 	if n := hanging.Load(); n != 2*slowFactor {
 		t.Errorf("%d slow calls at once, want %d", n, 2*slowFactor)
 	}
 	close(free)
-	p.until("empty", func() bool { p.pass(time.Second); return p.tally() == lease.RevocationCounts{} })
+	p.waitUntil("empty", func() bool { p.advance(time.Second); return p.counts() == lease.RevocationCounts{} })
 }
 
-// TestForcedMeanwhile: what is forced while an attempt is under way is tried once more before it is
-// forgotten.
-func TestForcedMeanwhile(t *testing.T) {
+// A revocation that is forced during an attempt is tried once more before it is dropped.
+func TestForcedDuringAttempt(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	begun, fails := make(chan struct{}, 1), make(chan struct{})
 	f.do = func(context.Context, *engine.Lease) error {
@@ -213,22 +210,21 @@ func TestForcedMeanwhile(t *testing.T) {
 		<-fails
 		return errors.New("at the old address")
 	}
-	p.dies("a/", "x", "")
+	p.enqueue("a/", "x", "")
 	p.start(f, Limits{})
 	<-begun
-	p.must(&fsm.RevokeForce{Caller: p.asker(), Prefix: "a"})
+	p.must(&fsm.RevokeForce{Caller: p.caller(), Prefix: "a"})
 	f.mu.Lock()
 	f.do = nil
 	f.mu.Unlock()
 	close(fails)
-	p.until("empty", func() bool { return p.tally() == lease.RevocationCounts{} })
+	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
 	if got := f.called(); len(got) != 2 {
 		t.Errorf("%d attempts, want 2: the first began before it was forced", len(got))
 	}
 }
 
-// TestHandover: a worker that ends in the middle leaves everything as it was, and the next goes on:
-// at least once, and once more only for what was under way.
+// Stopping a worker leaves the queue unchanged, and the next worker revokes each lease once.
 func TestHandover(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	begun := make(chan struct{}, 100)
@@ -238,49 +234,49 @@ func TestHandover(t *testing.T) {
 		return ctx.Err()
 	}
 	for i := range 20 {
-		p.dies("a/", fmt.Sprint("x/", i), "")
+		p.enqueue("a/", fmt.Sprint("x/", i), "")
 	}
 	stop := p.start(f, Limits{PerMount: 4, Deadline: time.Hour})
 	for range 4 {
 		<-begun
 	}
 	stop()
-	if got := p.tally(); got != (lease.RevocationCounts{Pending: 20}) {
-		t.Errorf("after the first worker %+v, want 20 that nobody has tried", got)
+	if got := p.counts(); got != (lease.RevocationCounts{Pending: 20}) {
+		t.Errorf("after the first worker %+v, want 20 pending", got)
 	}
 	next := &fake{}
 	p.start(next, Limits{})
-	p.until("empty", func() bool { return p.tally() == lease.RevocationCounts{} })
+	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
 	if got := next.called(); len(got) != 20 {
 		t.Errorf("the next worker made %d calls, want 20", len(got))
 	}
 }
 
-// TestResultThatCannotBeRecorded: then it is tried again.
+// An attempt is repeated if its result cannot be replicated.
 func TestResultThatCannotBeRecorded(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
-	p.dies("a/", "x", "")
+	p.enqueue("a/", "x", "")
 	p.mu.Lock()
 	p.down = true
 	p.mu.Unlock()
 	p.start(f, Limits{Rate: 1000})
-	p.until("tried twice", func() bool { p.pass(time.Second); return len(f.called()) >= 2 })
+	p.waitUntil("tried twice", func() bool { p.advance(time.Second); return len(f.called()) >= 2 })
 	p.mu.Lock()
 	p.down = false
 	p.mu.Unlock()
-	p.until("empty", func() bool { p.pass(time.Second); return p.tally() == lease.RevocationCounts{} })
+	p.waitUntil("empty", func() bool { p.advance(time.Second); return p.counts() == lease.RevocationCounts{} })
 }
 
-// TestDeadlineOfAnAttempt: an engine that does not come back is told to, and the failure says so.
+// A hanging attempt is canceled, and the stored error names the deadline.
 func TestDeadlineOfAnAttempt(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	f.do = func(ctx context.Context, _ *engine.Lease) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	p.dies("a/", "x", "")
+	p.enqueue("a/", "x", "")
 	p.start(f, Limits{Deadline: time.Millisecond})
-	p.until("retrying", func() bool { return p.tally() == lease.RevocationCounts{Retrying: 1} })
+	p.waitUntil("retrying", func() bool { return p.counts() == lease.RevocationCounts{Retrying: 1} })
 	p.View(func(m *fsm.Machine) {
 		if r, _ := m.Revocation("a/x"); !strings.Contains(r.Revocation.Error, "no answer within 1ms") {
 			t.Errorf("the error is %q", r.Revocation.Error)
@@ -288,48 +284,48 @@ func TestDeadlineOfAnAttempt(t *testing.T) {
 	})
 }
 
-// TestUnknownEngine: what this build does not know stays in the queue.
+// A lease of an unknown engine type stays in the queue.
 func TestUnknownEngine(t *testing.T) {
 	p := newTestReplica(t)
-	p.dies("a/", "x", "")
+	p.enqueue("a/", "x", "")
 	w := New(Config{Now: p.now})
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go w.Run(ctx, p)
-	p.until("retrying", func() bool { return p.tally() == lease.RevocationCounts{Retrying: 1} })
+	p.waitUntil("retrying", func() bool { return p.counts() == lease.RevocationCounts{Retrying: 1} })
 }
 
-func TestBudget(t *testing.T) {
+func TestTokenBucket(t *testing.T) {
 	t.Parallel()
 	start := time.Unix(1, 0)
-	b := budget{rate: 10, left: 10, last: start}
-	if n := b.at(start); n != 10 {
+	b := tokenBucket{rate: 10, left: 10, last: start}
+	if n := b.refill(start); n != 10 {
 		t.Errorf("%d at first, want 10", n)
 	}
 	b.left -= 10
-	if n := b.at(start.Add(350 * time.Millisecond)); n != 3 {
+	if n := b.refill(start.Add(350 * time.Millisecond)); n != 3 {
 		t.Errorf("%d after 350 ms, want 3", n)
 	}
-	if n := b.at(start.Add(time.Hour)); n != 10 {
+	if n := b.refill(start.Add(time.Hour)); n != 10 {
 		t.Errorf("%d after an hour, want 10", n)
 	}
-	if n := b.at(start); n != 10 {
+	if n := b.refill(start); n != 10 {
 		t.Errorf("%d when the clock went back, want 10", n)
 	}
 }
 
-// TestServiceSaysWhen: a service that asks to be left alone is, but not for longer than any other.
-func TestServiceSaysWhen(t *testing.T) {
+// engine.RetryLater delays the next attempt, up to the maximum backoff.
+func TestRetryLater(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	waits := map[string]time.Duration{"a/short": 0, "a/asked": time.Minute, "a/long": 24 * time.Hour}
 	f.do = func(_ context.Context, l *engine.Lease) error {
 		return &engine.RetryLater{Err: errors.New("busy"), Wait: waits[l.ID]}
 	}
-	for id := range waits { // order: each for itself
-		p.dies("a/", strings.TrimPrefix(id, "a/"), "")
+	for id := range waits { // order: the leases are independent
+		p.enqueue("a/", strings.TrimPrefix(id, "a/"), "")
 	}
 	p.start(f, Limits{Longest: time.Hour})
-	p.until("noted", func() bool { return p.tally().Retrying == len(waits) })
+	p.waitUntil("noted", func() bool { return p.counts().Retrying == len(waits) })
 	for id, most := range map[string]time.Duration{"a/short": time.Second, "a/asked": time.Minute, "a/long": time.Hour} {
 		p.View(func(m *fsm.Machine) {
 			r, _ := m.Revocation(id)

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	configKey    = "config"
-	formerKey    = "former" // the configuration that was deleted last
-	usualTimeout = 10 * time.Second
-	maxTimeout   = 20 * time.Second
-	// minSecret is the length of the shortest secret in bytes.
+	configKey      = "config"
+	retiredKey     = "former" // the most recently deleted configuration
+	defaultTimeout = 10 * time.Second
+	maxTimeout     = 20 * time.Second
+	// minSecret is the minimum length of the signing secret in bytes.
 	minSecret = 16
 )
 
@@ -25,16 +25,16 @@ var configFields = engine.Fields{
 	"allowed_urls": engine.Strings, "allowed_hosts": engine.Strings, "ca_pem": engine.Text, "timeout": engine.Seconds, "secret": engine.Text,
 }
 
-// config is what a mount is configured with.
+// config is the stored configuration of a mount.
 type config struct {
-	// AllowedURLs are URLs at or below which calls are made; AllowedHosts are hosts, with a port
-	// unless it is the usual one, of https URLs. Without either, https URLs of public addresses are
-	// called.
+	// AllowedURLs lists allowed URL prefixes. AllowedHosts lists hosts that are allowed over https,
+	// with a port unless it is 443. If both are empty, any https URL with a public address is
+	// allowed.
 	AllowedURLs  []string      `json:"allowed_urls,omitempty"`
 	AllowedHosts []string      `json:"allowed_hosts,omitempty"`
-	CA           string        `json:"ca_pem,omitempty"` // of the receivers; "": those of the system
+	CA           string        `json:"ca_pem,omitempty"` // "": the system's roots
 	Timeout      time.Duration `json:"timeout,omitempty"`
-	Secret       []byte        `json:"secret"` // sealed
+	Secret       []byte        `json:"secret"` // encrypted
 }
 
 func configured(rq *engine.Request) bool {
@@ -52,14 +52,13 @@ func loadConfig(rq *engine.Request) (*config, error) {
 	return c, err
 }
 
-// configToCall returns the configuration by which receivers are called: the last one if it was
-// deleted.
-func configToCall(rq *engine.Request) (*config, error) {
+// deliveryConfig returns the current configuration or, if there is none, the last deleted one.
+func deliveryConfig(rq *engine.Request) (*config, error) {
 	if configured(rq) {
 		return loadConfig(rq)
 	}
 	c := &config{}
-	ok, err := rq.Storage.Load(formerKey, c)
+	ok, err := rq.Storage.Load(retiredKey, c)
 	if err == nil && !ok {
 		return loadConfig(rq)
 	}
@@ -89,13 +88,13 @@ func orEmpty(s []string) []string {
 
 func (c *config) timeout() time.Duration {
 	if c.Timeout == 0 {
-		return usualTimeout
+		return defaultTimeout
 	}
 	return c.Timeout
 }
 
-// writeConfig changes what was sent. The first write mints a secret, and shows it once, unless one
-// was sent.
+// writeConfig creates or updates the configuration. If the first write has no secret, it generates
+// one and returns it this one time.
 func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	c := &config{}
 	if _, err := rq.Storage.Load(configKey, c); err != nil {
@@ -116,21 +115,21 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 	if err := c.check(); err != nil {
 		return nil, err
 	}
-	minted, err := c.setSecret(rq)
+	generated, err := c.setSecret(rq)
 	if err != nil {
 		return nil, err
 	}
 	if err := rq.Storage.Save(configKey, c); err != nil {
 		return nil, err
 	}
-	rq.Storage.Delete(formerKey)
-	if minted == "" {
+	rq.Storage.Delete(retiredKey)
+	if generated == "" {
 		return nil, nil
 	}
-	return &engine.Response{Data: map[string]any{"secret": minted}}, nil
+	return &engine.Response{Data: map[string]any{"secret": generated}}, nil
 }
 
-// check refuses what cannot be meant.
+// check validates the configuration.
 func (c *config) check() error {
 	for _, u := range c.AllowedURLs {
 		if _, err := parseURL(u); err != nil {
@@ -139,11 +138,11 @@ func (c *config) check() error {
 	}
 	for _, h := range c.AllowedHosts {
 		if h == "" || strings.ContainsAny(h, "/@?#*") {
-			return engine.Invalid("allowed_hosts: %q is no host: a name or an address is allowed, with a port unless that is 443", h)
+			return engine.Invalid("allowed_hosts: %q is not a host: want a name or IP address, with a port unless it is 443", h)
 		}
 	}
 	if c.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(c.CA)) {
-		return engine.Invalid("ca_pem has no certificate: certificates in PEM are allowed")
+		return engine.Invalid("ca_pem has no certificate: want PEM format")
 	}
 	if c.Timeout > maxTimeout {
 		return engine.Invalid("timeout %s is too long: at most %s are allowed", c.Timeout, maxTimeout)
@@ -151,31 +150,32 @@ func (c *config) check() error {
 	return nil
 }
 
-// setSecret seals the secret that was sent, or mints the first one and returns it.
-func (c *config) setSecret(rq *engine.Request) (minted string, err error) {
+// setSecret encrypts the secret from the request. If neither the request nor c has a secret, it
+// generates one and returns it.
+func (c *config) setSecret(rq *engine.Request) (generated string, err error) {
 	secret := rq.Text("secret")
 	switch {
 	case rq.Has("secret") && len(secret) < minSecret:
-		return "", engine.Invalid("a secret has at least %d bytes", minSecret)
+		return "", engine.Invalid("secret must have at least %d bytes", minSecret)
 	case !rq.Has("secret") && c.Secret != nil:
 		return "", nil
 	case !rq.Has("secret"):
 		var b [32]byte
 		if _, err := io.ReadFull(rq.Rand, b[:]); err != nil {
-			return "", fmt.Errorf("minting a secret: %w", err)
+			return "", fmt.Errorf("generating a secret: %w", err)
 		}
 		secret = base64.RawURLEncoding.EncodeToString(b[:])
-		minted = secret
+		generated = secret
 	}
 	c.Secret, err = rq.Seal(configKey, []byte(secret))
-	return minted, err
+	return generated, err
 }
 
-// deleteConfig keeps the configuration for the leases that are open: their receivers are called by
-// it until there is another one.
+// deleteConfig deletes the configuration but keeps a copy. Existing leases use the copy until a new
+// configuration is written.
 func deleteConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	if c, ok := rq.Storage.Find(configKey); ok {
-		rq.Storage.Put(formerKey, c)
+		rq.Storage.Put(retiredKey, c)
 		rq.Storage.Delete(configKey)
 	}
 	return nil, nil

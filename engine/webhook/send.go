@@ -21,18 +21,18 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// maxClients bounds the clients that are kept; beyond it, all are made anew.
+// maxClients limits the cache of HTTP clients, which is cleared when it is full.
 const maxClients = 256
 
-// clientKey says what a client was made for.
+// clientKey holds the settings that distinguish cached HTTP clients.
 type clientKey struct {
 	ca     string
 	public bool
 }
 
-// notice is the body of a call. A repetition differs in Attempt alone.
-type notice struct {
-	ID       string          `json:"id"` // of the lease: the same in every repetition
+// payload is the body of a webhook call. Retries differ only in Attempt.
+type payload struct {
+	ID       string          `json:"id"` // lease ID
 	Event    string          `json:"event"`
 	Resource string          `json:"resource,omitempty"`
 	Data     json.RawMessage `json:"data,omitempty"`
@@ -40,8 +40,8 @@ type notice struct {
 	Attempt  int             `json:"attempt"`
 }
 
-// Sign is what X-Grove-Signature holds: the HMAC-SHA256 under a mount's secret of
-// X-Grove-Timestamp, a dot and the body. A receiver compares it in constant time, and refuses old
+// Sign returns the value of X-Grove-Signature: the HMAC-SHA256 of X-Grove-Timestamp, a dot and the
+// body, keyed with the mount's secret. Receivers should compare it in constant time and reject old
 // timestamps.
 func Sign(secret []byte, timestamp string, body []byte) string {
 	m := hmac.New(sha256.New, secret)
@@ -51,14 +51,14 @@ func Sign(secret []byte, timestamp string, body []byte) string {
 }
 
 // deliver calls the URL of a hook once.
-func (h *hooks) deliver(ctx context.Context, rq *engine.Request, c *config, k *hook, l *engine.Lease, to target) error {
+func (h *backend) deliver(ctx context.Context, rq *engine.Request, c *config, k *hook, l *engine.Lease, to target) error {
 	secret, err := rq.Open(configKey, c.Secret)
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(notice{ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(), Attempt: l.Attempt})
+	body, err := json.Marshal(payload{ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(), Attempt: l.Attempt})
 	if err != nil {
-		return fmt.Errorf("encoding a notice: %w", err)
+		return fmt.Errorf("encoding the webhook payload: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout())
 	defer cancel()
@@ -74,12 +74,13 @@ func (h *hooks) deliver(ctx context.Context, rq *engine.Request, c *config, k *h
 	call.Header.Set("X-Grove-Signature", Sign(secret, timestamp, body))
 	rs, err := h.client(clientKey{c.CA, to.public}).Do(call)
 	if err != nil {
-		return plainly(err)
+		return withoutURL(err)
 	}
 	defer rs.Body.Close()
-	io.Copy(io.Discard, io.LimitReader(rs.Body, 4<<10)) // so that the connection can be used again
+	// drain, so that the connection can be reused
+	io.Copy(io.Discard, io.LimitReader(rs.Body, 4<<10))
 	if rs.StatusCode < 200 || rs.StatusCode > 299 {
-		err := fmt.Errorf("the receiver answered %d, any 2xx is wanted", rs.StatusCode)
+		err := fmt.Errorf("the receiver answered %d, want 2xx", rs.StatusCode)
 		if wait := retryAfter(rs.Header, h.now()); wait > 0 {
 			return &engine.RetryLater{Err: err, Wait: wait}
 		}
@@ -88,7 +89,7 @@ func (h *hooks) deliver(ctx context.Context, rq *engine.Request, c *config, k *h
 	return nil
 }
 
-// retryAfter is how long a receiver wants to be left alone, 0 if it does not say so.
+// retryAfter returns the delay from a Retry-After header, or 0 if there is no valid one.
 func retryAfter(header http.Header, now time.Time) time.Duration {
 	text := header.Get("Retry-After")
 	if n, err := strconv.ParseUint(text, 10, 31); err == nil {
@@ -100,23 +101,23 @@ func retryAfter(header http.Header, now time.Time) time.Duration {
 	return 0
 }
 
-// plainly takes the URL out of an error: its query may be a secret, and operators see the text.
-func plainly(err error) error {
+// withoutURL removes the URL from an error. Operators see the error, and the query may be secret.
+func withoutURL(err error) error {
 	if u := new(url.Error); errors.As(err, &u) {
 		err = u.Err
 	}
 	return fmt.Errorf("calling the receiver: %w", err)
 }
 
-// client returns the client for a set of authorities.
-func (h *hooks) client(k clientKey) *http.Client {
+// client returns the cached HTTP client for k, creating it if necessary.
+func (h *backend) client(k clientKey) *http.Client {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c := h.clients[k]; c != nil {
 		return c
 	}
 	if len(h.clients) >= maxClients {
-		for _, c := range h.clients { // order: all go
+		for _, c := range h.clients { // order: all are closed
 			c.CloseIdleConnections()
 		}
 		clear(h.clients)
@@ -126,10 +127,10 @@ func (h *hooks) client(k clientKey) *http.Client {
 	return c
 }
 
-// newClient makes a client that goes where it is told and nowhere else: through no proxy, and after
-// no redirect.
+// newClient returns a client that uses no proxy and follows no redirects.
 func newClient(k clientKey) *http.Client {
-	// How long a call waits is the mount's to say: these end what goes on after it.
+	// The mount's timeout limits the call. The timeouts here end dials and handshakes that outlive
+	// it.
 	dialer := &net.Dialer{Timeout: maxTimeout}
 	if k.public {
 		dialer.Control = onlyPublic

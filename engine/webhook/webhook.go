@@ -1,16 +1,16 @@
-// Package webhook is a lease engine for services that keep something for a token: whoever registers
-// a URL gets a lease, and when that or its token dies, Grove calls the URL.
+// Package webhook is a lease engine for services that hold resources on behalf of a token. A client
+// registers a URL and gets a lease. When the lease or its token ends, Grove calls the URL.
 //
-// Contract: a call is made at least once after the death, signed, and again until it is answered
-// with 2xx (or given up, see engine/revoker); calls about leases of one resource are made one after
-// the other, in the order in which they get into the queue. That is the order of the deaths, but
-// that a lease which dies with its token gets there a moment later if there are audit devices:
-// after the token's record, or a second later in any order if no device takes that. The lease's ID
-// is the same in every repetition.
+// Calls are signed and delivered at least once. They are retried with the same lease ID until the
+// receiver returns 2xx or engine/revoker parks them.
 //
-// Invariants: nothing is called that the mount's configuration does not allow, decided again for
-// every call, where the connection goes to included; redirects are not followed; the secret leaves
-// neither storage nor memory but as HMAC.
+// Calls for the same resource are made one at a time, in the order in which their leases enter the
+// revocation queue. Normally that is the order in which they end. With audit devices, a lease that
+// ends with its token enters the queue after the token's death is recorded. If no device works,
+// such leases enter it a second later, in any order.
+//
+// Every call checks the URL and the dialed address against the mount's current configuration.
+// Redirects are not followed. Calls carry an HMAC, never the secret itself.
 package webhook
 
 import (
@@ -27,10 +27,10 @@ import (
 )
 
 // New returns the engine.
-func New() engine.LeaseEngine { return &hooks{now: time.Now, clients: map[clientKey]*http.Client{}} }
+func New() engine.LeaseEngine { return &backend{now: time.Now, clients: map[clientKey]*http.Client{}} }
 
-// hooks serves all mounts.
-type hooks struct {
+// backend implements engine.LeaseEngine for all webhook mounts.
+type backend struct {
 	now     func() time.Time
 	mu      sync.Mutex
 	clients map[clientKey]*http.Client
@@ -40,8 +40,8 @@ var leaseFields = engine.Fields{
 	"url": engine.Text, "ttl": engine.Seconds, "max_ttl": engine.Seconds, "method": engine.Text, "resource": engine.Text, "data": engine.Object,
 }
 
-// Paths implements engine.Secrets.
-func (h *hooks) Paths() []engine.Path {
+// Paths implements engine.LeaseEngine.
+func (h *backend) Paths() []engine.Path {
 	return []engine.Path{
 		{Pattern: "config", Fields: configFields, Exists: configured, Ops: map[engine.Operation]engine.Handler{
 			engine.Read: readConfig, engine.Write: writeConfig, engine.Delete: deleteConfig,
@@ -50,12 +50,12 @@ func (h *hooks) Paths() []engine.Path {
 	}
 }
 
-// hook is what is kept, sealed, of a registered URL.
+// hook is a registered URL: the Secret.Internal of a webhook lease.
 type hook struct {
 	URL      string          `json:"url"`
 	Method   string          `json:"method"`
 	Resource string          `json:"resource,omitempty"`
-	Data     json.RawMessage `json:"data,omitempty"` // an object
+	Data     json.RawMessage `json:"data,omitempty"` // a JSON object
 	TTL      time.Duration   `json:"ttl,omitempty"`
 	MaxTTL   time.Duration   `json:"max_ttl,omitempty"`
 }
@@ -63,9 +63,8 @@ type hook struct {
 // maxResource bounds the name of a resource in bytes.
 const maxResource = 1024
 
-// register makes the lease of a URL. There is nothing to be made outside: the service has it
-// already.
-func (h *hooks) register(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+// register issues a lease for a URL. It needs no Secret.Make, because the resource already exists.
+func (h *backend) register(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
 	if err != nil {
 		return nil, err
@@ -77,10 +76,10 @@ func (h *hooks) register(_ context.Context, rq *engine.Request) (*engine.Respons
 	switch k.Method {
 	case http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
 	default:
-		return nil, engine.Invalid("method %q is not possible: POST (the default), PUT, PATCH and DELETE are allowed", k.Method)
+		return nil, engine.Invalid("method %q is not supported: POST (the default), PUT, PATCH and DELETE are allowed", k.Method)
 	}
 	if len(k.Resource) > maxResource || strings.ContainsRune(k.Resource, 0) {
-		return nil, engine.Invalid("a resource has at most %d bytes, and none of them is zero", maxResource)
+		return nil, engine.Invalid("resource must have at most %d bytes and no NUL bytes", maxResource)
 	}
 	if _, err := c.allowed(k.URL); err != nil {
 		return nil, err
@@ -96,8 +95,8 @@ func (h *hooks) register(_ context.Context, rq *engine.Request) (*engine.Respons
 	}, nil
 }
 
-// Renew implements engine.Secrets: the service sees nothing of it.
-func (h *hooks) Renew(_ context.Context, _ *engine.Request, l *engine.Lease) (*engine.Renewal, error) {
+// Renew implements engine.LeaseEngine. It does not notify the receiver.
+func (h *backend) Renew(_ context.Context, _ *engine.Request, l *engine.Lease) (*engine.Renewal, error) {
 	var k hook
 	if err := l.Load(&k); err != nil {
 		return nil, err
@@ -105,9 +104,9 @@ func (h *hooks) Renew(_ context.Context, _ *engine.Request, l *engine.Lease) (*e
 	return &engine.Renewal{TTL: k.TTL, MaxTTL: k.MaxTTL}, nil
 }
 
-// Revoke implements engine.Secrets: it calls the URL.
-func (h *hooks) Revoke(ctx context.Context, rq *engine.Request, l *engine.Lease) error {
-	c, err := configToCall(rq)
+// Revoke implements engine.LeaseEngine by calling the URL.
+func (h *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Lease) error {
+	c, err := deliveryConfig(rq)
 	if err != nil {
 		return err
 	}
@@ -122,8 +121,8 @@ func (h *hooks) Revoke(ctx context.Context, rq *engine.Request, l *engine.Lease)
 	return h.deliver(ctx, rq, c, &k, l, target)
 }
 
-// Target implements engine.Targeted: the receiver, by the scheme, host and port of its URL.
-func (h *hooks) Target(l *engine.Lease) string {
+// Target implements engine.Targeted. It returns the scheme, host and port of the receiver.
+func (h *backend) Target(l *engine.Lease) string {
 	var k hook
 	if l.Load(&k) != nil {
 		return ""

@@ -24,14 +24,14 @@ import (
 // testMount is a mount whose requests run one after the other.
 type testMount struct {
 	*testing.T
-	hooks  *hooks
-	store  storage.Store
-	sealer engine.Sealer
+	backend *backend
+	store   storage.Store
+	sealer  engine.Sealer
 }
 
 func newTestMount(t *testing.T) *testMount {
 	t.Parallel()
-	return &testMount{T: t, hooks: New().(*hooks), sealer: enginetest.NewSealer()}
+	return &testMount{T: t, backend: New().(*backend), sealer: enginetest.NewSealer()}
 }
 
 func (w *testMount) request(v engine.Values) *engine.Request {
@@ -41,10 +41,10 @@ func (w *testMount) request(v engine.Values) *engine.Request {
 	}
 }
 
-// do runs a request, and what it wrote if it was not refused.
+// do runs a request and applies its writes if it succeeds.
 func (w *testMount) do(op engine.Operation, pattern string, v engine.Values) (*engine.Response, error) {
 	w.Helper()
-	for _, p := range w.hooks.Paths() {
+	for _, p := range w.backend.Paths() {
 		if p.Pattern != pattern {
 			continue
 		}
@@ -86,7 +86,7 @@ func (w *testMount) refused(text string, op engine.Operation, pattern string, v 
 	}
 }
 
-// leaseOf is the lease of what a registration answered.
+// leaseOf returns the lease for the response to a registration.
 func (w *testMount) leaseOf(rs *engine.Response) *engine.Lease {
 	w.Helper()
 	internal, err := json.Marshal(rs.Secret.Internal)
@@ -98,16 +98,16 @@ func (w *testMount) leaseOf(rs *engine.Response) *engine.Lease {
 
 func (w *testMount) revoke(rs *engine.Response) error {
 	w.Helper()
-	return w.hooks.Revoke(context.Background(), w.request(engine.Values{}), w.leaseOf(rs))
+	return w.backend.Revoke(context.Background(), w.request(engine.Values{}), w.leaseOf(rs))
 }
 
-// received is what a receiver got.
+// received is a call that a receiver got.
 type received struct {
 	*http.Request
 	body []byte
 }
 
-// receiver answers with a status, and tells of every call.
+// receiver starts a server that responds with status and sends each call to the channel.
 func receiver(t *testing.T, start func(http.Handler) *httptest.Server, status int) (*httptest.Server, chan received) {
 	calls := make(chan received, 16)
 	s := start(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -147,13 +147,13 @@ func TestCallIsSigned(t *testing.T) {
 	if string(got.body) != want {
 		t.Errorf("body %s\nwant %s", got.body, want)
 	}
-	if r, err := w.hooks.Renew(context.Background(), w.request(nil), w.leaseOf(rs)); err != nil || r.TTL != time.Minute || r.Make != nil {
+	if r, err := w.backend.Renew(context.Background(), w.request(nil), w.leaseOf(rs)); err != nil || r.TTL != time.Minute || r.Make != nil {
 		t.Errorf("renewed by %+v, %v", r, err)
 	}
 }
 
-// TestWhatIsNoSuccess: anything but a 2xx from where the call was meant to go is tried again.
-func TestWhatIsNoSuccess(t *testing.T) {
+// Any result other than a 2xx from the registered URL is an error.
+func TestFailedCalls(t *testing.T) {
 	for name, c := range map[string]struct {
 		status int
 		text   string
@@ -208,7 +208,7 @@ func TestConfigDecidesAtEveryCall(t *testing.T) {
 	}
 }
 
-// TestHTTPS: the receiver's certificate counts, and its authority is the mount's.
+// The receiver's certificate is verified against the mount's CA.
 func TestHTTPS(t *testing.T) {
 	w := newTestMount(t)
 	s, calls := receiver(t, httptest.NewTLSServer, 200)
@@ -225,7 +225,7 @@ func TestHTTPS(t *testing.T) {
 	}
 	w.ok(engine.Write, "config", engine.Values{"allowed_hosts": []string{}})
 	if err := w.revoke(rs); err == nil || !strings.Contains(err.Error(), "not a public address") || len(calls) != 1 {
-		t.Errorf("a loopback address that nothing names: %v, %d calls", err, len(calls))
+		t.Errorf("an unlisted loopback address: %v, %d calls", err, len(calls))
 	}
 }
 
@@ -271,8 +271,8 @@ func TestIsPublic(t *testing.T) {
 func TestConfigRefusals(t *testing.T) {
 	w := newTestMount(t)
 	for text, v := range map[string]engine.Values{
-		"no URL to call": {"allowed_urls": []string{"ftp://x"}},
-		"is no host":     {"allowed_hosts": []string{"*.example"}},
+		"invalid URL":    {"allowed_urls": []string{"ftp://x"}},
+		"is not a host":  {"allowed_hosts": []string{"*.example"}},
 		"no certificate": {"ca_pem": "nothing"},
 		"is too long":    {"timeout": time.Hour},
 		"at least 16":    {"secret": "short"},
@@ -286,15 +286,15 @@ func TestConfigRefusals(t *testing.T) {
 	if _, err := w.do(engine.Read, "config", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("reading no configuration: %v", err)
 	}
-	minted, _ := w.ok(engine.Write, "config", engine.Values{"allowed_hosts": []string{"a.example"}}).Data["secret"].(string)
-	if len(minted) < 40 {
-		t.Errorf("minted the secret %q", minted)
+	generated, _ := w.ok(engine.Write, "config", engine.Values{"allowed_hosts": []string{"a.example"}}).Data["secret"].(string)
+	if len(generated) < 40 {
+		t.Errorf("minted the secret %q", generated)
 	}
 	if rs := w.ok(engine.Write, "config", engine.Values{"timeout": 5 * time.Second}); rs != nil {
 		t.Errorf("a second write answers %v, want nothing", rs.Data)
 	}
 	read := w.ok(engine.Read, "config", nil).Data
-	if _, shown := read["secret"]; shown || read["timeout"] != int64(5) || strings.Contains(string(w.store.Find("config").Value), minted) {
+	if _, shown := read["secret"]; shown || read["timeout"] != int64(5) || strings.Contains(string(w.store.Find("config").Value), generated) {
 		t.Errorf("the configuration shows %v", read)
 	}
 	w.refused("method", engine.Write, "leases", engine.Values{"url": "https://a.example", "method": "GET"})
@@ -303,9 +303,8 @@ func TestConfigRefusals(t *testing.T) {
 	w.refused("user or password", engine.Write, "leases", engine.Values{"url": "https://u:p@a.example"})
 }
 
-// TestRefusalsKeepSecrets: a refused URL may hold a secret, and refusals end up in logs and in the
-// queue.
-func TestRefusalsKeepSecrets(t *testing.T) {
+// Errors omit the path and query of a refused URL, because they appear in logs and in the queue.
+func TestErrorsOmitURLSecrets(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"http://a.example/k3y?t=k3y", "https://a.example/k3y/../x?t=k3y", "ftp://a.example/k3y", "https://a.example/%zz?t=k3y"} {
 		if _, err := new(config).allowed(text); err == nil || strings.Contains(err.Error(), "k3y") {
@@ -314,7 +313,7 @@ func TestRefusalsKeepSecrets(t *testing.T) {
 	}
 }
 
-// TestReceiverThatHangs ends at the mount's time-out.
+// A call to a hanging receiver ends at the mount's timeout.
 func TestReceiverThatHangs(t *testing.T) {
 	w := newTestMount(t)
 	stop := make(chan struct{})
@@ -333,8 +332,8 @@ func TestReceiverThatHangs(t *testing.T) {
 	}
 }
 
-// TestReceiverSaysWhen: a receiver that is busy is called again when it wants.
-func TestReceiverSaysWhen(t *testing.T) {
+// A Retry-After header becomes an engine.RetryLater error.
+func TestRetryAfter(t *testing.T) {
 	w := newTestMount(t)
 	header := ""
 	s := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
@@ -343,7 +342,7 @@ func TestReceiverSaysWhen(t *testing.T) {
 	}))
 	defer s.Close()
 	now := time.Unix(1_800_000_000, 0)
-	w.hooks.now = func() time.Time { return now }
+	w.backend.now = func() time.Time { return now }
 	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret})
 	rs := w.ok(engine.Write, "leases", engine.Values{"url": s.URL})
 	for text, want := range map[string]time.Duration{

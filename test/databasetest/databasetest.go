@@ -17,25 +17,26 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// Kind is one kind of database.
+// Kind describes the database plugin under test.
 type Kind struct {
 	Plugin database.Plugin
-	At     *testservices.Database // a server that runs
-	// Values configure a connection to a server.
+	At     *testservices.Database // a running server
+	// Values returns the connection settings for an address.
 	Values func(host string, port int) engine.Values
-	// Create are the statements that make a user who may read.
+	// Create holds the statements that create a read-only user.
 	Create []string
-	// Login begins a session of a user.
+	// Login opens a session as a user.
 	Login func(t *testing.T, name, password string) (Session, error)
 }
 
-// Session is what a user has open. Its calls fail if the user may not, or if it has ended.
+// Session is a user's open connection. Its methods fail if the user lacks the privilege or the
+// session was terminated.
 type Session interface {
 	Read() error
 	Write() error
 }
 
-// Open connects to a server as the account that may do everything.
+// Open connects to a server as its administrator.
 func (k *Kind) Open(t *testing.T, host string, port int, password string) database.Database {
 	t.Helper()
 	db, err := k.Plugin.Open(&database.Connection{Username: k.At.Username, Password: password, Values: k.Values(host, port)})
@@ -50,12 +51,12 @@ func (k *Kind) Open(t *testing.T, host string, port int, password string) databa
 	return db
 }
 
-// User is one who ends in an hour.
+// User returns a user that expires in an hour.
 func User(name string) database.User {
 	return database.User{Name: name, Password: "pw-of-" + name, Expires: time.Now().Add(time.Hour)}
 }
 
-// Refused wants an error of a code, with a text, and without any of the passwords.
+// Refused checks that err has the given code, contains text and contains none of the passwords.
 func Refused(t *testing.T, err error, code fsm.Code, text string, passwords ...string) {
 	t.Helper()
 	var e *fsm.Error
@@ -65,27 +66,27 @@ func Refused(t *testing.T, err error, code fsm.Code, text string, passwords ...s
 	}
 	for _, p := range passwords {
 		if strings.Contains(e.Message, p) {
-			t.Errorf("%q tells the password %q", e.Message, p)
+			t.Errorf("%q contains the password %q", e.Message, p)
 		}
 	}
 }
 
-// Test runs everything, and stops the server at the end.
+// Test runs the whole suite and then stops the server.
 func (k *Kind) Test(t *testing.T) {
 	db := k.Open(t, k.At.Host, k.At.Port, k.At.Password)
-	t.Run("a user's life", func(t *testing.T) { k.life(t, db) })
-	t.Run("nobody", func(t *testing.T) {
+	t.Run("lifecycle", func(t *testing.T) { k.testLifecycle(t, db) })
+	t.Run("unknown user", func(t *testing.T) {
 		if err := db.Drop(t.Context(), "nobody", nil); err != nil {
-			t.Errorf("dropping nobody: %v", err)
+			t.Errorf("dropping an unknown user: %v", err)
 		}
 		Refused(t, db.SetPassword(t.Context(), "nobody", "pw-of-nobody", nil), fsm.Invalid, "no user", "pw-of-nobody")
 		if _, err := k.Login(t, "nobody", "pw-of-nobody"); err == nil {
-			t.Error("a password made a user")
+			t.Error("SetPassword created a user")
 		}
 	})
-	t.Run("own password", func(t *testing.T) { k.own(t, db) })
-	t.Run("many at once", func(t *testing.T) { k.many(t, db) })
-	t.Run("silent server", k.silent)
+	t.Run("own password", func(t *testing.T) { k.testOwnPassword(t, db) })
+	t.Run("many at once", func(t *testing.T) { k.testConcurrent(t, db) })
+	t.Run("silent server", k.testSilentServer)
 	t.Run("no server", func(t *testing.T) {
 		at := netip.MustParseAddrPort(enginetest.ClosedPort(t))
 		down := k.Open(t, at.Addr().String(), int(at.Port()), k.At.Password)
@@ -97,8 +98,8 @@ func (k *Kind) Test(t *testing.T) {
 	}
 }
 
-// life is that of a user from creation to after the end.
-func (k *Kind) life(t *testing.T, db database.Database) {
+// testLifecycle creates, renews, updates and drops a user.
+func (k *Kind) testLifecycle(t *testing.T, db database.Database) {
 	ctx, u := t.Context(), User("bob")
 	if err := db.Create(ctx, u, k.Create); err != nil {
 		t.Fatal(err)
@@ -111,7 +112,7 @@ func (k *Kind) life(t *testing.T, db database.Database) {
 		t.Errorf("reading as the user: %v", err)
 	}
 	if s.Write() == nil {
-		t.Error("the user may write, which nobody granted")
+		t.Error("the user can write without a grant")
 	}
 	if err := db.Renew(ctx, u.Name, u.Expires.Add(time.Hour), nil); err != nil {
 		t.Error(err)
@@ -120,7 +121,7 @@ func (k *Kind) life(t *testing.T, db database.Database) {
 		t.Error(err)
 	}
 	if _, err := k.Login(t, u.Name, u.Password); err == nil {
-		t.Error("the old password is good")
+		t.Error("the old password still works")
 	}
 	if _, err := k.Login(t, u.Name, "another-pw"); err != nil {
 		t.Errorf("logging in with the new password: %v", err)
@@ -134,21 +135,22 @@ func (k *Kind) life(t *testing.T, db database.Database) {
 		}
 	}
 	if s.Read() == nil {
-		t.Error("the session lives after its user")
+		t.Error("the session survived Drop")
 	}
 	if _, err := k.Login(t, u.Name, "another-pw"); err == nil {
-		t.Error("the user logs in after the end")
+		t.Error("the user can log in after Drop")
 	}
 }
 
-// own changes the password of the engine's account there and back.
-func (k *Kind) own(t *testing.T, db database.Database) {
+// testOwnPassword changes the password of the engine's account and changes it back.
+func (k *Kind) testOwnPassword(t *testing.T, db database.Database) {
 	const other = "the-other-pw"
 	if err := db.SetPassword(t.Context(), k.At.Username, other, nil); err != nil {
 		t.Fatal(err)
 	}
 	old := k.Open(t, k.At.Host, k.At.Port, k.At.Password)
-	// by this the engine knows which of two holds
+	// The engine relies on this error code to find the valid password after an interrupted
+	// rotation.
 	Refused(t, old.Ping(t.Context()), fsm.Invalid, "refuses", k.At.Password, other)
 	next := k.Open(t, k.At.Host, k.At.Port, other)
 	if err := next.Ping(t.Context()); err != nil {
@@ -159,8 +161,8 @@ func (k *Kind) own(t *testing.T, db database.Database) {
 	}
 }
 
-// many makes users and drops them, more at once than there are connections.
-func (k *Kind) many(t *testing.T, db database.Database) {
+// testConcurrent creates and drops more users at once than there are connections.
+func (k *Kind) testConcurrent(t *testing.T, db database.Database) {
 	var all sync.WaitGroup
 	for i := range 16 {
 		all.Go(func() {
@@ -179,8 +181,9 @@ func (k *Kind) many(t *testing.T, db database.Database) {
 	all.Wait()
 }
 
-// silent wants calls to end with their context when the server takes connections and says nothing.
-func (k *Kind) silent(t *testing.T) {
+// testSilentServer checks that calls honor their context if the server accepts connections but
+// never responds.
+func (k *Kind) testSilentServer(t *testing.T) {
 	host, port := testservices.Silent(t)
 	db := k.Open(t, host, port, k.At.Password)
 	for name, call := range map[string]func(context.Context) error{
@@ -189,7 +192,7 @@ func (k *Kind) silent(t *testing.T) {
 		"drop":     func(ctx context.Context) error { return db.Drop(ctx, "u", nil) },
 		"password": func(ctx context.Context) error { return db.SetPassword(ctx, "u", "pw-of-u", nil) },
 	} {
-		// a busy machine may be late once; a call that has only its own limit always is
+		// A busy machine may delay one try. A call that ignores its context is late every time.
 		for try := 1; ; try++ {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			from := time.Now()

@@ -1,3 +1,3 @@
-// Package databasetest tests what every kind of database has to do for the database engine, against
-// a real server of it. What only one kind does is tested beside its code.
+// Package databasetest is the test suite that every database.Plugin must pass against a real
+// server. Plugin-specific tests are in the plugin's package.
 package databasetest

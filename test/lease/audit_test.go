@@ -9,17 +9,16 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestUsersEndWithoutAudit: the user of a dead token is dropped while no audit device takes the
-// record of its death.
+// The user of a dead token is dropped even if no audit device records the death.
 func TestUsersEndWithoutAudit(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
-	id := w.child(rootID)
+	id := w.createToken(rootID)
 	w.do(id, "GET", "db/creds/reader", nil)
 	n := w.Leader()
 	caller := fsm.Caller{Token: token.Salt{}.Hash(rootID)}
 	n.View(func(m *fsm.Machine) { caller.Epoch = m.Epoch() })
-	// nobody writes there
+	// This cluster runs no DeathRecorder, so the device never receives a record.
 	for _, c := range []fsm.Command{&fsm.PurgeDead{}, &fsm.EnableAudit{Caller: caller, Device: audit.Device{Path: "f/", Type: "file"}}} {
 		if r, err := n.Propose(t.Context(), c); err != nil || r.Err() != nil || r.Stale {
 			t.Fatalf("%T: %+v, %v", c, r, err)
@@ -27,5 +26,5 @@ func TestUsersEndWithoutAudit(t *testing.T) {
 	}
 	w.do(rootID, "POST", "auth/token/revoke", map[string]any{"token": id})
 	harness.Await(t, "the user is dropped", func() bool { return p.Roles("v-") == 0 })
-	w.awaitDone()
+	w.awaitEmptyQueue()
 }

@@ -32,16 +32,16 @@ const (
 	secret = "a secret of the receiver and the mount"
 )
 
-// world is a cluster whose mount hook/ calls one receiver.
-type world struct {
+// testCluster is a cluster whose mount hook/ calls one receiver.
+type testCluster struct {
 	*testing.T
 	*harness.Cluster
 	*receiver
 }
 
-func newWorld(t *testing.T, nodes int) *world {
+func newTestCluster(t *testing.T, nodes int) *testCluster {
 	t.Helper()
-	w := &world{T: t, receiver: newReceiver(t)}
+	w := &testCluster{T: t, receiver: newReceiver(t)}
 	secrets, sealer := map[string]engine.LeaseEngine{"webhook": webhook.New(), "database": database.New(plugins())}, enginetest.NewSealer()
 	worker := revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Limits: revoker.Limits{Longest: 200 * time.Millisecond, Rate: 5000}})
 	due := periodic.New(periodic.Config{Engines: secrets, Sealer: sealer, Rand: rand.Reader, Pause: 100 * time.Millisecond})
@@ -72,8 +72,8 @@ func newWorld(t *testing.T, nodes int) *world {
 	return w
 }
 
-// answer is the body of an answer.
-type answer struct {
+// response is the body of an API response.
+type response struct {
 	LeaseID string         `json:"lease_id"`
 	Data    map[string]any `json:"data"`
 	Auth    struct {
@@ -81,8 +81,8 @@ type answer struct {
 	} `json:"auth"`
 }
 
-// call makes a request of a node that is up. Nodes take turns.
-func (w *world) call(id, method, path string, body any) (int, *answer, error) {
+// call sends a request with the token id to the first node that is up.
+func (w *testCluster) call(id, method, path string, body any) (int, *response, error) {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return 0, nil, err
@@ -104,7 +104,7 @@ func (w *world) call(id, method, path string, body any) (int, *answer, error) {
 	}
 	defer rs.Body.Close()
 	text, err := io.ReadAll(rs.Body)
-	a := &answer{}
+	a := &response{}
 	if err == nil && len(text) > 0 {
 		err = json.Unmarshal(text, a)
 	}
@@ -114,7 +114,7 @@ func (w *world) call(id, method, path string, body any) (int, *answer, error) {
 	return rs.StatusCode, a, err
 }
 
-func (w *world) do(id, method, path string, body any) *answer {
+func (w *testCluster) do(id, method, path string, body any) *response {
 	w.Helper()
 	_, a, err := w.call(id, method, path, body)
 	if err != nil {
@@ -123,22 +123,22 @@ func (w *world) do(id, method, path string, body any) *answer {
 	return a
 }
 
-// child makes a token.
-func (w *world) child(parent string) string {
+// createToken creates a child of parent.
+func (w *testCluster) createToken(parent string) string {
 	w.Helper()
 	return w.do(parent, "POST", "auth/token/create", map[string]any{"policies": []string{"root"}, "ttl": "1h"}).Auth.ClientToken
 }
 
-// register registers one thing of a token.
-func (w *world) register(id, resource, name string) string {
+// register registers a webhook for the token id and returns the lease ID.
+func (w *testCluster) register(id, resource, name string) string {
 	w.Helper()
 	return w.do(id, "POST", "hook/leases", map[string]any{
 		"url": w.receiver.URL + "/gone", "ttl": "1h", "resource": resource, "data": map[string]any{"name": name},
 	}).LeaseID
 }
 
-// left is how many revocations a node knows of.
-func (w *world) left(n *harness.Node) (left int) {
+// queueLength returns the number of unfinished revocations on a node.
+func (w *testCluster) queueLength(n *harness.Node) (left int) {
 	n.View(func(m *fsm.Machine) {
 		t := m.CountRevocations(token.InstantOf(time.Now()))
 		left = t.Pending + t.Retrying + t.Parked
@@ -146,12 +146,13 @@ func (w *world) left(n *harness.Node) (left int) {
 	return left
 }
 
-// awaitDone waits until every node that is up has nothing left to take back.
-func (w *world) awaitDone() {
+// awaitEmptyQueue waits until no running node has unfinished revocations, and then checks the
+// invariants of the state.
+func (w *testCluster) awaitEmptyQueue() {
 	w.Helper()
-	harness.Await(w, "nothing left to take back", func() bool {
+	harness.Await(w, "an empty revocation queue", func() bool {
 		for _, n := range w.Nodes {
-			if n.Up() && w.left(n) > 0 {
+			if n.Up() && w.queueLength(n) > 0 {
 				return false
 			}
 		}
@@ -168,7 +169,7 @@ func (w *world) awaitDone() {
 	}
 }
 
-// receiver is the service that is called.
+// receiver is a webhook receiver that can refuse or delay calls.
 type receiver struct {
 	*httptest.Server
 	t       *testing.T
@@ -224,15 +225,15 @@ func (r *receiver) serve(w http.ResponseWriter, rq *http.Request) {
 	r.mu.Unlock()
 }
 
-// set changes how the receiver behaves, and lets go of what it held.
-func (r *receiver) set(down bool, hold chan struct{}) {
+// setBehavior sets how the receiver handles future calls.
+func (r *receiver) setBehavior(down bool, hold chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.down, r.hold = down, hold
 }
 
-// firsts are the names in the order in which they came first.
-func (r *receiver) firsts() []string {
+// delivered returns the received names in order, without repetitions.
+func (r *receiver) delivered() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seen, out := map[string]bool{}, []string{}

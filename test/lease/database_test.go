@@ -15,14 +15,14 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// held is PostgreSQL whose users are made, and nobody is told until the test says so.
+// held is the PostgreSQL plugin with a Create that blocks after it has created the user.
 type held struct{ database.Plugin }
 
 type heldDatabase struct{ database.Database }
 
 var (
-	made    = make(chan struct{}, 1) // after a user was made
-	goAhead = make(chan struct{})    // once for each
+	userCreated   = make(chan struct{}, 1) // signals that a user was created
+	releaseCreate = make(chan struct{})    // releases one Create call
 )
 
 func (h held) Open(c *database.Connection) (database.Database, error) {
@@ -32,46 +32,46 @@ func (h held) Open(c *database.Connection) (database.Database, error) {
 
 func (h heldDatabase) Create(ctx context.Context, u database.User, statements []string) error {
 	err := h.Database.Create(ctx, u, statements)
-	made <- struct{}{}
-	<-goAhead
+	userCreated <- struct{}{}
+	<-releaseCreate
 	return err
 }
 
-// plugins are what the mounts of the tests know.
+// plugins returns the database plugins of the test clusters.
 func plugins() map[string]database.Plugin {
 	return map[string]database.Plugin{"postgresql-database-plugin": postgresql.New(), "held": held{postgresql.New()}}
 }
 
 const create = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`
 
-// withPostgreSQL is a cluster with the mount db/, whose connection "main" leads to a real server.
-func withPostgreSQL(t *testing.T, nodes int, plugin string) (*world, *testservices.PostgreSQL) {
+// withPostgreSQL starts a PostgreSQL server and a cluster that has it as connection "main" in db/.
+func withPostgreSQL(t *testing.T, nodes int, plugin string) (*testCluster, *testservices.PostgreSQL) {
 	t.Helper()
 	p := testservices.NewPostgreSQL(t)
 	p.Exec("CREATE ROLE manager SUPERUSER LOGIN PASSWORD 'first-password'; CREATE ROLE app LOGIN")
-	w := newWorld(t, nodes)
+	w := newTestCluster(t, nodes)
 	w.do(rootID, "POST", "sys/mounts/db", map[string]any{"type": "database"})
 	w.do(rootID, "POST", "db/config/main", map[string]any{
 		"plugin_name": plugin, "connection_url": p.URL("{{username}}", "{{password}}"), "username": "manager", "password": "first-password", "allowed_roles": "*",
 	})
-	w.role("reader", create)
+	w.writeRole("reader", create)
 	return w, p
 }
 
-func (w *world) role(name string, creation ...string) {
+func (w *testCluster) writeRole(name string, creation ...string) {
 	w.Helper()
 	w.do(rootID, "POST", "db/roles/"+name, map[string]any{"db_name": "main", "creation_statements": creation, "default_ttl": "1h"})
 }
 
-// user is what creds answer.
-func user(a *answer) (name, password string) {
+// credentials returns the username and password in a response.
+func credentials(a *response) (name, password string) {
 	name, _ = a.Data["username"].(string)
 	password, _ = a.Data["password"].(string)
 	return name, password
 }
 
-// fails wants a request to be refused with a status and a text.
-func (w *world) fails(code int, text, id, method, path string, body any) {
+// wantError checks that a request fails with the given status and text.
+func (w *testCluster) wantError(code int, text, id, method, path string, body any) {
 	w.Helper()
 	got, _, err := w.call(id, method, path, body)
 	if got != code || err == nil || !strings.Contains(err.Error(), text) {
@@ -79,8 +79,8 @@ func (w *world) fails(code int, text, id, method, path string, body any) {
 	}
 }
 
-// logsIn reports whether a user gets in.
-func logsIn(t *testing.T, p *testservices.PostgreSQL, name, password string) bool {
+// canLogIn reports whether the server accepts the credentials.
+func canLogIn(t *testing.T, p *testservices.PostgreSQL, name, password string) bool {
 	t.Helper()
 	c, err := p.Login(t.Context(), name, password)
 	if err != nil {
@@ -92,23 +92,23 @@ func logsIn(t *testing.T, p *testservices.PostgreSQL, name, password string) boo
 	return true
 }
 
-// TestDatabaseUsers: a user lives as long as its lease, whatever goes wrong.
+// A user exists only as long as its lease, even if its creation fails or its token is revoked.
 func TestDatabaseUsers(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
-	none := func(what string) {
+	wantNoUsers := func(what string) {
 		t.Helper()
-		w.awaitDone()
+		w.awaitEmptyQueue()
 		if n := p.Roles("v-"); n != 0 {
 			t.Errorf("%s leaves %d roles", what, n)
 		}
 	}
 
-	id := w.child(rootID)
+	id := w.createToken(rootID)
 	a := w.do(id, "GET", "db/creds/reader", nil)
-	name, password := user(a)
-	if !strings.HasPrefix(name, "v-token-reader-") || !logsIn(t, p, name, password) {
-		t.Errorf("%q does not get in", name)
+	name, password := credentials(a)
+	if !strings.HasPrefix(name, "v-token-reader-") || !canLogIn(t, p, name, password) {
+		t.Errorf("%q cannot log in", name)
 	}
 	before := p.Count("SELECT extract(epoch FROM rolvaliduntil)::bigint FROM pg_roles WHERE rolname = $1", name)
 	w.do(rootID, "POST", "sys/leases/renew", map[string]any{"lease_id": a.LeaseID, "increment": "2h"})
@@ -116,16 +116,16 @@ func TestDatabaseUsers(t *testing.T) {
 		t.Errorf("after the renewal the role ends %d s later, want an hour", after-before)
 	}
 	w.do(rootID, "POST", "auth/token/revoke", map[string]any{"token": id})
-	none("a dead token")
+	wantNoUsers("a dead token")
 
-	w.role("wrong", create, `GRANT SELECT ON nothing TO "{{name}}"`)
-	w.fails(400, `relation \"nothing\" does not exist`, rootID, "GET", "db/creds/wrong", nil)
-	w.fails(400, "unknown role", rootID, "GET", "db/creds/nobody", nil)
-	none("a creation that fails")
+	w.writeRole("wrong", create, `GRANT SELECT ON nothing TO "{{name}}"`)
+	w.wantError(400, `relation \"nothing\" does not exist`, rootID, "GET", "db/creds/wrong", nil)
+	w.wantError(400, "unknown role", rootID, "GET", "db/creds/nobody", nil)
+	wantNoUsers("a creation that fails")
 
 	gate := p.Gate()
-	w.role("slow", create, gate.Pass)
-	id = w.child(rootID)
+	w.writeRole("slow", create, gate.Pass)
+	id = w.createToken(rootID)
 	got := make(chan int)
 	go func() {
 		code, _, _ := w.call(id, "GET", "db/creds/slow", nil)
@@ -137,34 +137,33 @@ func TestDatabaseUsers(t *testing.T) {
 	if code := <-got; code < 400 {
 		t.Errorf("a token that died meanwhile got a user: %d", code)
 	}
-	none("a token that dies while its user is made")
+	wantNoUsers("a token that dies while its user is made")
 }
 
-// TestDatabaseDown: a server that is down costs refusals, and what must be dropped waits for it.
+// While the server is down, requests fail and revocations are retried.
 func TestDatabaseDown(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
 	a := w.do(rootID, "GET", "db/creds/reader", nil)
 	p.Stop()
-	w.fails(503, "the database ", rootID, "GET", "db/creds/reader", nil)
-	w.fails(503, "the database refuses connections", rootID, "POST", "db/config/main", map[string]any{"max_open_connections": 2})
+	w.wantError(503, "the database ", rootID, "GET", "db/creds/reader", nil)
+	w.wantError(503, "the database refuses connections", rootID, "POST", "db/config/main", map[string]any{"max_open_connections": 2})
 	w.do(rootID, "PUT", "sys/leases/revoke", map[string]any{"lease_id": a.LeaseID})
-	harness.Await(t, "the queue says so", func() bool {
+	harness.Await(t, "the queue shows the failure", func() bool {
 		q := w.do(rootID, "GET", "sys/grove/revocations", nil)
 		return fmt.Sprint(q.Data["retrying"]) == "1" && strings.Contains(fmt.Sprint(q.Data["revocations"]), "the database ")
 	})
-	if left := w.left(w.Nodes[0]); left != 1 {
-		t.Errorf("%d to take back, want 1: what was refused has left something", left)
+	if left := w.queueLength(w.Nodes[0]); left != 1 {
+		t.Errorf("%d revocations queued, want 1: a refused request must not add one", left)
 	}
 	p.Start()
-	w.awaitDone()
+	w.awaitEmptyQueue()
 	if n := p.Roles("v-"); n != 0 {
 		t.Errorf("%d roles are left", n)
 	}
 }
 
-// TestDatabaseNodeDies: a node makes a user, and dies before that is a lease. The others know of
-// it.
+// If a node crashes between creating a user and committing the lease, another node drops the user.
 func TestDatabaseNodeDies(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 3, "held")
@@ -175,22 +174,23 @@ func TestDatabaseNodeDies(t *testing.T) {
 			t.Errorf("a node that died has answered: %d", code)
 		}
 	}()
-	<-made
+	<-userCreated
 	w.Nodes[0].Kill()
-	goAhead <- struct{}{}
+	releaseCreate <- struct{}{}
 	<-ended
 	if n := p.Roles("v-"); n != 1 {
-		t.Fatalf("%d roles, want the one that nobody got", n)
+		t.Fatalf("%d roles, want 1 without a lease", n)
 	}
 	w.Leader()
 	for _, n := range w.Nodes[1:] {
 		n.Shift(lease.IntentLife + time.Minute)
 	}
 	harness.Await(t, "the role is gone", func() bool {
-		w.do(rootID, "POST", "sys/policies/acl/any", map[string]any{"policy": `path "a" { capabilities = ["read"] }`}) // the leader looks at its clock when something happens
+		// A write makes the leader read its shifted clock.
+		w.do(rootID, "POST", "sys/policies/acl/any", map[string]any{"policy": `path "a" { capabilities = ["read"] }`})
 		return p.Roles("v-") == 0
 	})
-	w.awaitDone()
+	w.awaitEmptyQueue()
 	for _, n := range w.Nodes[1:] {
 		n.View(func(m *fsm.Machine) {
 			if err := m.Check(); err != nil {
@@ -200,36 +200,36 @@ func TestDatabaseNodeDies(t *testing.T) {
 	}
 }
 
-// TestPasswords: those of static users and of the connection's own account change, and hold on.
+// Rotation gives static users and the connection's account new passwords that work.
 func TestPasswords(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
-	w.fails(400, "nobody", rootID, "POST", "db/static-roles/wrong", map[string]any{"db_name": "main", "username": "nobody", "rotation_period": "1h"})
+	w.wantError(400, "nobody", rootID, "POST", "db/static-roles/wrong", map[string]any{"db_name": "main", "username": "nobody", "rotation_period": "1h"})
 	w.do(rootID, "POST", "db/static-roles/app", map[string]any{"db_name": "main", "username": "app", "rotation_period": "1h"})
 	now := func() string {
 		t.Helper()
-		name, password := user(w.do(rootID, "GET", "db/static-creds/app", nil))
+		name, password := credentials(w.do(rootID, "GET", "db/static-creds/app", nil))
 		if name != "app" {
 			t.Errorf("user %q, want app", name)
 		}
 		return password
 	}
 	first := now()
-	if !logsIn(t, p, "app", first) {
-		t.Error("the first password does not hold")
+	if !canLogIn(t, p, "app", first) {
+		t.Error("the first password does not work")
 	}
 	w.do(rootID, "POST", "db/rotate-role/app", nil)
 	second := now()
-	if second == first || !logsIn(t, p, "app", second) || logsIn(t, p, "app", first) {
+	if second == first || !canLogIn(t, p, "app", second) || canLogIn(t, p, "app", first) {
 		t.Error("the password was not changed")
 	}
 	w.do(rootID, "POST", "db/static-roles/app", map[string]any{"rotation_period": "5s"})
 	harness.Await(t, "the password is changed when it is due", func() bool { return now() != second })
-	// it is changed every 5 s
-	harness.Await(t, "the password of the leader holds", func() bool { return logsIn(t, p, "app", now()) })
+	// Poll, because the password changes every 5 s.
+	harness.Await(t, "the rotated password works", func() bool { return canLogIn(t, p, "app", now()) })
 
 	w.do(rootID, "POST", "db/rotate-root/main", nil)
-	if logsIn(t, p, "manager", "first-password") {
+	if canLogIn(t, p, "manager", "first-password") {
 		t.Error("the account's password was not changed")
 	}
 	w.do(rootID, "GET", "db/creds/reader", nil)

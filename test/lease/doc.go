@@ -1,3 +1,3 @@
-// Package lease runs leases of the webhook engine through clusters of real nodes, with a receiver
-// that comes and goes.
+// Package lease tests the webhook and database engines on real clusters, with a real PostgreSQL
+// server and a webhook receiver that can fail.
 package lease

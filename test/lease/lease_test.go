@@ -11,13 +11,12 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestNoCallIsLost kills the leader, and then makes the next one step down, while the leases of a
-// dead tree are being taken back, with the receiver down in between: every thing is told of at
-// least once, and those of one resource in the order of their deaths.
+// Every webhook is delivered at least once, and those of one resource in order, despite a receiver
+// outage, a leader crash and a step-down.
 func TestNoCallIsLost(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 3)
-	parent := w.child(rootID)
+	w := newTestCluster(t, 3)
+	parent := w.createToken(rootID)
 	want := map[string]bool{}
 	for i := range 40 {
 		name := fmt.Sprintf("tree-%02d", i)
@@ -30,49 +29,49 @@ func TestNoCallIsLost(t *testing.T) {
 		ids = append(ids, w.register(rootID, "db", line[i]))
 		want[line[i]] = true
 	}
-	w.set(true, nil)
+	w.setBehavior(true, nil)
 	for _, id := range ids {
 		w.do(rootID, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id})
 	}
 	w.do(rootID, "POST", "auth/token/revoke", map[string]any{"token": parent})
 	if code, _, _ := w.call(parent, "GET", "auth/token/lookup-self", nil); code != 403 {
-		t.Errorf("the token of leases that cannot be taken back answers %d, want 403", code)
+		t.Errorf("the token of leases that cannot be revoked answers %d, want 403", code)
 	}
 	harness.Await(t, "the receiver was asked", func() bool { return w.refusals() > 5 })
 
 	held := make(chan struct{})
-	w.set(false, held) // up again, and slow
+	w.setBehavior(false, held) // up again, and slow
 	leader := w.Leader()
 	leader.Kill()
 	next := w.Leader()
 	close(held)
-	harness.Await(t, "some calls", func() bool { return len(w.firsts()) > 3 })
+	harness.Await(t, "some calls", func() bool { return len(w.delivered()) > 3 })
 	if err := next.StepDown(t.Context()); err != nil {
 		t.Logf("step down: %v", err)
 	}
-	w.awaitDone()
+	w.awaitEmptyQueue()
 	leader.Start()
-	w.awaitDone()
+	w.awaitEmptyQueue()
 
-	got := w.firsts()
+	got := w.delivered()
 	for _, name := range got {
 		delete(want, name)
 	}
 	if len(want) > 0 {
-		t.Errorf("never told of %v", want)
+		t.Errorf("never delivered: %v", want)
 	}
 	inLine := slices.DeleteFunc(got, func(n string) bool { return !slices.Contains(line, n) })
 	if !slices.Equal(inLine, line) {
-		t.Errorf("of one resource told in the order %q, want %q", inLine, line)
+		t.Errorf("calls for one resource arrived in the order %q, want %q", inLine, line)
 	}
 }
 
-// TestRestart: what is to be taken back outlives all nodes at once, in the log and in a snapshot.
+// The revocation queue survives a restart of the whole cluster.
 func TestRestart(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 1)
-	w.set(true, nil)
-	id := w.child(rootID)
+	w := newTestCluster(t, 1)
+	w.setBehavior(true, nil)
+	id := w.createToken(rootID)
 	for i := range 5 {
 		w.register(id, "r", fmt.Sprint(i))
 	}
@@ -83,13 +82,13 @@ func TestRestart(t *testing.T) {
 	n.Kill()
 	n.Start()
 	w.Leader()
-	if left := w.left(n); left != 5 {
-		t.Errorf("%d to take back after the restart, want 5", left)
+	if left := w.queueLength(n); left != 5 {
+		t.Errorf("%d revocations queued after the restart, want 5", left)
 	}
-	w.set(false, nil)
-	w.awaitDone()
-	if got := w.firsts(); !slices.Equal(got, []string{"0", "1", "2", "3", "4"}) {
-		t.Errorf("told of %q", got)
+	w.setBehavior(false, nil)
+	w.awaitEmptyQueue()
+	if got := w.delivered(); !slices.Equal(got, []string{"0", "1", "2", "3", "4"}) {
+		t.Errorf("delivered %q", got)
 	}
 	n.View(func(m *fsm.Machine) {
 		if _, ok := m.Lease(kept, 0); !ok {
@@ -97,9 +96,9 @@ func TestRestart(t *testing.T) {
 		}
 	})
 	w.do(rootID, "DELETE", "sys/mounts/hook", nil)
-	w.awaitDone()
-	if got := w.firsts(); !slices.Contains(got, "kept") {
-		t.Errorf("disabling the mount told of %q", got)
+	w.awaitEmptyQueue()
+	if got := w.delivered(); !slices.Contains(got, "kept") {
+		t.Errorf("disabling the mount delivered %q", got)
 	}
 	n.View(func(m *fsm.Machine) {
 		if left := m.Revocations("", 10, token.Instant(0), func(*lease.Lease) bool { return true }); len(left) > 0 {
@@ -108,11 +107,11 @@ func TestRestart(t *testing.T) {
 	})
 }
 
-// TestExpiry: the leader notices when a lease is over.
+// The leader revokes an expired lease.
 func TestExpiry(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 1)
+	w := newTestCluster(t, 1)
 	w.do(rootID, "POST", "hook/leases", map[string]any{"url": w.receiver.URL, "ttl": "1s", "data": map[string]any{"name": "short"}})
-	harness.Await(t, "the call", func() bool { return slices.Contains(w.firsts(), "short") })
-	w.awaitDone()
+	harness.Await(t, "the call", func() bool { return slices.Contains(w.delivered(), "short") })
+	w.awaitEmptyQueue()
 }

@@ -7,9 +7,8 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestPasswordsWhileOthersWrite: a password that was set is handed out, though connection and role
-// were written meanwhile.
-func TestPasswordsWhileOthersWrite(t *testing.T) {
+// A rotated password is stored even if its connection and role are updated during the rotation.
+func TestRotationDuringUpdates(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
 	p.Exec("CREATE TABLE changes (n int)")
@@ -35,9 +34,9 @@ func TestPasswordsWhileOthersWrite(t *testing.T) {
 		if code := <-answered; code != 204 {
 			t.Errorf("a change by %s is answered with %d", by, code)
 		}
-		harness.Await(t, "the present password is handed out", func() bool {
-			name, password := user(w.do(rootID, "GET", "db/static-creds/app", nil))
-			return logsIn(t, p, name, password) && p.Count("SELECT count(*) FROM changes") > i
+		harness.Await(t, "the current password is returned", func() bool {
+			name, password := credentials(w.do(rootID, "GET", "db/static-creds/app", nil))
+			return canLogIn(t, p, name, password) && p.Count("SELECT count(*) FROM changes") > i
 		})
 		if n := p.Count("SELECT count(*) FROM changes"); n != i+1 {
 			t.Errorf("the password was set %d times by %s, want once", n-i, by)
@@ -45,24 +44,24 @@ func TestPasswordsWhileOthersWrite(t *testing.T) {
 	}
 }
 
-// TestRefusedStaticRole: a role that the database refuses is not stored, and can be corrected.
+// A static role that the database refuses is not stored and can be corrected. Roles for the user of
+// another role or of the connection are refused.
 func TestRefusedStaticRole(t *testing.T) {
 	t.Parallel()
 	w, _ := withPostgreSQL(t, 1, "postgresql-database-plugin")
 	role := map[string]any{"db_name": "main", "username": "nobody", "rotation_period": "1h"}
-	w.fails(400, "nobody", rootID, "POST", "db/static-roles/r", role)
+	w.wantError(400, "nobody", rootID, "POST", "db/static-roles/r", role)
 	if code, _, _ := w.call(rootID, "GET", "db/static-roles/r", nil); code != 404 {
 		t.Errorf("a role that was refused is there: %d", code)
 	}
 	role["username"] = "app"
 	w.do(rootID, "POST", "db/static-roles/r", role)
-	w.fails(400, "already", rootID, "POST", "db/static-roles/again", role)
+	w.wantError(400, "already", rootID, "POST", "db/static-roles/again", role)
 	role["username"] = "manager"
-	w.fails(400, "is the account of connection", rootID, "POST", "db/static-roles/own", role)
+	w.wantError(400, "is the account of connection", rootID, "POST", "db/static-roles/own", role)
 }
 
-// TestPasswordsAfterRestore: a snapshot brings back a password that was changed since. Grove
-// changes it again at once.
+// A restore brings back an outdated password, which Grove rotates immediately.
 func TestPasswordsAfterRestore(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
@@ -80,8 +79,8 @@ func TestPasswordsAfterRestore(t *testing.T) {
 	if _, err := n.RestoreSnapshot(t.Context(), &saved, false); err != nil {
 		t.Fatal(err)
 	}
-	harness.Await(t, "the password that is handed out holds", func() bool {
-		name, password := user(w.do(rootID, "GET", "db/static-creds/app", nil))
-		return logsIn(t, p, name, password)
+	harness.Await(t, "the returned password works", func() bool {
+		name, password := credentials(w.do(rootID, "GET", "db/static-creds/app", nil))
+		return canLogIn(t, p, name, password)
 	})
 }

@@ -26,7 +26,7 @@ func values(host string, port int) engine.Values {
 	return engine.Values{"connection_url": fmt.Sprintf("{{username}}:{{password}}@tcp(%s:%d)/", host, port)}
 }
 
-// session is that of one user.
+// session implements databasetest.Session.
 type session struct{ *sql.Conn }
 
 func (s session) do(text string, args ...any) error {
@@ -58,10 +58,10 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestPassing: what the server says of the moment must not be taken for a refusal.
-func TestPassing(t *testing.T) {
+// Transient server errors must not be reported as permanent refusals.
+func TestTransientErrors(t *testing.T) {
 	for _, n := range []uint16{1040, 1226, 1129, 3032} {
-		if e := new(fsm.Error); !errors.As(failure(t.Context(), &driver.MySQLError{Number: n}), &e) || e.Code != fsm.Unavailable {
+		if e := new(fsm.Error); !errors.As(connectionError(t.Context(), &driver.MySQLError{Number: n}), &e) || e.Code != fsm.Unavailable {
 			t.Errorf("error %d is %v, want Unavailable", n, e)
 		}
 	}
@@ -82,20 +82,21 @@ func TestMariaDB(t *testing.T) {
 	db := k.Open(t, at.Host, at.Port, at.Password)
 	t.Run("statements", func(t *testing.T) { testStatements(t, at, db) })
 	t.Run("hosts", func(t *testing.T) { testHosts(t, at, db, root) })
-	t.Run("few rights", func(t *testing.T) { testFewRights(t, k, root) })
+	t.Run("few rights", func(t *testing.T) { testMinimalPrivileges(t, k, root) })
 	t.Run("TLS", func(t *testing.T) { testTLS(t, at) })
 	t.Run("locked", func(t *testing.T) { testLocked(t, at, k.Open(t, at.Host, at.Port, at.Password), root) })
 	k.Test(t)
 }
 
-// testStatements: wrong ones are refused, with their number, and without the password.
+// testStatements checks that the error for an invalid statement has its number but no password.
 func testStatements(t *testing.T, at *testservices.Database, db database.Database) {
 	ctx, u := t.Context(), databasetest.User("eve")
 	for text, statements := range map[string][]string{
 		"creation_statements are missing": {" ; "},
 		"statement 2: error 1064":         {create[:strings.Index(create, "GRANT")], "GRANT SELEKT"},
 		"statement 1: error 1064":         {"CREATE USER '{{name}}' IDENTIFIED BI '{{password}}'"},
-		"statement 1: error 1524":         {"CREATE USER '{{name}}' IDENTIFIED VIA `{{password}}` USING 'x'"}, // no such plugin, which it quotes
+		// The server quotes the unknown plugin name, which is the password.
+		"statement 1: error 1524": {"CREATE USER '{{name}}' IDENTIFIED VIA `{{password}}` USING 'x'"},
 	} {
 		databasetest.Refused(t, db.Create(ctx, u, statements), fsm.Invalid, text, u.Password, u.Password[:5])
 		must(t, db.Drop(ctx, u.Name, nil))
@@ -115,7 +116,7 @@ func testStatements(t *testing.T, at *testservices.Database, db database.Databas
 	databasetest.Refused(t, db.Drop(ctx, u.Name, []string{"DROP USR '{{name}}'"}), fsm.Invalid, "statement 1: error 1064")
 }
 
-// testHosts: a user may be of another host than any.
+// testHosts checks users whose host is not "%".
 func testHosts(t *testing.T, at *testservices.Database, db database.Database, root session) {
 	ctx, u := t.Context(), databasetest.User("ann")
 	here := []string{strings.ReplaceAll(create, "'%'", "'localhost'")}
@@ -127,7 +128,7 @@ func testHosts(t *testing.T, at *testservices.Database, db database.Database, ro
 	must(t, s.Read())
 	must(t, db.Drop(ctx, u.Name, nil))
 	if _, err := login(t, at, u.Name, "new-pw"); err == nil {
-		t.Error("a user of localhost is there after the end")
+		t.Error("a user of localhost still exists after Drop")
 	}
 	must(t, root.do("CREATE USER 'app'@'%' IDENTIFIED BY 'a'"))
 	must(t, db.SetPassword(ctx, "app", "b", []string{"SET PASSWORD FOR '{{username}}'@'%' = PASSWORD('{{password}}')"}))
@@ -135,9 +136,9 @@ func testHosts(t *testing.T, at *testservices.Database, db database.Database, ro
 	must(t, err)
 }
 
-// testFewRights: an account that may make users, and not read the table of them, or end sessions,
-// is enough.
-func testFewRights(t *testing.T, k *databasetest.Kind, root session) {
+// testMinimalPrivileges uses an account that can create users, but cannot read mysql.user or kill
+// sessions.
+func testMinimalPrivileges(t *testing.T, k *databasetest.Kind, root session) {
 	must(t, root.do("CREATE USER 'low'@'%' IDENTIFIED BY 'low-pw'"))
 	must(t, root.do("GRANT CREATE USER ON *.* TO 'low'@'%' WITH GRANT OPTION"))
 	must(t, root.do("GRANT SELECT ON app.* TO 'low'@'%' WITH GRANT OPTION"))
@@ -154,7 +155,7 @@ func testFewRights(t *testing.T, k *databasetest.Kind, root session) {
 	must(t, db.Drop(ctx, u.Name, nil))
 	must(t, db.Drop(ctx, u.Name, []string{"DROP USER '{{name}}'@'%'"}))
 	if _, err := login(t, k.At, u.Name, "new-pw"); err == nil {
-		t.Error("the user is there after the end")
+		t.Error("the user still exists after Drop")
 	}
 }
 
@@ -182,7 +183,7 @@ func testTLS(t *testing.T, at *testservices.Database) {
 			}
 			defer db.Close()
 			var cipher string
-			err = db.(*server).with(t.Context(), func(ctx context.Context, c *sql.Conn) error {
+			err = db.(*server).withConn(t.Context(), func(ctx context.Context, c *sql.Conn) error {
 				return c.QueryRowContext(ctx, "SHOW STATUS LIKE 'Ssl_cipher'").Scan(new(string), &cipher)
 			})
 			switch {
@@ -195,7 +196,7 @@ func testTLS(t *testing.T, at *testservices.Database) {
 	}
 }
 
-// testLocked: what waits for a lock when its call ends comes to nothing.
+// testLocked checks that a statement has no effect if its call ends while it waits for a lock.
 func testLocked(t *testing.T, at *testservices.Database, db database.Database, root session) {
 	const sessions = "SELECT COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST WHERE USER = ? AND ID > ?"
 	var before, after int64
@@ -206,8 +207,7 @@ func testLocked(t *testing.T, at *testservices.Database, db database.Database, r
 	u := databasetest.User("late")
 	databasetest.Refused(t, db.Create(ctx, u, []string{create}), fsm.Unavailable, "did not answer in time")
 	must(t, db.Close())
-	// The session ends when its statement has come to nothing. The statement itself may not have
-	// begun yet.
+	// Wait for the end of the session, not of the statement, which may not have started yet.
 	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		must(t, root.QueryRowContext(t.Context(), sessions, at.Username, before).Scan(&after))
 		if after == 0 {
@@ -225,10 +225,10 @@ func testLocked(t *testing.T, at *testservices.Database, db database.Database, r
 
 func TestConfiguration(t *testing.T) {
 	for url, want := range map[string]string{
-		"":                                   "connection_url is wrong",
-		"{{username}}:s3cret":                "connection_url is wrong",
-		"{{username}}:s3cret@tcp(h)/?tls=no": "connection_url is wrong",
-		"{{username}}:s3cret@tcp(h)/":        "write {{password}} there",
+		"":                                   "connection_url is invalid",
+		"{{username}}:s3cret":                "connection_url is invalid",
+		"{{username}}:s3cret@tcp(h)/?tls=no": "connection_url is invalid",
+		"{{username}}:s3cret@tcp(h)/":        "replace it with {{password}}",
 		"{{username}}:{{password}}@tcp(h)/":  "",
 	} {
 		_, err := New().Open(&database.Connection{Username: "u", Password: "p", Values: engine.Values{"connection_url": url}})
@@ -249,6 +249,6 @@ func TestConfiguration(t *testing.T) {
 		t.Errorf("user %q, password %q, address %q, database %q", conf.User, conf.Passwd, conf.Addr, conf.DBName)
 	}
 	if conf.AllowAllFiles || conf.MultiStatements {
-		t.Error("the server may ask for files, or a statement may be several")
+		t.Error("allowAllFiles or multiStatements is enabled")
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/tokengrove/grove/engine/database"
 )
 
-// wait is how long a call takes at most.
-const wait = 10 * time.Second
+// callTimeout limits each call to the database.
+const callTimeout = 10 * time.Second
 
 // server implements database.Database.
 type server struct {
 	db      *sql.DB
-	account string // the engine's own
+	account string // the engine's username
 }
 
 // Close implements database.Database.
@@ -26,39 +26,39 @@ func (s *server) Close() error { return s.db.Close() }
 
 // Ping implements database.Database.
 func (s *server) Ping(ctx context.Context) error {
-	return s.with(ctx, func(ctx context.Context, c *sql.Conn) error {
+	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
 		if err := c.PingContext(ctx); err != nil {
-			return failure(ctx, err)
+			return connectionError(ctx, err)
 		}
 		return nil
 	})
 }
 
-// Create implements database.Database. Users of MySQL have no end of their own: until their lease
-// dies they can log in.
+// Create implements database.Database. MySQL users do not expire: they can log in until their lease
+// is revoked.
 func (s *server) Create(ctx context.Context, u database.User, statements []string) error {
 	if len(database.Fill(statements, nil)) == 0 {
-		return engine.Invalid("creation_statements are missing: they make the user, such as CREATE USER '{{name}}'@'%%' IDENTIFIED BY '{{password}}'")
+		return engine.Invalid("creation_statements are missing: use, for example, CREATE USER '{{name}}'@'%%' IDENTIFIED BY '{{password}}'")
 	}
-	return s.with(ctx, func(ctx context.Context, c *sql.Conn) error {
-		return run(ctx, c, statements, map[string]string{
+	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
+		return execStatements(ctx, c, statements, map[string]string{
 			"name": u.Name, "username": u.Name, "password": u.Password, "expiration": u.Expires.UTC().Format("2006-01-02 15:04:05-0700"),
 		}, nil)
 	})
 }
 
-// Renew implements database.Database: there is nothing to move.
+// Renew implements database.Database. It does nothing, because users do not expire.
 func (s *server) Renew(context.Context, string, time.Time, []string) error { return nil }
 
 // SetPassword implements database.Database.
 func (s *server) SetPassword(ctx context.Context, name, password string, statements []string) error {
-	return s.with(ctx, func(ctx context.Context, c *sql.Conn) error {
+	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
 		if len(database.Fill(statements, nil)) == 0 {
-			at := orAny(hosts(ctx, c, name))
-			if name == s.account { // which may have namesakes at other hosts
+			at := hostsOrWildcard(hosts(ctx, c, name))
+			if name == s.account { // leave accounts with the same name at other hosts unchanged
 				at = make([]string, 1)
 				if err := c.QueryRowContext(ctx, "SELECT SUBSTRING_INDEX(CURRENT_USER(), '@', -1)").Scan(&at[0]); err != nil {
-					return failure(ctx, err)
+					return connectionError(ctx, err)
 				}
 			}
 			if len(at) == 0 {
@@ -69,16 +69,16 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 				statements = append(statements, "ALTER USER '{{name}}'@'"+h+"' IDENTIFIED BY '{{password}}'")
 			}
 		}
-		return run(ctx, c, statements, map[string]string{"name": name, "username": name, "password": password}, nil)
+		return execStatements(ctx, c, statements, map[string]string{"name": name, "username": name, "password": password}, nil)
 	})
 }
 
 // Drop implements database.Database.
 func (s *server) Drop(ctx context.Context, name string, statements []string) error {
-	return s.with(ctx, func(ctx context.Context, c *sql.Conn) error {
+	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
 		if len(database.Fill(statements, nil)) == 0 {
 			statements = nil
-			for _, h := range orAny(hosts(ctx, c, name)) {
+			for _, h := range hostsOrWildcard(hosts(ctx, c, name)) {
 				at := "'{{name}}'@'" + h + "'"
 				statements = append(statements, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM "+at, "DROP USER IF EXISTS "+at)
 			}
@@ -87,51 +87,51 @@ func (s *server) Drop(ctx context.Context, name string, statements []string) err
 			at, known := hosts(ctx, c, name)
 			return isMissing(err) && (!known || len(at) == 0)
 		}
-		if err := run(ctx, c, statements, map[string]string{"name": name, "username": name}, gone); err != nil {
+		if err := execStatements(ctx, c, statements, map[string]string{"name": name, "username": name}, gone); err != nil {
 			return err
 		}
 		return endSessions(ctx, c, name)
 	})
 }
 
-// with gives work a connection for a bounded time.
-func (s *server) with(ctx context.Context, work func(context.Context, *sql.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, wait)
+// withConn calls work with a connection and a context limited to callTimeout.
+func (s *server) withConn(ctx context.Context, work func(context.Context, *sql.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := s.db.Conn(ctx)
 	if err != nil {
-		return failure(ctx, err)
+		return connectionError(ctx, err)
 	}
 	defer c.Close()
 	return work(ctx, c)
 }
 
-// run sends statements, in one transaction as far as the server has any for them. An error of which
-// ignore is true does not count.
-func run(ctx context.Context, c *sql.Conn, statements []string, values map[string]string, ignore func(error) bool) error {
-	for _, v := range values { // order: any that is wrong will do
+// execStatements runs statements in one transaction, as far as the server supports that for them.
+// It skips errors for which ignore returns true.
+func execStatements(ctx context.Context, c *sql.Conn, statements []string, values map[string]string, ignore func(error) bool) error {
+	for _, v := range values { // order: every invalid value gives the same error
 		if strings.ContainsAny(v, "'\"`\\\x00\r\n") {
 			return engine.Invalid("a name or password has quotes, a backslash or a line break in it, and cannot be put into a statement")
 		}
 	}
 	tx, err := c.BeginTx(ctx, nil)
 	if err != nil {
-		return failure(ctx, err)
+		return connectionError(ctx, err)
 	}
 	defer tx.Rollback() // does nothing after Commit
 	for i, text := range database.Fill(statements, values) {
 		if _, err := tx.ExecContext(ctx, text); err != nil && (ignore == nil || !ignore(err)) {
-			return refused(ctx, err, i+1, values["password"])
+			return statementError(ctx, err, i+1, values["password"])
 		}
 	}
 	if err := tx.Commit(); err != nil {
-		return failure(ctx, err)
+		return connectionError(ctx, err)
 	}
 	return nil
 }
 
-// hosts returns from where a user may log in: an account is a name and a host. It is not known if
-// the engine's account may not read the table of users.
+// hosts returns the host parts of all accounts with the given username. known is false if the
+// engine's account cannot read mysql.user.
 func hosts(ctx context.Context, c *sql.Conn, name string) (all []string, known bool) {
 	rows, err := c.QueryContext(ctx, "SELECT Host FROM mysql.user WHERE User = ?", name)
 	if err != nil {
@@ -148,22 +148,22 @@ func hosts(ctx context.Context, c *sql.Conn, name string) (all []string, known b
 	return all, rows.Err() == nil
 }
 
-// orAny takes the host that a user has unless a statement says otherwise.
-func orAny(all []string, known bool) []string {
+// hostsOrWildcard returns the hosts if they are known, and otherwise MySQL's default host "%".
+func hostsOrWildcard(all []string, known bool) []string {
 	if !known {
 		return []string{"%"}
 	}
 	return all
 }
 
-// endSessions ends what a user has open, as far as the engine's account may.
+// endSessions kills the user's sessions, as far as the engine's account is allowed to.
 func endSessions(ctx context.Context, c *sql.Conn, name string) error {
 	rows, err := c.QueryContext(ctx, "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = ?", name)
 	if isRefusal(err) {
-		return nil // not even a list: the user is gone all the same
+		return nil // no permission to list sessions; the user is already dropped
 	}
 	if err != nil {
-		return failure(ctx, err)
+		return connectionError(ctx, err)
 	}
 	var ids []int64
 	for rows.Next() {
@@ -174,11 +174,11 @@ func endSessions(ctx context.Context, c *sql.Conn, name string) error {
 		ids = append(ids, id)
 	}
 	if err := errors.Join(rows.Err(), rows.Close()); err != nil {
-		return failure(ctx, err)
+		return connectionError(ctx, err)
 	}
 	for _, id := range ids {
 		if _, err := c.ExecContext(ctx, fmt.Sprintf("KILL %d", id)); err != nil && !isRefusal(err) {
-			return failure(ctx, err)
+			return connectionError(ctx, err)
 		}
 	}
 	return nil

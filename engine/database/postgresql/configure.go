@@ -11,66 +11,66 @@ import (
 	"github.com/tokengrove/grove/engine/database"
 )
 
-// stand-ins for username and password: the URL is read with them, so that what is in their place
-// needs no quoting.
-const username, password = "grove-username", "grove-password"
+// These values replace the placeholders while the URL is parsed, so that the real credentials need
+// no URL escaping.
+const usernameMarker, passwordMarker = "grove-username", "grove-password"
 
-// configure makes the configuration of a pool.
+// configure builds the pool configuration.
 func configure(c *database.Connection) (*pgxpool.Config, error) {
 	url := c.Text("connection_url")
 	if url == "" {
 		return nil, engine.Invalid("connection_url is missing, such as postgresql://{{username}}:{{password}}@localhost:5432/postgres")
 	}
-	conf, err := pgxpool.ParseConfig(strings.NewReplacer("{{username}}", username, "{{password}}", password).Replace(url))
+	conf, err := pgxpool.ParseConfig(strings.NewReplacer("{{username}}", usernameMarker, "{{password}}", passwordMarker).Replace(url))
 	if err != nil {
-		return nil, engine.Invalid("connection_url: %v", err) // without the password
+		return nil, engine.Invalid("connection_url: %v", err) // pgx redacts the password
 	}
-	to := conf.ConnConfig
-	if to.User == username {
-		to.User = c.Username
+	conn := conf.ConnConfig
+	if conn.User == usernameMarker {
+		conn.User = c.Username
 	}
-	if to.Password == password {
-		to.Password = c.Password
+	if conn.Password == passwordMarker {
+		conn.Password = c.Password
 	}
-	if to.ConnectTimeout == 0 || to.ConnectTimeout > connectTimeout {
-		to.ConnectTimeout = connectTimeout
+	if conn.ConnectTimeout == 0 || conn.ConnectTimeout > connectTimeout {
+		conn.ConnectTimeout = connectTimeout
 	}
-	if to.RuntimeParams["application_name"] == "" {
-		to.RuntimeParams["application_name"] = "grove"
+	if conn.RuntimeParams["application_name"] == "" {
+		conn.RuntimeParams["application_name"] = "grove"
 	}
 	switch n := c.Integer("max_open_connections"); {
-	case n < 0 || n > mostConnections:
-		return nil, engine.Invalid("max_open_connections %d is not possible: 1 to %d are allowed, %d are usual", n, mostConnections, usualConnections)
+	case n < 0 || n > maxConnections:
+		return nil, engine.Invalid("max_open_connections %d is out of range: 1 to %d are allowed, and the default is %d", n, maxConnections, defaultConnections)
 	case n == 0:
-		conf.MaxConns = usualConnections
+		conf.MaxConns = defaultConnections
 	default:
 		conf.MaxConns = int32(n)
 	}
 	conf.MinConns, conf.MinIdleConns = 0, 0
-	conf.MaxConnIdleTime, conf.PingTimeout = lingers, connectTimeout
+	conf.MaxConnIdleTime, conf.PingTimeout = maxIdleTime, connectTimeout
 	if life := c.Seconds("max_connection_lifetime"); life > 0 {
 		conf.MaxConnLifetime = life
 	}
-	return conf, secure(conf, c)
+	return conf, configureTLS(conf, c)
 }
 
-// secure adds authorities and a certificate of the client to the TLS that sslmode of the URL wants.
-func secure(conf *pgxpool.Config, c *database.Connection) error {
+// configureTLS adds the CAs and the client certificate to the TLS settings from the URL's sslmode.
+func configureTLS(conf *pgxpool.Config, c *database.Connection) error {
 	ca, cert, key := c.Text("tls_ca"), c.Text("tls_certificate"), c.Text("private_key")
 	if ca == "" && cert == "" && key == "" {
 		return nil
 	}
 	pool := x509.NewCertPool()
 	if ca != "" && !pool.AppendCertsFromPEM([]byte(ca)) {
-		return engine.Invalid("tls_ca has no certificate: certificates in PEM are allowed")
+		return engine.Invalid("tls_ca has no certificate: want PEM format")
 	}
-	var own []tls.Certificate
+	var clientCerts []tls.Certificate
 	if cert != "" || key != "" {
 		pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
 		if err != nil {
 			return engine.Invalid("tls_certificate and private_key: %v", err)
 		}
-		own = []tls.Certificate{pair}
+		clientCerts = []tls.Certificate{pair}
 	}
 	configs := []*tls.Config{conf.ConnConfig.TLSConfig}
 	for _, f := range conf.ConnConfig.Fallbacks {
@@ -85,8 +85,8 @@ func secure(conf *pgxpool.Config, c *database.Connection) error {
 		if ca != "" {
 			t.RootCAs = pool
 		}
-		if own != nil {
-			t.Certificates = own
+		if clientCerts != nil {
+			t.Certificates = clientCerts
 		}
 	}
 	if !found {

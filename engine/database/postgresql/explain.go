@@ -12,26 +12,25 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// quoted is what a server repeats of a statement.
+// quoted matches the parts of a statement that the server quotes in an error.
 var quoted = regexp.MustCompile(`"[^"]*"`)
 
-// noTLS is in the text of an error for which the driver has no name.
+// noTLS identifies an error for which the driver exports no value or type.
 const noTLS = "server refused TLS connection"
 
-// explain says what an operator wants to know: that the server refused, and why; or that it did not
-// answer. secret is a password that the statement held: the server repeats a part of it if that was
-// not quoted.
-func explain(err error, secret string) error {
+// engineError converts a driver error to engine.Invalid or engine.Unreachable. secret is the
+// password in the statement, if any.
+func engineError(err error, secret string) error {
 	if err == nil {
 		return nil
 	}
-	said, refusal := new(fsm.Error), new(pgconn.PgError)
+	converted, refusal := new(fsm.Error), new(pgconn.PgError)
 	switch {
-	case errors.As(err, &said):
+	case errors.As(err, &converted):
 		return err
 	case errors.As(err, &refusal):
 	case strings.Contains(err.Error(), noTLS):
-		return engine.Unreachable("the database does not speak TLS")
+		return engine.Unreachable("the database does not support TLS")
 	default:
 		return engine.Unreachable("the database %s", remote.Reason(err))
 	}
@@ -47,16 +46,15 @@ func explain(err error, secret string) error {
 			return q
 		})
 	}
-	if passing(refusal.Code) {
-		return engine.Unreachable("the database cannot do it now: %s (SQLSTATE %s)", text, refusal.Code)
+	if isTransient(refusal.Code) {
+		return engine.Unreachable("the database is temporarily unavailable: %s (SQLSTATE %s)", text, refusal.Code)
 	}
 	return engine.Invalid("the database refuses: %s (SQLSTATE %s)", text, refusal.Code)
 }
 
-// passing reports whether an error says something about the moment, and not about the request: no
-// connection, no resources, stopping or starting, waits that were cut, and what collided with
-// somebody else.
-func passing(code string) bool {
+// isTransient reports whether a SQLSTATE may succeed on a retry: connection failures, lack of
+// resources, shutdown or startup, timeouts, and conflicts with other transactions.
+func isTransient(code string) bool {
 	switch code[:min(2, len(code))] {
 	case "08", "53", "57", "58", "40":
 		return true

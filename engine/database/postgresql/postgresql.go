@@ -1,14 +1,14 @@
-// Package postgresql makes users of PostgreSQL: roles that can log in until their leases end.
+// Package postgresql is the database.Plugin for PostgreSQL. Its users are roles that can log in
+// until their leases end.
 //
-// Contract: statements of a role run in one transaction, with the placeholders {{name}},
-// {{username}}, {{password}} and {{expiration}}.
+// A role's statements run in one transaction, with the placeholders {{name}}, {{username}},
+// {{password}} and {{expiration}}. An advisory lock serializes all changes to roles; see transact.
+// Every statement and every wait for a lock has a timeout.
 //
-// Invariants: everything that changes roles holds one lock of the database (see change), so that a
-// role is never dropped while its creation is still under way at the server, and grants on the same
-// tables do not fail for each other; every statement and every wait for a lock has a bound.
-//
-// Dropping a role gives what it owns to the engine's account (REASSIGN OWNED). Vault's list of
-// revocations fails for roles that own something.
+// Dropping a role reassigns its objects to the engine's account, whereas Vault's default statements
+// fail for a role that owns objects. REASSIGN OWNED covers only the connection's database. A role
+// with objects in another database loses its login and sessions but cannot be dropped, and the
+// error names that database.
 package postgresql
 
 import (
@@ -22,14 +22,14 @@ import (
 )
 
 // New returns the plugin.
-func New() database.Plugin { return kind{} }
+func New() database.Plugin { return plugin{} }
 
-type kind struct{}
+type plugin struct{}
 
-// Fields implements database.Plugin. max_idle_connections and disable_escaping are kept and shown,
-// without effect: idle connections are closed after a while, and no value needs escaping. Clients
-// compare what they read with what they wrote.
-func (kind) Fields() engine.Fields {
+// Fields implements database.Plugin. max_idle_connections and disable_escaping have no effect: idle
+// connections time out, and no value needs escaping. They are stored because clients expect to read
+// back the values that they wrote.
+func (plugin) Fields() engine.Fields {
 	return engine.Fields{
 		"connection_url": engine.Text, "max_open_connections": engine.Integer, "max_connection_lifetime": engine.Seconds, "password_authentication": engine.Text,
 		"max_idle_connections": engine.Integer, "disable_escaping": engine.Boolean,
@@ -37,32 +37,32 @@ func (kind) Fields() engine.Fields {
 	}
 }
 
-// UsernameLength implements database.Plugin: longer names of roles are cut by the server.
-func (kind) UsernameLength() int { return 63 }
+// UsernameLength implements database.Plugin. The server truncates longer role names.
+func (plugin) UsernameLength() int { return 63 }
 
 const (
-	usualConnections = 4
-	mostConnections  = 64
-	connectTimeout   = 5 * time.Second
-	// lingers is how long a connection stays open that nobody uses.
-	lingers = time.Minute
+	defaultConnections = 4
+	maxConnections     = 64
+	connectTimeout     = 5 * time.Second
+	// maxIdleTime is how long an unused connection stays open.
+	maxIdleTime = time.Minute
 )
 
 // Open implements database.Plugin.
-func (kind) Open(c *database.Connection) (database.Database, error) {
+func (plugin) Open(c *database.Connection) (database.Database, error) {
 	scram := false
-	switch way := c.Text("password_authentication"); way {
+	switch method := c.Text("password_authentication"); method {
 	case "", "password":
 	case "scram-sha-256":
 		scram = true
 	default:
-		return nil, engine.Invalid("password_authentication %q is not possible: password and scram-sha-256 are allowed", way)
+		return nil, engine.Invalid("password_authentication %q is not supported: password and scram-sha-256 are allowed", method)
 	}
 	conf, err := configure(c)
 	if err != nil {
 		return nil, err
 	}
-	// The context is for connections that are opened in advance, of which there are none.
+	// The context applies only to connections opened in advance, and MinConns is 0.
 	pool, err := pgxpool.NewWithConfig(context.Background(), conf)
 	if err != nil {
 		return nil, engine.Invalid("connection_url: %v", err)
@@ -73,11 +73,11 @@ func (kind) Open(c *database.Connection) (database.Database, error) {
 // server implements database.Database.
 type server struct {
 	pool  *pgxpool.Pool
-	scram bool // passwords are hashed here, and the server and its log see no others
+	scram bool // send only password hashes to the server
 }
 
 // Ping implements database.Database.
-func (s *server) Ping(ctx context.Context) error { return explain(s.pool.Ping(ctx), "") }
+func (s *server) Ping(ctx context.Context) error { return engineError(s.pool.Ping(ctx), "") }
 
 // Close implements database.Database.
 func (s *server) Close() error {

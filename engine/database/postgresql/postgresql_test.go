@@ -2,7 +2,6 @@ package postgresql
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -34,15 +33,6 @@ func open(t *testing.T, p *testservices.PostgreSQL, v engine.Values) database.Da
 	return db
 }
 
-// is wants an error of a code with a text.
-func is(t *testing.T, err error, code fsm.Code, text string) {
-	t.Helper()
-	var e *fsm.Error
-	if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message, text) {
-		t.Errorf("got %v, want code %v with %q", err, code, text)
-	}
-}
-
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -50,13 +40,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestUser goes through the life of a user who has grants, a table and a session.
+// TestUser covers the lifecycle of a user with grants, a table and an open session.
 func TestUser(t *testing.T) {
 	t.Parallel()
 	p := testservices.NewPostgreSQL(t)
 	p.Exec("CREATE TABLE things (n int); INSERT INTO things VALUES (7); GRANT CREATE ON SCHEMA public TO PUBLIC")
 	ctx := t.Context()
-	for name, account := range map[string][2]string{"by a superuser": {p.Username, p.Password}, "by who may make roles": {"maker", "maker's"}} {
+	for name, account := range map[string][2]string{"by a superuser": {p.Username, p.Password}, "with CREATEROLE": {"maker", "maker's"}} {
 		t.Run(name, func(t *testing.T) {
 			if account[0] == "maker" {
 				p.Exec(`CREATE ROLE maker LOGIN CREATEROLE PASSWORD 'maker''s'; GRANT SELECT ON things TO maker WITH GRANT OPTION`)
@@ -82,10 +72,10 @@ func TestUser(t *testing.T) {
 			}
 			must(t, db.SetPassword(ctx, "v-a.b_C", "Secret-2", nil))
 			if _, err := p.Login(ctx, "v-a.b_C", "Secret-1"); err == nil {
-				t.Error("the old password holds")
+				t.Error("the old password still works")
 			}
 			must(t, db.Drop(ctx, "v-a.b_C", nil))
-			must(t, db.Drop(ctx, "v-a.b_C", nil)) // as often as it takes
+			must(t, db.Drop(ctx, "v-a.b_C", nil)) // idempotent
 			if p.Roles("v-") != 0 {
 				t.Error("the role is still there")
 			}
@@ -93,14 +83,14 @@ func TestUser(t *testing.T) {
 				t.Error("a session of the dropped role goes on")
 			}
 			if p.Count("SELECT n FROM kept_"+account[0]) != 7 {
-				t.Error("what the role has made is lost")
+				t.Error("the role's table was dropped")
 			}
 		})
 	}
 }
 
-// TestAtOnce: grants on one table do not fail for each other.
-func TestAtOnce(t *testing.T) {
+// Concurrent grants on one table do not conflict.
+func TestConcurrentGrants(t *testing.T) {
 	t.Parallel()
 	p := testservices.NewPostgreSQL(t)
 	p.Exec("CREATE TABLE things (n int)")
@@ -123,32 +113,31 @@ func TestAtOnce(t *testing.T) {
 	}
 }
 
-// TestGivenUp: a role is dropped after its creation has ended at the server, though the client who
-// wanted it has given up.
-func TestGivenUp(t *testing.T) {
+// Drop waits for a creation that is still running on the server after its client timed out.
+func TestDropAfterCreateTimesOut(t *testing.T) {
 	t.Parallel()
 	p := testservices.NewPostgreSQL(t)
 	db := open(t, p, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
 	err := db.Create(ctx, database.User{Name: "v-late", Password: "x", Expires: time.Now()}, []string{create, "SELECT pg_sleep(2)"})
-	is(t, err, fsm.Unavailable, "in time")
+	databasetest.Refused(t, err, fsm.Unavailable, "in time")
 	must(t, db.Drop(t.Context(), "v-late", nil))
-	// whatever was under way has ended
-	p.Exec(fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", lock))
+	// Wait for any transaction that is still running.
+	p.Exec(fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", advisoryLock))
 	if p.Roles("v-") != 0 {
 		t.Error("the role was made after it was dropped")
 	}
 }
 
-func TestOwnStatements(t *testing.T) {
+func TestCustomStatements(t *testing.T) {
 	t.Parallel()
 	p := testservices.NewPostgreSQL(t)
 	db := open(t, p, engine.Values{"password_authentication": "scram-sha-256"})
 	ctx := t.Context()
 	u := database.User{Name: "v-own", Password: "Secret-1", Expires: time.Now().Add(time.Hour)}
 	must(t, db.Create(ctx, u, []string{`DO $$ BEGIN CREATE ROLE "{{name}}" LOGIN; END $$; ALTER ROLE "{{name}}" PASSWORD '{{password}}'`}))
-	c, err := p.Login(ctx, "v-own", "Secret-1") // the hash is right
+	c, err := p.Login(ctx, "v-own", "Secret-1") // proves that the verifier is correct
 	must(t, err)
 	must(t, c.Close(ctx))
 	must(t, db.Drop(ctx, "v-own", []string{`SELECT 1; DROP ROLE "{{name}}"`}))
@@ -157,21 +146,21 @@ func TestOwnStatements(t *testing.T) {
 		t.Error("the role is still there")
 	}
 
-	is(t, db.Create(ctx, u, nil), fsm.Invalid, "no creation_statements")
-	is(t, db.SetPassword(ctx, "nobody", "Secret-1", nil), fsm.Invalid, "no user")
+	databasetest.Refused(t, db.Create(ctx, u, nil), fsm.Invalid, "no creation_statements")
+	databasetest.Refused(t, db.SetPassword(ctx, "nobody", "Secret-1", nil), fsm.Invalid, "no user")
 	plain := open(t, p, nil)
 	err = plain.Create(ctx, u, []string{`CREATE ROLE "{{name}}" PASSWORD {{password}}`})
-	is(t, err, fsm.Invalid, "syntax error")
+	databasetest.Refused(t, err, fsm.Invalid, "syntax error")
 	if strings.Contains(err.Error(), "Secret") {
-		t.Errorf("the error tells of the password: %v", err)
+		t.Errorf("the error contains the password: %v", err)
 	}
-	is(t, plain.Create(ctx, u, []string{`CREATE ROLE "{{name}}"`, `GRANT SELECT ON nothing TO "{{name}}"`}), fsm.Invalid, `relation "nothing" does not exist`)
+	databasetest.Refused(t, plain.Create(ctx, u, []string{`CREATE ROLE "{{name}}"`, `GRANT SELECT ON nothing TO "{{name}}"`}), fsm.Invalid, `relation "nothing" does not exist`)
 	if p.Roles("v-") != 0 {
-		t.Error("half of a creation is left")
+		t.Error("a failed creation left a role behind")
 	}
 }
 
-// session is that of one user.
+// session implements databasetest.Session.
 type session struct{ *pgx.Conn }
 
 func (s session) do(sql string) error {
@@ -182,7 +171,7 @@ func (s session) do(sql string) error {
 func (s session) Read() error  { return s.do("SELECT n FROM things") }
 func (s session) Write() error { return s.do("INSERT INTO things VALUES (1)") }
 
-// TestPlugin: it does what all kinds do.
+// TestPlugin runs the suite common to all plugins.
 func TestPlugin(t *testing.T) {
 	t.Parallel()
 	p := testservices.NewPostgreSQL(t)
@@ -195,7 +184,7 @@ func TestPlugin(t *testing.T) {
 		Login: func(t *testing.T, name, password string) (databasetest.Session, error) {
 			c, err := p.Login(t.Context(), name, password)
 			if err == nil {
-				t.Cleanup(func() { c.Close(context.Background()) }) // the server may have done that
+				t.Cleanup(func() { c.Close(context.Background()) }) // may already be closed
 			}
 			return session{c}, err
 		},
@@ -205,18 +194,18 @@ func TestPlugin(t *testing.T) {
 	}})
 	must(t, err)
 	defer secure.Close()
-	is(t, secure.Ping(t.Context()), fsm.Unavailable, "does not speak TLS")
+	databasetest.Refused(t, secure.Ping(t.Context()), fsm.Unavailable, "does not support TLS")
 	k.Test(t)
 }
 
-// TestRestart: a server that was away is used again.
+// The plugin reconnects after a server restart.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	p := testservices.NewPostgreSQL(t)
 	db := open(t, p, nil)
 	must(t, db.Ping(t.Context()))
 	p.Stop()
-	is(t, db.Ping(t.Context()), fsm.Unavailable, "the database ")
+	databasetest.Refused(t, db.Ping(t.Context()), fsm.Unavailable, "the database ")
 	p.Start()
 	must(t, db.Ping(t.Context()))
 	must(t, db.Create(t.Context(), database.User{Name: "v-after", Password: "x", Expires: time.Now()}, []string{create}))
@@ -232,9 +221,9 @@ func TestConfiguration(t *testing.T) {
 		"tls_ca has no certificate": {"connection_url": "postgresql://a@h/x?sslmode=verify-full", "tls_ca": "nothing"},
 	} {
 		_, err := New().Open(&database.Connection{Values: v})
-		is(t, err, fsm.Invalid, text)
+		databasetest.Refused(t, err, fsm.Invalid, text)
 		if err != nil && strings.Contains(err.Error(), "hidden") {
-			t.Errorf("%v tells of a password", err)
+			t.Errorf("%v contains a password", err)
 		}
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"fmt"
 )
 
-// rounds is PostgreSQL's own number of iterations.
-const rounds = 4096
+// scramIterations is PostgreSQL's default iteration count.
+const scramIterations = 4096
 
-// verifier is what PostgreSQL stores of a password for SCRAM-SHA-256 (RFC 5803). It takes it in a
-// password's place, and the password is then in no statement, and in no log of the server.
-func verifier(password string) (string, error) {
+// scramVerifier returns the SCRAM-SHA-256 verifier of a password (RFC 5803). PostgreSQL accepts it
+// in place of the password, which keeps the password out of statements and server logs.
+func scramVerifier(password string) (string, error) {
 	salt := make([]byte, 16)
 	rand.Read(salt) // never fails
-	salted, err := pbkdf2.Key(sha256.New, password, salt, rounds, sha256.Size)
+	salted, err := pbkdf2.Key(sha256.New, password, salt, scramIterations, sha256.Size)
 	if err != nil {
 		return "", fmt.Errorf("hashing a password: %w", err)
 	}
@@ -28,5 +28,5 @@ func verifier(password string) (string, error) {
 	}
 	stored := sha256.Sum256(sign("Client Key"))
 	enc := base64.StdEncoding.EncodeToString
-	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", rounds, enc(salt), enc(stored[:]), enc(sign("Server Key"))), nil
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", scramIterations, enc(salt), enc(stored[:]), enc(sign("Server Key"))), nil
 }

@@ -12,19 +12,19 @@ import (
 	"github.com/tokengrove/grove/engine/database"
 )
 
-// expiration is the form of {{expiration}}.
-const expiration = "2006-01-02 15:04:05-0700"
+// expirationLayout is the time format of {{expiration}}.
+const expirationLayout = "2006-01-02 15:04:05-0700"
 
 // Create implements database.Users.
 func (s *server) Create(ctx context.Context, u database.User, statements []string) error {
 	if len(statements) == 0 {
 		return engine.Invalid(`the role has no creation_statements, such as CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`)
 	}
-	hidden, err := s.hide(u.Password)
+	encoded, err := s.encodePassword(u.Password)
 	if err != nil {
 		return err
 	}
-	return s.run(ctx, u.Password, fill(statements, u.Name, hidden, u.Expires))
+	return s.exec(ctx, u.Password, fill(statements, u.Name, encoded, u.Expires))
 }
 
 // Renew implements database.Users.
@@ -32,43 +32,43 @@ func (s *server) Renew(ctx context.Context, name string, until time.Time, statem
 	if len(statements) == 0 {
 		statements = []string{`ALTER ROLE "{{name}}" VALID UNTIL '{{expiration}}'`}
 	}
-	return s.run(ctx, "", fill(statements, name, "", until))
+	return s.exec(ctx, "", fill(statements, name, "", until))
 }
 
 // SetPassword implements database.Users.
 func (s *server) SetPassword(ctx context.Context, name, password string, statements []string) error {
-	hidden, err := s.hide(password)
+	encoded, err := s.encodePassword(password)
 	if err != nil {
 		return err
 	}
 	if len(statements) > 0 {
-		return s.run(ctx, password, fill(statements, name, hidden, time.Time{}))
+		return s.exec(ctx, password, fill(statements, name, encoded, time.Time{}))
 	}
-	return s.change(ctx, password, func(run runner) error {
+	return s.transact(ctx, password, func(run runner) error {
 		n, err := run("SELECT FROM pg_roles WHERE rolname = " + literal(name))
 		if err == nil && n == 0 {
 			err = engine.Invalid("the database has no user %q", name)
 		}
 		if err == nil {
-			_, err = run(fill([]string{`ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'`}, name, hidden, time.Time{}))
+			_, err = run(fill([]string{`ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'`}, name, encoded, time.Time{}))
 		}
 		return err
 	})
 }
 
-// hide returns what the server is told of a password.
-func (s *server) hide(password string) (string, error) {
+// encodePassword returns the value for {{password}}: the password or its SCRAM verifier.
+func (s *server) encodePassword(password string) (string, error) {
 	if !s.scram {
 		return password, nil
 	}
-	return verifier(password)
+	return scramVerifier(password)
 }
 
-// Drop implements database.Users. A role may hold grants, tables and sessions: first it can log in
-// no more, then its sessions end, what it owns becomes the account's, its grants go, and it.
+// Drop implements database.Users. By default it disables the role's login, terminates its sessions,
+// reassigns its objects to the engine's account, revokes its grants and drops it.
 func (s *server) Drop(ctx context.Context, name string, statements []string) error {
 	if len(statements) > 0 {
-		return s.change(ctx, "", func(run runner) error {
+		return s.transact(ctx, "", func(run runner) error {
 			n, err := run("SELECT FROM pg_roles WHERE rolname = " + literal(name))
 			if err == nil && n > 0 {
 				_, err = run(fill(statements, name, "", time.Time{}))
@@ -78,87 +78,86 @@ func (s *server) Drop(ctx context.Context, name string, statements []string) err
 	}
 	c, err := s.pool.Acquire(ctx)
 	if err != nil {
-		return explain(err, "")
+		return engineError(err, "")
 	}
 	defer c.Release() // closes the connection if a transaction is open
-	// All in one message: a thousand roles that die at once take turns, and so wait for each
-	// other's ways to the server. That the server goes on with it when the client has given up does
-	// no harm.
-	_, err = c.Conn().PgConn().Exec(ctx, dropping(name)).ReadAll()
-	return explain(err, "")
+	// Send everything in one message. Drops are serialized by the lock, so in a mass revocation
+	// each extra round trip would delay all others. It is harmless if the server continues after
+	// the client has given up.
+	_, err = c.Conn().PgConn().Exec(ctx, dropSQL(name)).ReadAll()
+	return engineError(err, "")
 }
 
-// dropping is two transactions: a session whose login is under way when the others are ended would
-// stay, so that nobody can log in is committed first.
-func dropping(name string) string {
-	who, start := pgx.Identifier{name}.Sanitize(), fmt.Sprintf(begin, lock)
-	return start + ";" + ifThere(name, `ALTER ROLE `+who+` NOLOGIN;
+// dropSQL returns the default revocation as two transactions. NOLOGIN is committed first; otherwise
+// a session that starts while the others are being terminated would survive.
+func dropSQL(name string) string {
+	role, start := pgx.Identifier{name}.Sanitize(), fmt.Sprintf(beginSQL, advisoryLock)
+	return start + ";" + ifRoleExists(name, `ALTER ROLE `+role+` NOLOGIN;
 		IF NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN -- only members may do what follows
-			GRANT `+who+` TO CURRENT_USER;
-		END IF;`) + "; COMMIT;" + start + ";" + ifThere(name, `PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = `+literal(name)+` AND pid <> pg_backend_pid();
-		REASSIGN OWNED BY `+who+` TO CURRENT_USER;
-		DROP OWNED BY `+who+`;
-		DROP ROLE `+who+`;`) + "; COMMIT"
+			GRANT `+role+` TO CURRENT_USER;
+		END IF;`) + "; COMMIT;" + start + ";" + ifRoleExists(name, `PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = `+literal(name)+` AND pid <> pg_backend_pid();
+		REASSIGN OWNED BY `+role+` TO CURRENT_USER;
+		DROP OWNED BY `+role+`;
+		DROP ROLE `+role+`;`) + "; COMMIT"
 }
 
-// ifThere runs statements of PL/pgSQL if there is a role of that name.
-func ifThere(name, statements string) string {
+// ifRoleExists wraps PL/pgSQL statements so that they run only if the role exists.
+func ifRoleExists(name, statements string) string {
 	return "DO " + literal("BEGIN IF EXISTS (SELECT FROM pg_roles WHERE rolname = "+literal(name)+") THEN "+statements+" END IF; END")
 }
 
-// literal quotes a text, whatever standard_conforming_strings says.
+// literal quotes s as a string literal, independent of standard_conforming_strings.
 func literal(s string) string {
 	return ` E'` + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(s) + `'`
 }
 
-// fill fills in the placeholders. Each statement of a role may be several, and a block of PL/pgSQL,
-// so they are not taken apart.
+// fill replaces the placeholders and joins the statements. Unlike database.Fill, it does not split
+// at semicolons, which would break PL/pgSQL blocks.
 func fill(statements []string, name, password string, until time.Time) string {
-	r := strings.NewReplacer("{{name}}", name, "{{username}}", name, "{{password}}", password, "{{expiration}}", until.Format(expiration))
+	r := strings.NewReplacer("{{name}}", name, "{{username}}", name, "{{password}}", password, "{{expiration}}", until.Format(expirationLayout))
 	return r.Replace(strings.Join(statements, ";\n"))
 }
 
 const (
-	// lock is the number of the advisory lock that all changes of roles hold ("grove").
-	lock = 0x67726f7665
-	// begin starts a change. A statement that outlives its client ends soon, too.
-	begin = `BEGIN; SET LOCAL statement_timeout = 15000; SET LOCAL lock_timeout = 10000; SELECT pg_advisory_xact_lock(%d)`
+	// advisoryLock is the key of the lock that serializes changes to roles ("grove" in ASCII).
+	advisoryLock = 0x67726f7665
+	// beginSQL starts a transaction and takes the lock. Its timeouts also end a statement whose
+	// client has disconnected.
+	beginSQL = `BEGIN; SET LOCAL statement_timeout = 15000; SET LOCAL lock_timeout = 10000; SELECT pg_advisory_xact_lock(%d)`
 )
 
-// runner runs statements in the transaction of a change, and returns how many rows the first
-// answers.
+// runner runs statements in a transaction and returns the row count of the first one.
 type runner func(sql string) (rows int, err error)
 
-// change runs f in a transaction that no other change of roles overlaps in this database. Without
-// that, a role could be dropped, which finds nothing, while the server still creates it for a
-// client that has given up; and of two grants on one table one fails ("tuple concurrently
-// updated"). secret is what no error may tell.
-func (s *server) change(ctx context.Context, secret string, f func(run runner) error) error {
+// transact runs f in a transaction that holds advisoryLock. Without the lock, a drop could find no
+// role while the server is still creating it for a client that has given up. Concurrent grants on
+// one table would also fail with "tuple concurrently updated". secret is redacted from errors.
+func (s *server) transact(ctx context.Context, secret string, f func(run runner) error) error {
 	c, err := s.pool.Acquire(ctx)
 	if err != nil {
-		return explain(err, secret)
+		return engineError(err, secret)
 	}
 	defer c.Release() // closes the connection if a transaction is open
 	run := func(sql string) (int, error) {
-		// By the simple protocol, which takes several statements at once.
+		// The simple query protocol accepts several statements at once.
 		rs, err := c.Conn().PgConn().Exec(ctx, sql).ReadAll()
 		if err != nil || len(rs) == 0 {
 			return 0, err
 		}
 		return len(rs[0].Rows), nil
 	}
-	if _, err = run(fmt.Sprintf(begin, lock)); err == nil {
+	if _, err = run(fmt.Sprintf(beginSQL, advisoryLock)); err == nil {
 		err = f(run)
 	}
 	if err == nil {
 		_, err = run("COMMIT")
 	}
-	return explain(err, secret)
+	return engineError(err, secret)
 }
 
-// run is change with nothing but statements.
-func (s *server) run(ctx context.Context, secret, sql string) error {
-	return s.change(ctx, secret, func(run runner) error {
+// exec runs sql with transact.
+func (s *server) exec(ctx context.Context, secret, sql string) error {
+	return s.transact(ctx, secret, func(run runner) error {
 		_, err := run(sql)
 		return err
 	})

@@ -1,11 +1,11 @@
-// Package redis makes users of Redis (6 and later) and Valkey for the database engine.
+// Package redis is the database.Plugin for Redis 6 and later, and for Valkey.
 //
-// Contract: that of database.Plugin. Statements that create are JSON arrays of ACL rules; others
-// have no meaning here. Dropping a user ends its connections. The server keeps users in memory:
-// after a restart those that it has made since its ACLs were saved are gone.
+// Creation statements are JSON arrays of ACL rules; other statements are ignored. Dropping a user
+// closes its connections. The server keeps users in memory, so a restart loses those created since
+// its ACLs were last saved.
 //
-// Each call has a connection of its own: calls are rare, and so neither a restart of the server nor
-// a new password leaves a dead one behind.
+// Calls are rare, so each one opens its own connection. This avoids stale connections after a
+// server restart or a password change.
 package redis
 
 import (
@@ -28,42 +28,42 @@ import (
 )
 
 const (
-	wait      = 10 * time.Second // of one call
-	atOnce    = 4                // connections
-	usualPort = 6379
-	usualRule = `["~*", "+@read"]`
+	callTimeout    = 10 * time.Second
+	maxConnections = 4
+	defaultPort    = 6379
+	defaultRules   = `["~*", "+@read"]`
 )
 
-type kind struct{}
+type plugin struct{}
 
 // New returns the plugin.
-func New() database.Plugin { return kind{} }
+func New() database.Plugin { return plugin{} }
 
 // Fields implements database.Plugin.
-func (kind) Fields() engine.Fields {
+func (plugin) Fields() engine.Fields {
 	return engine.Fields{"host": engine.Text, "port": engine.Integer, "tls": engine.Boolean, "insecure_tls": engine.Boolean, "ca_cert": engine.Text}
 }
 
-// UsernameLength implements database.Plugin. The server has no bound.
-func (kind) UsernameLength() int { return 128 }
+// UsernameLength implements database.Plugin. The server itself has no limit.
+func (plugin) UsernameLength() int { return 128 }
 
 // Open implements database.Plugin.
-func (kind) Open(c *database.Connection) (database.Database, error) {
+func (plugin) Open(c *database.Connection) (database.Database, error) {
 	host, port := c.Text("host"), c.Integer("port")
 	if port == 0 {
-		port = usualPort
+		port = defaultPort
 	}
 	switch {
 	case host == "" || strings.ContainsAny(host, "/@"):
-		return nil, engine.Invalid("host is %q: a name or an address is wanted; the port is another field", host)
+		return nil, engine.Invalid("host is %q: want a host name or IP address; set the port in the port field", host)
 	case port < 1 || port > 65535:
 		return nil, engine.Invalid("port is %d: 1 to 65535 are allowed", port)
 	case c.Username == "" || c.Password == "":
-		return nil, engine.Invalid("username and password are wanted: those of a user who may call ACL")
+		return nil, engine.Invalid("username and password are required, for a user that may run ACL commands")
 	}
 	s := &server{
-		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), turns: make(chan struct{}, atOnce),
-		options: []client.DialOption{client.DialUsername(c.Username), client.DialPassword(c.Password), client.DialWriteTimeout(wait)},
+		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), slots: make(chan struct{}, maxConnections),
+		options: []client.DialOption{client.DialUsername(c.Username), client.DialPassword(c.Password), client.DialWriteTimeout(callTimeout)},
 	}
 	if !c.Boolean("tls") {
 		return s, nil
@@ -72,7 +72,7 @@ func (kind) Open(c *database.Connection) (database.Database, error) {
 	if ca := c.Text("ca_cert"); ca != "" {
 		conf.RootCAs = x509.NewCertPool()
 		if !conf.RootCAs.AppendCertsFromPEM([]byte(ca)) {
-			return nil, engine.Invalid("ca_cert has no certificate: certificates in PEM are allowed")
+			return nil, engine.Invalid("ca_cert has no certificate: want PEM format")
 		}
 	}
 	s.options = append(s.options, client.DialContextFunc((&tls.Dialer{Config: conf}).DialContext))
@@ -83,37 +83,39 @@ func (kind) Open(c *database.Connection) (database.Database, error) {
 type server struct {
 	addr    string
 	options []client.DialOption
-	turns   chan struct{}
+	slots   chan struct{}
 }
 
 // Close implements database.Database.
 func (s *server) Close() error { return nil }
 
 // Ping implements database.Database.
-func (s *server) Ping(ctx context.Context) error { return s.with(ctx, func(acl) error { return nil }) }
+func (s *server) Ping(ctx context.Context) error {
+	return s.withConn(ctx, func(acl) error { return nil })
+}
 
-// Create implements database.Database. Users of Redis have no end of their own: until their lease
-// dies they can log in.
+// Create implements database.Database. Redis users do not expire: they can log in until their lease
+// is revoked.
 func (s *server) Create(ctx context.Context, u database.User, statements []string) error {
-	rules, err := parse(statements)
+	rules, err := parseRules(statements)
 	if err != nil {
 		return err
 	}
-	return s.with(ctx, func(acl acl) error {
+	return s.withConn(ctx, func(acl acl) error {
 		_, err := acl(append([]any{"SETUSER", u.Name, "on", ">" + u.Password}, rules...)...)
 		return err
 	})
 }
 
-// parse returns the rules of a role.
-func parse(statements []string) (rules []any, err error) {
+// parseRules returns the ACL rules in a role's creation statements.
+func parseRules(statements []string) (rules []any, err error) {
 	if strings.TrimSpace(strings.Join(statements, "")) == "" {
-		statements = []string{usualRule}
+		statements = []string{defaultRules}
 	}
 	for _, s := range statements {
 		var some []string
 		if err := json.Unmarshal([]byte(s), &some); err != nil {
-			return nil, engine.Invalid("creation_statements: want a JSON array of ACL rules in a string, such as %s", usualRule)
+			return nil, engine.Invalid("creation_statements: want a JSON array of ACL rules in a string, such as %s", defaultRules)
 		}
 		for _, r := range some {
 			rules = append(rules, r)
@@ -122,12 +124,12 @@ func parse(statements []string) (rules []any, err error) {
 	return rules, nil
 }
 
-// Renew implements database.Database: there is nothing to move.
+// Renew implements database.Database. It does nothing, because users do not expire.
 func (s *server) Renew(context.Context, string, time.Time, []string) error { return nil }
 
 // Drop implements database.Database.
 func (s *server) Drop(ctx context.Context, name string, _ []string) error {
-	return s.with(ctx, func(acl acl) error {
+	return s.withConn(ctx, func(acl acl) error {
 		_, err := acl("DELUSER", name)
 		return err
 	})
@@ -135,8 +137,8 @@ func (s *server) Drop(ctx context.Context, name string, _ []string) error {
 
 // SetPassword implements database.Database.
 func (s *server) SetPassword(ctx context.Context, name, password string, _ []string) error {
-	return s.with(ctx, func(acl acl) error {
-		found, err := acl("GETUSER", name) // SETUSER would make one
+	return s.withConn(ctx, func(acl acl) error {
+		found, err := acl("GETUSER", name) // SETUSER would create a missing user
 		if err == nil && found == nil {
 			err = engine.Invalid("the database has no user %q", name)
 		}
@@ -147,47 +149,47 @@ func (s *server) SetPassword(ctx context.Context, name, password string, _ []str
 	})
 }
 
-// acl sends a command of the family ACL.
+// acl sends an ACL subcommand.
 type acl func(args ...any) (any, error)
 
-// with gives work a connection for a bounded time.
-func (s *server) with(ctx context.Context, work func(acl) error) error {
-	ctx, cancel := context.WithTimeout(ctx, wait)
+// withConn calls work with a new connection. The whole call is limited to callTimeout.
+func (s *server) withConn(ctx context.Context, work func(acl) error) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	select {
-	case s.turns <- struct{}{}:
-		defer func() { <-s.turns }()
+	case s.slots <- struct{}{}:
+		defer func() { <-s.slots }()
 	case <-ctx.Done():
 		return engine.Unreachable("the database did not answer in time")
 	}
 	c, err := client.DialContext(ctx, "tcp", s.addr, s.options...)
 	if err != nil {
-		return told(ctx, err)
+		return engineError(ctx, err)
 	}
 	defer c.Close()
 	return work(func(args ...any) (any, error) {
 		answer, err := client.DoContext(c, ctx, "ACL", args...)
 		if err != nil {
-			return nil, told(ctx, err)
+			return nil, engineError(ctx, err)
 		}
 		return answer, nil
 	})
 }
 
-// told is what is said of an error.
-func told(ctx context.Context, err error) error {
+// engineError converts a driver error to engine.Invalid or engine.Unreachable.
+func engineError(ctx context.Context, err error) error {
 	var answer client.Error
 	switch {
 	case ctx.Err() != nil:
 		return engine.Unreachable("the database did not answer in time")
 	case !errors.As(err, &answer):
 		return engine.Unreachable("the database %s", remote.Reason(err))
-	case passing.MatchString(string(answer)):
-		return engine.Unreachable("the database cannot do it now: %s", string(answer))
+	case transientError.MatchString(string(answer)):
+		return engine.Unreachable("the database is temporarily unavailable: %s", string(answer))
 	}
-	// it quotes a rule that is wrong, which a password never is
+	// The server quotes only invalid rules, and the password rule is always valid.
 	return engine.Invalid("the database refuses: %s", string(answer))
 }
 
-// passing matches what the server says of its state, not of who asks for what.
-var passing = regexp.MustCompile(`^(LOADING|BUSY|MASTERDOWN|READONLY|OOM|TRYAGAIN|CLUSTERDOWN|NOREPLICAS|MISCONF|ERR max number of clients)`)
+// transientError matches errors caused by the server's state rather than by the request.
+var transientError = regexp.MustCompile(`^(LOADING|BUSY|MASTERDOWN|READONLY|OOM|TRYAGAIN|CLUSTERDOWN|NOREPLICAS|MISCONF|ERR max number of clients)`)

@@ -16,7 +16,7 @@ func values(host string, port int) engine.Values {
 	return engine.Values{"host": host, "port": int64(port)}
 }
 
-// session is that of one user.
+// session implements databasetest.Session.
 type session struct{ client.Conn }
 
 func (s session) do(cmd string, args ...any) error {
@@ -50,7 +50,8 @@ func TestRedis(t *testing.T) {
 	k.Test(t)
 }
 
-// testRules: a user may do what the role says, and wrong rules make nobody.
+// testRules checks that a user gets exactly the role's rules, and that invalid rules create no
+// user.
 func testRules(t *testing.T, at *testservices.Database, db database.Database) {
 	ctx, u := t.Context(), databasetest.User("eve")
 	for _, c := range []struct {
