@@ -1,6 +1,9 @@
 package engine
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // Kind is the type of a request field. Conversions are as lenient as Vault's.
 type Kind uint8
@@ -26,9 +29,7 @@ type Fields map[string]Kind
 func (f Fields) With(others ...Fields) Fields {
 	all := Fields{}
 	for _, fs := range append(others, f) {
-		for name, k := range fs { // order: a map of them
-			all[name] = k
-		}
+		maps.Copy(all, fs)
 	}
 	return all
 }

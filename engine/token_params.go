@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -104,13 +105,11 @@ func (p *TokenParams) Show(data map[string]any) {
 	if meta == nil {
 		meta = map[string]string{}
 	}
-	for name, v := range map[string]any{ // order: a map of them
+	maps.Copy(data, map[string]any{
 		"token_policies": orEmpty(p.Policies), "token_ttl": Whole(p.TTL), "token_max_ttl": Whole(p.MaxTTL), "token_explicit_max_ttl": Whole(p.ExplicitMax),
 		"token_period": Whole(p.Period), "token_num_uses": p.NumUses, "token_bound_cidrs": orEmpty(p.BoundCIDRs), "token_no_default_policy": p.NoDefault,
 		"token_type": kind, "alias_metadata": meta,
-	} {
-		data[name] = v
-	}
+	})
 }
 
 // RenewalTTLs returns the TTLs that apply to a renewal.
@@ -156,11 +155,11 @@ func (f Fields) Only(names ...string) Fields {
 // Update applies the deprecated fields in v to both o and p. Call it after p.Update. Some of
 // Vault's methods then check the TTLs again with their own message; see TokenParams.CheckTTLs.
 func (o *DeprecatedParams) Update(v Values, p *TokenParams) error {
-	if lists := useDeprecated(v, "policies", &o.Policies, &p.Policies); lists {
+	if useDeprecated(v, "policies", &o.Policies, &p.Policies) {
 		o.Policies = ParsePolicies(v.Strings("policies"))
 		p.Policies = o.Policies
 	}
-	if lists := useDeprecated(v, "bound_cidrs", &o.BoundCIDRs, &p.BoundCIDRs); lists {
+	if useDeprecated(v, "bound_cidrs", &o.BoundCIDRs, &p.BoundCIDRs) {
 		cidrs, err := ParseCIDRs(v.Strings("bound_cidrs"))
 		if err != nil {
 			return Invalid("%v", err)

@@ -86,7 +86,7 @@ func (b *Broker) Sync(read func() *table.Table) {
 	b.current.Store(next)
 	for _, d := range old.devices {
 		if !kept[d] {
-			d.close()
+			d.writer.close()
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (b *Broker) Failures() map[string]uint64 {
 // Reopen reopens all files and connections, as needed after log rotation.
 func (b *Broker) Reopen() {
 	for _, d := range b.current.Load().devices {
-		d.reopen()
+		d.writer.reopen()
 	}
 }
 
@@ -138,7 +138,7 @@ func (b *Broker) Probe(d table.Device, request string) error {
 	if err != nil {
 		return err
 	}
-	defer probe.close()
+	defer probe.writer.close()
 	r := &Record{Entry: Entry{Type: "request", Auth: Nobody(), Request: &Request{
 		ID: request, Operation: "update", Path: "sys/audit/test", Namespace: &Namespace{ID: "root"},
 	}}}
@@ -191,12 +191,12 @@ func (b *Broker) write(s *deviceSet, r *Record) error {
 			submitted[i] = true
 			continue
 		}
-		submitted[i] = d.submit(ls[i])
+		submitted[i] = d.writer.submit(ls[i])
 	}
 	var all error
 	done := false
 	for i, d := range s.devices {
-		if err := d.await(ls[i], submitted[i], begin); err != nil {
+		if err := d.writer.await(ls[i], submitted[i], begin); err != nil {
 			d.failures.Add(1)
 			all = errors.Join(all, &deviceError{d.Path, err})
 		} else {
@@ -226,26 +226,4 @@ func (b *Broker) WriteAll(rs []*Record) error {
 		return nil
 	}
 	return fmt.Errorf("no audit backend succeeded in logging %d records: %w", len(rs), all)
-}
-
-// writeAll submits one batch at a time, so that records of requests can be written in between.
-func (d *device) writeAll(rs []*Record, now string, hs []table.Header) error {
-	var batch []byte
-	for i, r := range rs {
-		stamped := *r
-		stamped.Time = now
-		l, err := d.encodeRecord(&stamped, hs)
-		if err != nil {
-			return err
-		}
-		if batch = append(batch, l.b...); len(batch) < batchBytes && i < len(rs)-1 && !d.sink.oneLinePerWrite() {
-			continue
-		}
-		l.b = batch
-		if err := d.await(l, d.submit(l), time.Now()); err != nil {
-			return err
-		}
-		batch = nil
-	}
-	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/engine/enginetest"
 	table "github.com/tokengrove/grove/fsm/audit"
 )
 
@@ -283,7 +284,7 @@ func TestBlockedSocket(t *testing.T) {
 		}
 		if d := broker.current.Load().devices[1]; d.Path != "stuck/" {
 			t.Fatal("the second device is not stuck/")
-		} else if len(d.lines) > 0 || d.busySince.Load() != 0 {
+		} else if len(d.writer.lines) > 0 || d.writer.busySince.Load() != 0 {
 			break // Write has stopped waiting for this device
 		}
 		if wrote > 64 && time.Now().After(end) {
@@ -345,11 +346,11 @@ func TestStuck(t *testing.T) {
 		t.Fatalf("got %v, want errTimeout", err)
 	}
 	d := broker.current.Load().devices[0]
-	eventually(t, "it is known to be stuck", func() bool { return g.asked.Load() && d.stuck() })
+	eventually(t, "it is known to be stuck", func() bool { return g.asked.Load() && d.writer.stuck() })
 	if err := broker.Write(sample("request")); !errors.Is(err, errStuck) {
 		t.Errorf("got %v, want a refusal at once", err)
 	}
-	if n := len(d.lines); n > 1 {
+	if n := len(d.writer.lines); n > 1 {
 		t.Errorf("%d records wait for a stuck device", n)
 	}
 	close(g.open)
@@ -371,7 +372,7 @@ func TestQueueIsBounded(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := len(broker.current.Load().devices[0].lines); n > queueLines || failed.Load() != 2*queueLines {
+	if n := len(broker.current.Load().devices[0].writer.lines); n > queueLines || failed.Load() != 2*queueLines {
 		t.Errorf("%d lines wait, %d of %d failed", n, failed.Load(), 2*queueLines)
 	}
 }
@@ -390,7 +391,7 @@ func TestProbe(t *testing.T) {
 		"a folder":          fileAt("f/", dir),
 		"below a file":      fileAt("f/", filepath.Join(file, "x")),
 		"a full disk":       fileAt("f/", "/dev/full"),
-		"no listener":       socketAt("s/", "tcp", "127.0.0.1:1"),
+		"no listener":       socketAt("s/", "tcp", enginetest.ClosedPort(t)),
 		"an unknown option": fileAt("f/", "discard", "a", "b"),
 	} {
 		if err := broker.Probe(d, "id"); err == nil {
@@ -399,7 +400,7 @@ func TestProbe(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := broker.Probe(socketAt("s/", "tcp", "127.0.0.1:1", "skip_test", "true"), "id"); err != nil {
+	if err := broker.Probe(socketAt("s/", "tcp", enginetest.ClosedPort(t), "skip_test", "true"), "id"); err != nil {
 		t.Errorf("no listener, with skip_test: %v", err)
 	}
 	pipe := filepath.Join(dir, "pipe")

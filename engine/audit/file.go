@@ -11,16 +11,6 @@ import (
 	"syscall"
 )
 
-// sink is the output of a device. Only the writer's goroutine opens, writes and closes it.
-type sink interface {
-	open() error
-	// write writes complete lines and returns the number of bytes written.
-	write(b []byte) (int, error)
-	close()
-	// oneLinePerWrite reports whether the sink is message-based, so lines cannot be batched.
-	oneLinePerWrite() bool
-}
-
 // file reads the options of a file device.
 func (p *optionParser) file(c *Config) sink {
 	path := strings.TrimSpace(p.text("file_path", p.text("path", "")))

@@ -3,6 +3,7 @@ package audit
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 
 	table "github.com/tokengrove/grove/fsm/audit"
 )
@@ -93,9 +94,7 @@ func (f *format) response(r *Record) *Response {
 // elideList returns a copy of a list response with the entries replaced by their count.
 func elideList(data map[string]any) map[string]any {
 	out := make(map[string]any, len(data))
-	for k, v := range data { // order: into a map again
-		out[k] = v
-	}
+	maps.Copy(out, data)
 	switch keys := data["keys"].(type) {
 	case []string:
 		out["keys"] = len(keys)

@@ -34,19 +34,6 @@ type config struct {
 	Generation int `json:"place,omitempty"`
 }
 
-// account is the secret part of a config: the address and credentials of the database.
-type account struct {
-	Username string `json:"username,omitempty"`
-	Password string `json:"password,omitempty"`
-	// Next is the new password of an unfinished root rotation. While it is set, either Next or
-	// Password may be the valid one.
-	Next   string                     `json:"next,omitempty"`
-	Values map[string]json.RawMessage `json:"values,omitempty"` // plugin-specific fields
-	// Sent holds the non-string Values in the form that the client sent. Reads return that form,
-	// because clients compare it with their own configuration.
-	Sent map[string]json.RawMessage `json:"sent,omitempty"`
-}
-
 var configFields = engine.Fields{
 	"plugin_name": engine.Text, "username": engine.Text, "password": engine.Text, "allowed_roles": engine.Strings, "root_rotation_statements": engine.Array,
 	"verify_connection": engine.Boolean, "password_policy": engine.Text, "username_template": engine.Text,
@@ -202,6 +189,34 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 		}
 	}
 	stored, before := *c, a.databaseID(c)
+	warnings, err := d.updateConfig(rq, c, a)
+	if err != nil {
+		return nil, err
+	}
+	verify := func() error { return a.verify(ctx, d.plugins[c.Plugin], !c.Unverified) }
+	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
+	// operator from correcting its address.
+	if err := d.waitLimits.use(rq.Mount.UUID+"/"+name+"/config", name, verify); err != nil {
+		return nil, err
+	}
+	rs := &engine.Response{Warnings: warnings}
+	moved := exists && before != a.databaseID(c)
+	if moved {
+		rs.Warnings = append(rs.Warnings, "users of existing leases will be dropped at the old address, and also at the new one if that fails")
+		if err := stored.retire(rq, name); err != nil {
+			return nil, err
+		}
+	}
+	if moved || !exists {
+		if err := a.assignGeneration(rq, name, c); err != nil {
+			return nil, err
+		}
+	}
+	return rs, c.save(rq, name, a)
+}
+
+// updateConfig applies the fields of the request to c and a, and returns warnings.
+func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]string, error) {
 	warnings, err := c.updateGenerators(rq)
 	if err != nil {
 		return nil, err
@@ -223,26 +238,7 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	if err := a.updateValues(rq, p.Fields()); err != nil {
 		return nil, err
 	}
-	warnings = append(warnings, d.ignoredFieldWarnings(rq, c.Plugin)...)
-	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
-	// operator from correcting its address.
-	if err := d.waitLimits.use(rq.Mount.UUID+"/"+name+"/config", name, func() error { return a.verify(ctx, p, !c.Unverified) }); err != nil {
-		return nil, err
-	}
-	rs := &engine.Response{Warnings: warnings}
-	moved := exists && before != a.databaseID(c)
-	if moved {
-		rs.Warnings = append(rs.Warnings, "users of existing leases will be dropped at the old address, and also at the new one if that fails")
-		if err := stored.retire(rq, name); err != nil {
-			return nil, err
-		}
-	}
-	if moved || !exists {
-		if err := a.assignGeneration(rq, name, c); err != nil {
-			return nil, err
-		}
-	}
-	return rs, c.save(rq, name, a)
+	return append(warnings, d.ignoredFieldWarnings(rq, c.Plugin)...), nil
 }
 
 // ignoredFieldWarnings warns about fields that belong to other plugins and are not stored.
@@ -266,87 +262,4 @@ func (c *config) updateGenerators(rq *engine.Request) (warnings []string, err er
 		}
 	}
 	return c.checkPolicy(rq)
-}
-
-// updateValues applies the plugin-specific fields of the request.
-func (a *account) updateValues(rq *engine.Request, fields engine.Fields) error {
-	for name, kind := range fields { // order: fills a map
-		x, ok := rq.Values[name]
-		if !ok {
-			continue
-		}
-		if err := putJSON(&a.Values, name, x); err != nil {
-			return err
-		}
-		delete(a.Sent, name)
-		if sent, ok := rq.Client.Sent[name]; ok && kind != engine.Text {
-			if err := putJSON(&a.Sent, name, sent); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func putJSON(into *map[string]json.RawMessage, name string, x any) error {
-	text, err := json.Marshal(x)
-	if err != nil {
-		return fmt.Errorf("encoding %s: %w", name, err)
-	}
-	if *into == nil {
-		*into = map[string]json.RawMessage{}
-	}
-	(*into)[name] = text
-	return nil
-}
-
-// decode converts the stored plugin-specific fields to the Go types of engine.Values.
-func (a *account) decode(fields engine.Fields) (engine.Values, error) {
-	v := engine.Values{}
-	for name, text := range a.Values { // order: fills a map
-		k, ok := fields[name]
-		if !ok {
-			continue // left over from a previous plugin
-		}
-		x, err := decoders[k](text)
-		if err != nil {
-			return nil, fmt.Errorf("decoding stored field %s: %w", name, err)
-		}
-		v[name] = x
-	}
-	return v, nil
-}
-
-var decoders = map[engine.Kind]func([]byte) (any, error){
-	engine.Text: decodeAs[string], engine.Integer: decodeAs[int64], engine.Boolean: decodeAs[bool], engine.Seconds: decodeAs[time.Duration], engine.SignedSeconds: decodeAs[time.Duration],
-	engine.Strings: decodeAs[[]string], engine.Array: decodeAs[[]string], engine.Pairs: decodeAs[map[string]string], engine.Object: decodeAs[map[string]any],
-}
-
-func decodeAs[T any](text []byte) (any, error) {
-	var x T
-	err := json.Unmarshal(text, &x)
-	return x, err
-}
-
-// connection returns the argument for Plugin.Open.
-func (a *account) connection(p Plugin, password string) (*Connection, error) {
-	v, err := a.decode(p.Fields())
-	return &Connection{Username: a.Username, Password: password, Values: v}, err
-}
-
-// verify checks that the plugin accepts the settings and, if ping is set, that a login succeeds.
-func (a *account) verify(ctx context.Context, p Plugin, ping bool) error {
-	c, err := a.connection(p, a.Password)
-	if err != nil {
-		return err
-	}
-	db, err := p.Open(c)
-	if err != nil {
-		return err
-	}
-	defer db.Close()
-	if !ping {
-		return nil
-	}
-	return db.Ping(ctx)
 }

@@ -2,9 +2,7 @@ package database
 
 import (
 	"context"
-	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -111,36 +109,6 @@ func (d *backend) loadRetired(rq *engine.Request, name string, retired *retiredC
 		a.Password, a.Next = current.Password, current.Next // may have been rotated since
 	}
 	return original, current, nil
-}
-
-// serverID identifies the server of a connection, regardless of the database.
-func (a *account) serverID(c *config) string {
-	host, _, _ := strings.Cut(a.address(), "/")
-	return fmt.Sprintf("%s %s %s %s", c.Plugin, host, a.Values["host"], a.Values["port"])
-}
-
-// databaseID identifies the server and database of a connection.
-func (a *account) databaseID(c *config) string {
-	return fmt.Sprintf("%s %s %s %s", c.Plugin, a.address(), a.Values["host"], a.Values["port"])
-}
-
-// address returns the host and database from connection_url, without credentials and options.
-func (a *account) address() string {
-	var url string
-	if x, err := decodeAs[string](a.Values["connection_url"]); err == nil {
-		url = x.(string)
-	}
-	_, rest, isURL := strings.Cut(url, "://")
-	if !isURL {
-		rest = url
-	}
-	if _, host, ok := cutLast(rest, "@"); ok {
-		rest = host
-	}
-	if id, _, _ := strings.Cut(rest, "?"); strings.Trim(id, "/") != "" {
-		return id
-	}
-	return rest // the host is among the options
 }
 
 // pruneRetired checks at most one retired connection and deletes it if no lease needs it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // rotationTimeout outlasts any attempt to rotate a password. A rotation that is still pending after
@@ -35,19 +36,7 @@ func (d *backend) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.R
 	if err != nil {
 		return nil, err
 	}
-	url := ""
-	if v, err := db.decode(db.plugin.Fields()); err == nil {
-		url = v.Text("connection_url")
-	}
-	switch {
-	case db.Username == "" || db.Password == "":
-		return nil, engine.Invalid("connection %q has no username and password that could be changed", name)
-	case url != "" && !strings.Contains(url, "{{password}}"):
-		return nil, engine.Invalid("connection_url has a password in it: replace it with {{password}} and set the password field")
-	case db.config.Pending > 0 && rq.Now < db.config.Pending.Add(rotationTimeout):
-		return nil, engine.Unreachable("the password of connection %q is being changed already: try again in a minute", name)
-	}
-	if err := checkQuotable("username", db.Username); err != nil {
+	if err := db.checkRootRotation(rq.Now); err != nil {
 		return nil, err
 	}
 	// Detect an unavailable or overloaded database before storing a second candidate password.
@@ -59,6 +48,23 @@ func (d *backend) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.R
 	}
 	db.config.Pending = rq.Now
 	return &engine.Response{Then: d.applyRootPassword(name)}, db.config.save(rq, name, db.account)
+}
+
+// checkRootRotation returns an error if the account's password cannot be rotated now.
+func (db *database) checkRootRotation(now token.Instant) error {
+	url := ""
+	if v, err := db.decode(db.plugin.Fields()); err == nil {
+		url = v.Text("connection_url")
+	}
+	switch {
+	case db.Username == "" || db.Password == "":
+		return engine.Invalid("connection %q has no username and password that could be changed", db.name)
+	case url != "" && !strings.Contains(url, "{{password}}"):
+		return engine.Invalid("connection_url has a password in it: replace it with {{password}} and set the password field")
+	case db.config.Pending > 0 && now < db.config.Pending.Add(rotationTimeout):
+		return engine.Unreachable("the password of connection %q is being changed already: try again in a minute", db.name)
+	}
+	return checkQuotable("username", db.Username)
 }
 
 // applyRootPassword returns a handler that sets the password stored by rotateRoot.

@@ -21,6 +21,42 @@ const rotationBatch = 16
 // Due implements engine.Periodic. It rotates a batch of static passwords that are due. If there are
 // none, it recovers interrupted root rotations and prunes retired connections.
 func (d *backend) Due(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	due, err := dueRoles(rq)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, name := range due {
+		s, err := loadStatic(rq, name)
+		if err != nil {
+			return nil, err
+		}
+		switch err := s.beginRotation(rq, name); {
+		case err == nil:
+			names = append(names, name)
+		case !isInvalid(err):
+			return nil, err
+		default: // a missing or unusable password policy must not block other roles
+			s.Pending, s.Error = rq.Now, err.Error()
+			if err := rq.Storage.Save(staticPrefix+name, s); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if len(names) == 0 {
+		if err := d.recoverRootRotation(ctx, rq); err != nil || rq.Storage.Written() {
+			return nil, err
+		}
+		return nil, pruneRetired(rq)
+	}
+	return &engine.Response{Then: func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		return &engine.Response{Then: saveEach(d.applyPasswords(ctx, rq, names, d.loadForWorker), nil)}, nil
+	}}, nil
+}
+
+// dueRoles returns the next batch of static roles to rotate. The longest overdue come first, so
+// retries against a dead database do not starve the roles of other databases.
+func dueRoles(rq *engine.Request) (names []string, err error) {
 	type row struct {
 		name string
 		due  token.Instant
@@ -36,33 +72,10 @@ func (d *backend) Due(ctx context.Context, rq *engine.Request) (*engine.Response
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.due, b.due) })
-	var names []string
 	for _, r := range rows[:min(len(rows), rotationBatch)] {
-		s, err := loadStatic(rq, r.name)
-		if err != nil {
-			return nil, err
-		}
-		switch err := s.beginRotation(rq, r.name); {
-		case err == nil:
-			names = append(names, r.name)
-		case !isInvalid(err):
-			return nil, err
-		default: // a missing or unusable password policy must not block other roles
-			s.Pending, s.Error = rq.Now, err.Error()
-			if err := rq.Storage.Save(staticPrefix+r.name, s); err != nil {
-				return nil, err
-			}
-		}
+		names = append(names, r.name)
 	}
-	if len(names) == 0 {
-		if err := d.recoverRootRotation(ctx, rq); err != nil || rq.Storage.Written() {
-			return nil, err
-		}
-		return nil, pruneRetired(rq)
-	}
-	return &engine.Response{Then: func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-		return &engine.Response{Then: saveEach(d.applyPasswords(ctx, rq, names, d.loadForWorker), nil)}, nil
-	}}, nil
+	return names, nil
 }
 
 // saveEach stores the result of each rotation in a separate transaction, so that a conflict or
@@ -91,7 +104,7 @@ func peek(rq *engine.Request, key string, v any) error {
 
 // rotation is one attempt to set the password of a static role.
 type rotation struct {
-	*staticRole
+	role     *staticRole // as loaded before the attempt
 	name     string
 	password string
 	db       *database
@@ -104,16 +117,16 @@ func (d *backend) applyPasswords(ctx context.Context, rq *engine.Request, names 
 	var all []*rotation
 	for _, name := range names {
 		c := &rotation{name: name}
-		if c.staticRole, c.err = loadStatic(rq, name); c.err == nil && c.Next != nil {
+		if c.role, c.err = loadStatic(rq, name); c.err == nil && c.role.Next != nil {
 			c.err = c.prepare(rq, load)
 		}
 		all = append(all, c)
 	}
 	var running sync.WaitGroup
 	for _, c := range all {
-		if c.err == nil && c.Next != nil {
+		if c.err == nil && c.role.Next != nil {
 			running.Go(func() {
-				c.err = c.db.do(ctx, func(x Database) error { return x.SetPassword(ctx, c.Username, c.password, c.Rotation) })
+				c.err = c.db.do(ctx, func(x Database) error { return x.SetPassword(ctx, c.role.Username, c.password, c.role.Rotation) })
 			})
 		}
 	}
@@ -124,12 +137,12 @@ func (d *backend) applyPasswords(ctx context.Context, rq *engine.Request, names 
 type loadFunc func(rq *engine.Request, name string) (*database, error)
 
 func (c *rotation) prepare(rq *engine.Request, load loadFunc) error {
-	plain, err := rq.Open(staticPrefix+c.name, c.Next)
+	plain, err := rq.Open(staticPrefix+c.name, c.role.Next)
 	if err != nil {
 		return err
 	}
 	c.password = string(plain)
-	c.db, err = load(rq, c.DB)
+	c.db, err = load(rq, c.role.DB)
 	return err
 }
 
@@ -152,5 +165,5 @@ func (c *rotation) save(rq *engine.Request) error {
 func (c *rotation) reload(rq *engine.Request) (stored *staticRole, ok bool, err error) {
 	stored = &staticRole{}
 	_, err = rq.Storage.Load(staticPrefix+c.name, stored)
-	return stored, c.Next != nil && bytes.Equal(stored.Next, c.Next), err
+	return stored, c.role.Next != nil && bytes.Equal(stored.Next, c.role.Next), err
 }

@@ -165,7 +165,7 @@ func (d *backend) applyStaticPassword(name string) engine.Handler {
 		switch {
 		case c.err == nil:
 			return &engine.Response{Then: func(_ context.Context, rq *engine.Request) (*engine.Response, error) { return nil, c.save(rq) }}, nil
-		case c.Password == nil && isInvalid(c.err):
+		case c.role.Password == nil && isInvalid(c.err):
 			return &engine.Response{Then: c.discardRole}, nil
 		}
 		return nil, c.err

@@ -101,15 +101,7 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 	defer attempts.Wait()
 	attempts.Go(func() { w.endLeases(ctx, s) })
 	changed, ended := make(chan struct{}), make(chan struct{}, 1)
-	attempts.Go(func() {
-		for ctx.Err() == nil {
-			waitForChange(ctx, s)
-			select {
-			case changed <- struct{}{}:
-			case <-ctx.Done():
-			}
-		}
-	})
+	attempts.Go(func() { watchChanges(ctx, s, changed) })
 	rate := float64(w.cfg.Rate)
 	b := tokenBucket{rate: rate, left: rate, last: w.cfg.Now()}
 	for ctx.Err() == nil {
@@ -128,6 +120,17 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 		case <-ctx.Done():
 		case <-changed:
 		case <-ended:
+		}
+	}
+}
+
+// watchChanges signals changed whenever waitForChange returns, until ctx ends.
+func watchChanges(ctx context.Context, s Store, changed chan<- struct{}) {
+	for ctx.Err() == nil {
+		waitForChange(ctx, s)
+		select {
+		case changed <- struct{}{}:
+		case <-ctx.Done():
 		}
 	}
 }
@@ -162,8 +165,7 @@ func (b *tokenBucket) refill(now time.Time) int {
 // next scan would start the same revocation again.
 func (w *Worker) attempt(ctx context.Context, s Store, r *fsm.LeaseRevocation) {
 	err := w.revoke(ctx, s, r)
-	v := &r.Revocation
-	var c fsm.Command = &fsm.FinishRevocation{ID: r.ID, Turn: v.Turn}
+	var c fsm.Command = &fsm.FinishRevocation{ID: r.ID, Turn: r.Revocation.Turn}
 	if err != nil {
 		if ctx.Err() != nil {
 			return // a canceled attempt is not a failure of the service
@@ -172,21 +174,29 @@ func (w *Worker) attempt(ctx context.Context, s Store, r *fsm.LeaseRevocation) {
 			// The configuration may have been fixed since this attempt began, so do not count it.
 			return
 		}
-		failures := v.Attempts + 1
-		c = &fsm.FailRevocation{
-			ID: r.ID, Turn: v.Turn, Attempts: v.Attempts, Error: err.Error(), Wait: w.retryDelay(err, v.Attempts), Park: failures >= w.cfg.Attempts,
-		}
-		switch {
-		case v.Forced:
-			w.cfg.Log("forced revocation failed: dropping the lease, its resource may still exist", "lease", r.ID, "error", err)
-		case failures >= w.cfg.Attempts:
-			w.cfg.Log("revocation failed too often and is parked: see sys/grove/revocations", "lease", r.ID, "attempts", failures, "error", err)
-		}
+		c = w.failureCommand(r, err)
 	}
 	// Record the result even if this node has lost leadership, to spare the next leader a retry.
 	if _, err := s.Propose(context.WithoutCancel(ctx), c); err != nil {
 		w.cfg.Log("failed to record the result of a revocation: will retry", "lease", r.ID, "error", err)
 	}
+}
+
+// failureCommand returns the command that records a failed attempt. It logs the failure if no
+// retry will follow.
+func (w *Worker) failureCommand(r *fsm.LeaseRevocation, err error) fsm.Command {
+	v := &r.Revocation
+	failures := v.Attempts + 1
+	c := &fsm.FailRevocation{
+		ID: r.ID, Turn: v.Turn, Attempts: v.Attempts, Error: err.Error(), Wait: w.retryDelay(err, v.Attempts), Park: failures >= w.cfg.Attempts,
+	}
+	switch {
+	case v.Forced:
+		w.cfg.Log("forced revocation failed: dropping the lease, its resource may still exist", "lease", r.ID, "error", err)
+	case failures >= w.cfg.Attempts:
+		w.cfg.Log("revocation failed too often and is parked: see sys/grove/revocations", "lease", r.ID, "attempts", failures, "error", err)
+	}
+	return c
 }
 
 // retryRequested reports whether a client has retried or forced the revocation since r was read.

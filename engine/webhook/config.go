@@ -100,18 +100,10 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 	if _, err := rq.Storage.Load(configKey, c); err != nil {
 		return nil, err
 	}
-	if rq.Has("allowed_urls") {
-		c.AllowedURLs = rq.Strings("allowed_urls")
-	}
-	if rq.Has("allowed_hosts") {
-		c.AllowedHosts = rq.Strings("allowed_hosts")
-	}
-	if rq.Has("ca_pem") {
-		c.CA = rq.Text("ca_pem")
-	}
-	if rq.Has("timeout") {
-		c.Timeout = rq.Seconds("timeout")
-	}
+	engine.Set(rq.Values, "allowed_urls", &c.AllowedURLs)
+	engine.Set(rq.Values, "allowed_hosts", &c.AllowedHosts)
+	engine.Set(rq.Values, "ca_pem", &c.CA)
+	engine.Set(rq.Values, "timeout", &c.Timeout)
 	if err := c.check(); err != nil {
 		return nil, err
 	}

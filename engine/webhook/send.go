@@ -77,8 +77,13 @@ func (h *backend) deliver(ctx context.Context, rq *engine.Request, c *config, k 
 		return withoutURL(err)
 	}
 	defer rs.Body.Close()
-	// drain, so that the connection can be reused
+	// Drain the body so that the connection can be reused.
 	io.Copy(io.Discard, io.LimitReader(rs.Body, 4<<10))
+	return h.statusError(rs)
+}
+
+// statusError returns nil for a 2xx response, and otherwise an error that carries any Retry-After.
+func (h *backend) statusError(rs *http.Response) error {
 	if rs.StatusCode < 200 || rs.StatusCode > 299 {
 		err := fmt.Errorf("the receiver answered %d, want 2xx", rs.StatusCode)
 		if wait := retryAfter(rs.Header, h.now()); wait > 0 {

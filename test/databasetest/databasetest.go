@@ -129,15 +129,21 @@ func (k *Kind) testLifecycle(t *testing.T, db database.Database) {
 	if err := s.Read(); err != nil {
 		t.Errorf("reading in the first session: %v", err)
 	}
+	u.Password = "another-pw"
+	k.testDrop(t, db, u, s)
+}
+
+// testDrop checks that Drop is idempotent, ends the session s and prevents further logins.
+func (k *Kind) testDrop(t *testing.T, db database.Database, u database.User, s Session) {
 	for range 2 {
-		if err := db.Drop(ctx, u.Name, nil); err != nil {
+		if err := db.Drop(t.Context(), u.Name, nil); err != nil {
 			t.Errorf("dropping: %v", err)
 		}
 	}
 	if s.Read() == nil {
 		t.Error("the session survived Drop")
 	}
-	if _, err := k.Login(t, u.Name, "another-pw"); err == nil {
+	if _, err := k.Login(t, u.Name, u.Password); err == nil {
 		t.Error("the user can log in after Drop")
 	}
 }

@@ -3,6 +3,7 @@ package postgresql
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -38,9 +39,17 @@ func configure(c *database.Connection) (*pgxpool.Config, error) {
 	if conn.RuntimeParams["application_name"] == "" {
 		conn.RuntimeParams["application_name"] = "grove"
 	}
+	if err := configureLimits(conf, c); err != nil {
+		return nil, err
+	}
+	return conf, configureTLS(conf, c)
+}
+
+// configureLimits sets the size of the pool and the lifetime of its connections.
+func configureLimits(conf *pgxpool.Config, c *database.Connection) error {
 	switch n := c.Integer("max_open_connections"); {
 	case n < 0 || n > maxConnections:
-		return nil, engine.Invalid("max_open_connections %d is out of range: 1 to %d are allowed, and the default is %d", n, maxConnections, defaultConnections)
+		return engine.Invalid("max_open_connections %d is out of range: 1 to %d are allowed, and the default is %d", n, maxConnections, defaultConnections)
 	case n == 0:
 		conf.MaxConns = defaultConnections
 	default:
@@ -51,7 +60,7 @@ func configure(c *database.Connection) (*pgxpool.Config, error) {
 	if life := c.Seconds("max_connection_lifetime"); life > 0 {
 		conf.MaxConnLifetime = life
 	}
-	return conf, configureTLS(conf, c)
+	return nil
 }
 
 // configureTLS adds the CAs and the client certificate to the TLS settings from the URL's sslmode.
@@ -72,16 +81,8 @@ func configureTLS(conf *pgxpool.Config, c *database.Connection) error {
 		}
 		clientCerts = []tls.Certificate{pair}
 	}
-	configs := []*tls.Config{conf.ConnConfig.TLSConfig}
-	for _, f := range conf.ConnConfig.Fallbacks {
-		configs = append(configs, f.TLSConfig)
-	}
-	found := false
+	configs := tlsConfigs(conf)
 	for _, t := range configs {
-		if t == nil {
-			continue
-		}
-		found = true
 		if ca != "" {
 			t.RootCAs = pool
 		}
@@ -89,8 +90,17 @@ func configureTLS(conf *pgxpool.Config, c *database.Connection) error {
 			t.Certificates = clientCerts
 		}
 	}
-	if !found {
+	if len(configs) == 0 {
 		return engine.Invalid("tls_ca, tls_certificate and private_key need TLS: sslmode=verify-full in connection_url, for example")
 	}
 	return nil
+}
+
+// tlsConfigs returns the TLS settings of the primary host and of each fallback that uses TLS.
+func tlsConfigs(conf *pgxpool.Config) []*tls.Config {
+	configs := []*tls.Config{conf.ConnConfig.TLSConfig}
+	for _, f := range conf.ConnConfig.Fallbacks {
+		configs = append(configs, f.TLSConfig)
+	}
+	return slices.DeleteFunc(configs, func(t *tls.Config) bool { return t == nil })
 }

@@ -30,10 +30,21 @@ func engineError(err error, secret string) error {
 		return err
 	case errors.As(err, &refusal):
 	case strings.Contains(err.Error(), noTLS):
-		return engine.Unreachable("the database does not support TLS")
+		return engine.Unreachable("the database does not speak TLS")
 	default:
 		return engine.Unreachable("the database %s", remote.Reason(err))
 	}
+	text := serverMessage(refusal, secret)
+	if isTransient(refusal.Code) {
+		return engine.Unreachable("the database is temporarily unavailable: %s (SQLSTATE %s)", text, refusal.Code)
+	}
+	return engine.Invalid("the database refuses: %s (SQLSTATE %s)", text, refusal.Code)
+}
+
+// serverMessage returns the message of a server error with its detail, which for a failed DROP ROLE
+// names the databases in which the role still has objects. It redacts secret and its fragments: a
+// syntax error repeats part of a password that the statement did not quote.
+func serverMessage(refusal *pgconn.PgError, secret string) string {
 	text := refusal.Message
 	if refusal.Detail != "" {
 		text += " (" + strings.ReplaceAll(refusal.Detail, "\n", "; ") + ")"
@@ -46,10 +57,7 @@ func engineError(err error, secret string) error {
 			return q
 		})
 	}
-	if isTransient(refusal.Code) {
-		return engine.Unreachable("the database is temporarily unavailable: %s (SQLSTATE %s)", text, refusal.Code)
-	}
-	return engine.Invalid("the database refuses: %s (SQLSTATE %s)", text, refusal.Code)
+	return text
 }
 
 // isTransient reports whether a SQLSTATE may succeed on a retry: connection failures, lack of

@@ -1,0 +1,259 @@
+package audit
+
+import (
+	"errors"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+const (
+	queueLines = 1024      // capacity of a writer's queue
+	writeBytes = 256 << 10 // size at which a writer stops adding lines to one write
+)
+
+var (
+	errStuck   = errors.New("the device is stuck: a write takes longer than its write_timeout")
+	errTimeout = errors.New("the device did not write the record within its write_timeout")
+	errClosed  = errors.New("the device is closed")
+)
+
+// sink is the output of a device. Only the writer's goroutine opens, writes and closes it.
+type sink interface {
+	open() error
+	// write writes complete lines and returns the number of bytes written.
+	write(b []byte) (int, error)
+	close()
+	// oneLinePerWrite reports whether the sink is message-based, so lines cannot be batched.
+	oneLinePerWrite() bool
+}
+
+// line is an encoded record, or a batch of records, that is queued for a sink. The buffered channel
+// done receives the result of the write.
+type line struct {
+	b     []byte
+	short []byte // optional replacement if b is too long for one message
+	done  chan error
+}
+
+// writer queues lines and writes them to a sink on its own goroutine, so that callers can time out
+// even if the sink blocks.
+type writer struct {
+	sink    sink
+	timeout time.Duration
+	report  func(err error) // see Config.Report
+
+	lines     chan line
+	reopenCh  chan struct{}
+	quit      chan struct{}
+	stopped   chan struct{} // closed when run has returned
+	busySince atomic.Int64  // start of the current sink call in Unix nanoseconds; 0 if idle
+
+	// Only the writer's goroutine uses these fields.
+	isOpen  bool
+	failing bool
+}
+
+// startWriter starts the goroutine, which opens the sink in the background.
+func startWriter(s sink, timeout time.Duration, report func(error)) *writer {
+	w := &writer{
+		sink: s, timeout: timeout, report: report,
+		lines: make(chan line, queueLines), reopenCh: make(chan struct{}, 1),
+		quit: make(chan struct{}), stopped: make(chan struct{}),
+	}
+	w.reopen()
+	go w.run()
+	return w
+}
+
+// reopen asks the goroutine to close and reopen the sink.
+func (w *writer) reopen() {
+	select {
+	case w.reopenCh <- struct{}{}:
+	default:
+	}
+}
+
+// close stops the goroutine and waits for it, at most for the write timeout.
+func (w *writer) close() {
+	close(w.quit)
+	t := time.NewTimer(w.timeout)
+	defer t.Stop()
+	select {
+	case <-w.stopped:
+	case <-t.C:
+	}
+}
+
+// run writes queued lines until close is called.
+func (w *writer) run() {
+	defer close(w.stopped)
+	defer w.closeSink()
+	for {
+		select {
+		case <-w.quit:
+			w.rejectQueued()
+			return
+		case <-w.reopenCh:
+			w.markBusy()
+			w.closeSink()
+			w.reportHealth(w.openSink())
+			w.busySince.Store(0)
+		case first := <-w.lines:
+			w.markBusy()
+			w.flush(w.collectLines(first))
+			w.busySince.Store(0)
+		}
+	}
+}
+
+func (w *writer) markBusy() { w.busySince.Store(time.Now().UnixNano()) }
+
+// rejectQueued fails all queued lines with errClosed.
+func (w *writer) rejectQueued() {
+	for {
+		select {
+		case l := <-w.lines:
+			l.done <- errClosed
+		default:
+			return
+		}
+	}
+}
+
+// collectLines returns first and further queued lines, until their size reaches writeBytes.
+func (w *writer) collectLines(first line) []line {
+	ls, size := []line{first}, len(first.b)
+	for !w.sink.oneLinePerWrite() && size < writeBytes {
+		select {
+		case l := <-w.lines:
+			ls, size = append(ls, l), size+len(l.b)
+		default:
+			return ls
+		}
+	}
+	return ls
+}
+
+// flush writes the lines and reports each result. If the write fails on a sink that was already
+// open, the connection may be stale, so flush reopens the sink and retries once.
+func (w *writer) flush(ls []line) {
+	var err error
+	for fresh := false; len(ls) > 0 && !fresh; {
+		fresh = !w.isOpen
+		if err = w.openSink(); err != nil {
+			break
+		}
+		var n int
+		n, err = w.sink.write(joinLines(ls))
+		if l := &ls[0]; l.short != nil && errors.Is(err, syscall.EMSGSIZE) {
+			l.b, l.short = l.short, nil
+			n, err = w.sink.write(l.b)
+		}
+		ls = ackWritten(ls, n)
+		if err == nil && len(ls) == 0 {
+			break
+		}
+		w.closeSink()
+	}
+	w.reportHealth(err)
+	for _, l := range ls {
+		l.done <- err
+	}
+}
+
+func joinLines(ls []line) []byte {
+	if len(ls) == 1 {
+		return ls[0].b
+	}
+	var b []byte
+	for _, l := range ls {
+		b = append(b, l.b...)
+	}
+	return b
+}
+
+// ackWritten acknowledges the lines within the first n bytes and returns the rest.
+func ackWritten(ls []line, n int) []line {
+	for len(ls) > 0 && len(ls[0].b) <= n {
+		n -= len(ls[0].b)
+		ls[0].done <- nil
+		ls = ls[1:]
+	}
+	return ls
+}
+
+// openSink opens the sink if it is closed.
+func (w *writer) openSink() error {
+	if w.isOpen {
+		return nil
+	}
+	err := w.sink.open()
+	w.isOpen = err == nil
+	return err
+}
+
+func (w *writer) closeSink() {
+	if w.isOpen {
+		w.sink.close()
+		w.isOpen = false
+	}
+}
+
+// reportHealth calls report when the sink starts to fail or recovers.
+func (w *writer) reportHealth(err error) {
+	if (err != nil) != w.failing {
+		w.failing = err != nil
+		w.report(err)
+	}
+}
+
+// stuck reports whether the current sink call has exceeded the write timeout.
+func (w *writer) stuck() bool {
+	since := w.busySince.Load()
+	return since != 0 && time.Now().UnixNano()-since > int64(w.timeout)
+}
+
+// submit queues l without blocking, or fails l if the sink is stuck. It returns false if the queue
+// is full.
+func (w *writer) submit(l line) (ok bool) {
+	if w.stuck() {
+		l.done <- errStuck
+		return true
+	}
+	select {
+	case w.lines <- l:
+		return true
+	default:
+		return false
+	}
+}
+
+// await waits for the result of l until the write timeout, counted from begin. If submit found the
+// queue full, await queues l first.
+func (w *writer) await(l line, submitted bool, begin time.Time) error {
+	t := time.NewTimer(w.timeout - time.Since(begin))
+	defer t.Stop()
+	if !submitted {
+		select {
+		case w.lines <- l:
+		case <-t.C:
+			return errTimeout
+		case <-w.stopped:
+			return errClosed
+		}
+	}
+	select {
+	case err := <-l.done:
+		return err
+	case <-t.C:
+		return errTimeout
+	case <-w.stopped:
+		select {
+		case err := <-l.done: // finished just before the goroutine exited
+			return err
+		default:
+			return errClosed
+		}
+	}
+}
