@@ -39,11 +39,15 @@ type testCluster struct {
 	*receiver
 }
 
-func newTestCluster(t *testing.T, nodes int) *testCluster {
+func newTestCluster(t *testing.T, nodes int, tune ...func(*revoker.Limits)) *testCluster {
 	t.Helper()
+	limits := revoker.Limits{Longest: 200 * time.Millisecond, Rate: 5000}
+	for _, f := range tune {
+		f(&limits)
+	}
 	w := &testCluster{T: t, receiver: newReceiver(t)}
 	secrets, sealer := map[string]engine.LeaseEngine{"webhook": webhook.New(), "database": database.New(plugins())}, enginetest.NewSealer()
-	worker := revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Limits: revoker.Limits{Longest: 200 * time.Millisecond, Rate: 5000}})
+	worker := revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Limits: limits})
 	due := periodic.New(periodic.Config{Engines: secrets, Sealer: sealer, Rand: rand.Reader, Pause: 100 * time.Millisecond})
 	w.Cluster = harness.Start(t, harness.Options{
 		Nodes: nodes,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/database/postgresql"
+	"github.com/tokengrove/grove/engine/revoker"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/test/harness"
@@ -45,11 +46,11 @@ func plugins() map[string]database.Plugin {
 const create = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`
 
 // withPostgreSQL starts a PostgreSQL server and a cluster that has it as connection "main" in db/.
-func withPostgreSQL(t *testing.T, nodes int, plugin string) (*testCluster, *testservices.PostgreSQL) {
+func withPostgreSQL(t *testing.T, nodes int, plugin string, tune ...func(*revoker.Limits)) (*testCluster, *testservices.PostgreSQL) {
 	t.Helper()
 	p := testservices.NewPostgreSQL(t)
 	p.Exec("CREATE ROLE manager SUPERUSER LOGIN PASSWORD 'first-password'; CREATE ROLE app LOGIN")
-	w := newTestCluster(t, nodes)
+	w := newTestCluster(t, nodes, tune...)
 	w.do(rootID, "POST", "sys/mounts/db", map[string]any{"type": "database"})
 	w.do(rootID, "POST", "db/config/main", map[string]any{
 		"plugin_name": plugin, "connection_url": p.URL("{{username}}", "{{password}}"), "username": "manager", "password": "first-password", "allowed_roles": "*",
