@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// packArchive is an archive of a snapshot.
+// packArchive returns an archive that contains state.
 func packArchive(t *testing.T, state []byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -26,7 +26,7 @@ func packArchive(t *testing.T, state []byte) []byte {
 	return b.Bytes()
 }
 
-// TestArchiveIsRead: it is taken wherever a snapshot is, however its bytes arrive.
+// TestArchiveIsRead checks that an archive restores like a plain snapshot, even with short reads.
 func TestArchiveIsRead(t *testing.T) {
 	t.Parallel()
 	state := writeSnapshot(t, sample(t, 300).machine)
@@ -40,7 +40,7 @@ func TestArchiveIsRead(t *testing.T) {
 		t.Fatalf("got %+v, %v, want %+v", got, err, want)
 	}
 	if again := writeSnapshot(t, m); !bytes.Equal(again, state) {
-		t.Error("what was restored is another state")
+		t.Error("the restored state differs from the original")
 	}
 	long := make([]byte, 2*partSize+7)
 	rand.NewChaCha8([32]byte{}).Read(long)
@@ -49,8 +49,8 @@ func TestArchiveIsRead(t *testing.T) {
 	}
 }
 
-// TestDamagedArchive: it is refused, or what is damaged counts for nothing, such as the time in the
-// header of gzip.
+// TestDamagedArchive checks that damage is either rejected or harmless, like a changed timestamp in
+// the gzip header.
 func TestDamagedArchive(t *testing.T) {
 	t.Parallel()
 	state := writeSnapshot(t, sample(t, 30).machine)
@@ -78,8 +78,7 @@ func TestDamagedArchive(t *testing.T) {
 	}
 }
 
-// TestUnfinishedArchive: a snapshot that could not be written whole leaves an archive without its
-// last file.
+// TestUnfinishedArchive checks that a failed write leaves an archive without the checksum file.
 func TestUnfinishedArchive(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
@@ -101,7 +100,7 @@ func TestUnfinishedArchive(t *testing.T) {
 			break
 		}
 		if h.Name == sumsName {
-			t.Errorf("%s is there", sumsName)
+			t.Errorf("the unfinished archive contains %s", sumsName)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// sampleTokens is a machine with n tokens below one.
+// sampleTokens returns a machine with n children of one token.
 func sampleTokens(b *testing.B, n int) *fsm.Machine {
 	b.Helper()
 	s := sample(b, 12)
@@ -34,7 +34,7 @@ func sampleTokens(b *testing.B, n int) *fsm.Machine {
 
 const benchTokens = 100_000
 
-// BenchmarkWrite is what a snapshot of 100,000 tokens costs, and how many bytes a token takes.
+// BenchmarkWrite measures the time and the bytes per token of a snapshot with 100,000 tokens.
 func BenchmarkWrite(b *testing.B) {
 	m := sampleTokens(b, benchTokens)
 	size := len(writeSnapshot(b, m))
@@ -48,7 +48,7 @@ func BenchmarkWrite(b *testing.B) {
 	b.ReportMetric(float64(size)/benchTokens, "B/token")
 }
 
-// BenchmarkRead is what restoring it costs, with every check.
+// BenchmarkRead measures a restore of 100,000 tokens, including all checks.
 func BenchmarkRead(b *testing.B) {
 	file := writeSnapshot(b, sampleTokens(b, benchTokens))
 	b.SetBytes(int64(len(file)))

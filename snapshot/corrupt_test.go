@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// TestThousandCorruptions damages a file in a thousand random ways, each of which must be refused
-// by the check that save and restore make (Inspect) and by Read.
+// TestThousandCorruptions checks that Inspect and Read reject a thousand randomly damaged files.
 func TestThousandCorruptions(t *testing.T) {
 	t.Parallel()
 	good := writeSnapshot(t, sample(t, 300).machine)

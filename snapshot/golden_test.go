@@ -16,7 +16,7 @@ import (
 
 var update = flag.Bool("update", false, "write fixtures of the current version that are missing, and all dumps")
 
-// TestGolden restores the files of every released version, for ever.
+// TestGolden restores the fixtures of every released format version.
 func TestGolden(t *testing.T) {
 	if *update {
 		writeFixtures(t)
@@ -55,11 +55,11 @@ func compareFixture(t *testing.T, file string) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("restores to other rows than %s has; got\n%s", dump, got)
+		t.Errorf("the restored rows differ from %s; got\n%s", dump, got)
 	}
 }
 
-// writeFixtures writes what is missing: a file that is there may be one that a release wrote.
+// writeFixtures writes missing fixtures. It keeps existing ones, which may come from a release.
 func writeFixtures(t *testing.T) {
 	for name, m := range map[string]*fsm.Machine{
 		"empty":      fsm.New(),
@@ -85,7 +85,7 @@ func writeFixtures(t *testing.T) {
 	}
 }
 
-// rows shows the rows of m in CBOR diagnostic notation, one a line after its kind.
+// rows formats the rows of m, one per line: the kind, then the body in CBOR diagnostic notation.
 func rows(t *testing.T, m *fsm.Machine) []byte {
 	t.Helper()
 	var b bytes.Buffer

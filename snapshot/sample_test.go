@@ -16,7 +16,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// builder feeds commands to a machine, one log entry each call.
+// builder applies commands to a machine, one log entry per call.
 type builder struct {
 	t       testing.TB
 	machine *fsm.Machine
@@ -72,7 +72,7 @@ func child(n int, parent token.Hash, epoch uint64) fsm.Command {
 	return &fsm.CreateToken{Caller: fsm.Caller{Token: parent, Epoch: epoch}, Token: rec}
 }
 
-// sample makes a machine that has something of every kind, and a number of tokens.
+// sample makes a machine with the common kinds of rows and the given number of tokens.
 func sample(t testing.TB, tokens int) *builder {
 	t.Helper()
 	b := &builder{t: t, machine: fsm.New()}
@@ -117,7 +117,7 @@ func sample(t testing.TB, tokens int) *builder {
 	return b
 }
 
-// addTokens creates the tokens from..to-1 under parent, a hundred in an entry.
+// addTokens creates the tokens from..to-1 under parent, a hundred per entry.
 func (b *builder) addTokens(from, to int, parent token.Hash) {
 	b.t.Helper()
 	for from < to {
@@ -129,11 +129,11 @@ func (b *builder) addTokens(from, to int, parent token.Hash) {
 	}
 }
 
-// sampleIdempotency makes a machine that remembers what callers were answered that live, that have
-// used themselves up and that have revoked themselves.
+// sampleIdempotency makes a machine with the recorded responses of three callers: one alive, one
+// without uses left, and one that revoked itself.
 func sampleIdempotency(t testing.TB) *builder {
 	b := sample(t, 12)
-	const limited, unlimited = 1, 8 // of one use, and without a number
+	const limited, unlimited = 1, 8 // tokens with one use and with unlimited uses
 	for i, c := range []fsm.Command{
 		&fsm.UseToken{Caller: b.caller()},
 		&fsm.UseToken{Caller: fsm.Caller{Token: token.Hash{2, limited}, Epoch: b.machine.Epoch()}},
@@ -148,20 +148,20 @@ func sampleIdempotency(t testing.TB) *builder {
 	return b
 }
 
-// sampleStorage makes a machine in which two tokens keep something, and a third did.
+// sampleStorage makes a machine with two cubbyholes, and a third whose token was revoked.
 func sampleStorage(t testing.TB) *builder {
 	b := sample(t, 12)
 	for i, path := range []string{"b", "a", "d/e"} {
 		b.apply(fsm.Group{}, &fsm.WriteCubbyhole{Caller: b.caller(), Path: path, Value: []byte{byte(i), 1}})
 	}
-	for _, n := range []byte{4, 8} { // of an unlimited number of uses
+	for _, n := range []byte{4, 8} { // tokens with unlimited uses
 		b.apply(fsm.Group{}, &fsm.WriteCubbyhole{Caller: fsm.Caller{Token: token.Hash{2, n}, Epoch: b.machine.Epoch()}, Path: "x", Value: []byte("sealed")})
 	}
 	b.apply(fsm.Group{}, &fsm.RevokeToken{Caller: b.caller(), Target: fsm.Target{Token: token.Hash{2, 8}}})
 	return b
 }
 
-// sampleDataKeys makes a machine with two data keys that are rotated, and with bans.
+// sampleDataKeys makes a machine with two data keys, a rotation schedule and revoked paths.
 func sampleDataKeys(t testing.TB) *builder {
 	b := sample(t, 4)
 	for term := range uint32(2) {
@@ -169,15 +169,14 @@ func sampleDataKeys(t testing.TB) *builder {
 	}
 	interval, operations := 48*time.Hour, int64(2_000_000)
 	b.apply(fsm.Group{}, &fsm.PutKeyRotation{Caller: b.caller(), Interval: &interval, Operations: &operations})
-	// the last covers the first
+	// The last prefix includes the first.
 	for _, prefix := range []string{"auth/ci/login", "auth/ldap", "auth/ci"} {
 		b.apply(fsm.Group{}, &fsm.RevokePrefix{Caller: b.caller(), Prefix: prefix})
 	}
 	return b
 }
 
-// sampleRestored makes a machine that went on from a snapshot of its own, and has given up what
-// came after it.
+// sampleRestored makes a machine that was rolled back to one of its own snapshots.
 func sampleRestored(t testing.TB) *fsm.Machine {
 	b := sampleDataKeys(t)
 	past, err := Read(bytes.NewReader(writeSnapshot(t, b.machine)))
@@ -189,14 +188,14 @@ func sampleRestored(t testing.TB) *fsm.Machine {
 	return past
 }
 
-// sampleLeases makes a machine with leases in every state: intended, doomed, active, of a dead
-// token, below a cut prefix, failed and parked, and of a mount that was disabled.
+// sampleLeases makes a machine with leases in every state: open and canceled intents, active
+// leases, failed and parked revocations, and leases whose token, prefix or mount is gone.
 func sampleLeases(t testing.TB) *builder {
 	b := sample(t, 12)
 	for _, path := range []string{"hook/", "gone/"} {
 		b.apply(fsm.Group{}, &fsm.EnableMount{Caller: b.caller(), Mount: mount.Mount{Path: path, Type: "webhook", UUID: "uuid-" + path, Accessor: "webhook_" + path}})
 	}
-	owner := token.Hash{2, 8} // of an unlimited number of uses
+	owner := token.Hash{2, 8} // has unlimited uses
 	step := func(path string, by token.Hash) fsm.Transact {
 		return fsm.Transact{Caller: fsm.Caller{Token: by, Epoch: b.machine.Epoch()}, Mount: path, UUID: "uuid-" + path}
 	}
@@ -216,7 +215,7 @@ func sampleLeases(t testing.TB) *builder {
 		b.apply(fsm.Group{}, &fsm.FailRevocation{ID: id, Turn: r.Revocation.Turn, Error: "no answer", Wait: time.Second, Park: id == "hook/a/parked"})
 	}
 	var many []fsm.Command
-	for i := range 515 { // more than one entry works off
+	for i := range 515 { // too many to process in one entry
 		many = append(many, &fsm.IssueLease{Step: step("hook/", owner), Draft: draft(fmt.Sprintf("hook/b/%03d", i))})
 	}
 	many = append(many, &fsm.RevokeToken{Caller: b.caller(), Target: fsm.Target{Token: owner}}, &fsm.IssueLease{Step: step("hook/", sampleRoot), Draft: draft("hook/c/cut")},
@@ -225,8 +224,7 @@ func sampleLeases(t testing.TB) *builder {
 	return b
 }
 
-// sampleDeadTokens makes a machine that died faster than it reclaims: a revoked tree of more
-// tokens than one entry unlinks.
+// sampleDeadTokens makes a machine with a revoked tree that is too large to reclaim in one entry.
 func sampleDeadTokens(t testing.TB) *builder {
 	b := sample(t, 12)
 	const parent = 8 // unlimited
@@ -238,8 +236,8 @@ func sampleDeadTokens(t testing.TB) *builder {
 	return b
 }
 
-// samplePendingDeaths makes a machine in which deaths wait to be written down, some in the name of
-// a request.
+// samplePendingDeaths makes a machine with dead tokens that wait to be audited, some of them with
+// the ID of the revoking request.
 func samplePendingDeaths(t testing.TB) *builder {
 	b := sample(t, 12)
 	b.apply(fsm.Group{}, &fsm.PurgeDead{})

@@ -33,7 +33,7 @@ func TestRoundTrip(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(writeSnapshot(t, got), file) {
-				t.Error("a restored machine writes other bytes")
+				t.Error("a restored machine writes a different snapshot")
 			}
 			want, err := Digest(m.Freeze())
 			if err != nil {
@@ -59,12 +59,11 @@ func TestSeveralBlocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(writeSnapshot(t, got), file) {
-		t.Error("a restored machine writes other bytes")
+		t.Error("a restored machine writes a different snapshot")
 	}
 }
 
-// TestReadIsRowByRow: what Read decodes ahead and checks side by side is the state that the rows
-// make one after the other.
+// TestReadIsRowByRow checks that the concurrent Read gives the same state as a sequential restore.
 func TestReadIsRowByRow(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*fsm.Machine{
@@ -96,8 +95,7 @@ func TestReadIsRowByRow(t *testing.T) {
 	}
 }
 
-// TestDamagedRowsAreRefused: a row that is whole, in a file whose sums are right, may still be
-// none.
+// TestDamagedRowsAreRefused checks that a malformed row is rejected even if its framing is valid.
 func TestDamagedRowsAreRefused(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sample(t, 300).machine)
@@ -132,7 +130,7 @@ func TestDamagedRowsAreRefused(t *testing.T) {
 	}
 }
 
-// joinRows is the inverse of split.
+// joinRows is the inverse of splitRows.
 func joinRows(rows []row) []byte {
 	var b []byte
 	for _, r := range rows {
@@ -190,8 +188,8 @@ func TestEveryTruncationIsRefused(t *testing.T) {
 	}
 }
 
-// refusedFlip returns what is wrong with the answer to a damaged file: damage is ErrCorrupt,
-// but a damaged version may look like one that comes later.
+// refusedFlip reports whether err is the right error for damage at offset at: ErrVersion in the
+// version field, and ErrCorrupt elsewhere.
 func refusedFlip(at int, err error) bool {
 	if at == len(magic) || at == len(magic)+1 {
 		return errors.Is(err, ErrVersion) && !errors.Is(err, ErrCorrupt)
@@ -257,7 +255,7 @@ func TestUnknownVersion(t *testing.T) {
 	}
 }
 
-// TestHostileLengths gives Read files whose lengths promise more than there is.
+// TestHostileLengths checks that Read rejects length fields that exceed the data or the limits.
 func TestHostileLengths(t *testing.T) {
 	t.Parallel()
 	z, err := zstd.NewWriter(nil)
@@ -289,7 +287,7 @@ func TestHostileLengths(t *testing.T) {
 	}
 }
 
-// TestReaderFails: a disk that fails says nothing about the file.
+// TestReaderFails checks that an I/O error is not reported as corruption.
 func TestReaderFails(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sample(t, 3).machine)
@@ -302,7 +300,7 @@ func TestReaderFails(t *testing.T) {
 	}
 }
 
-// limitWriter takes n bytes and then fails.
+// limitWriter accepts n bytes and then fails.
 type limitWriter struct{ n int }
 
 var errFull = errors.New("disk full")
@@ -336,7 +334,7 @@ func FuzzRead(f *testing.F) {
 		m, err := Read(bytes.NewReader(b))
 		if err == nil {
 			if err := m.Check(); err != nil {
-				t.Errorf("restored a state that does not hold: %v", err)
+				t.Errorf("restored a state that violates an invariant: %v", err)
 			}
 		} else if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
 			t.Errorf("%v is neither ErrCorrupt nor ErrVersion", err)
@@ -344,8 +342,8 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// FuzzRows skips checksums and compression, which a fuzzer cannot pass, and gives rows of
-// its own to what reads them.
+// FuzzRows fuzzes the row decoder directly, because random input never passes the checksum and
+// decompression.
 func FuzzRows(f *testing.F) {
 	z, err := zstd.NewReader(nil)
 	if err != nil {
@@ -359,7 +357,7 @@ func FuzzRows(f *testing.F) {
 	}
 	f.Add(rows)
 	f.Fuzz(func(t *testing.T, rows []byte) {
-		// Decoded ahead and one by one, rows mean the same.
+		// Rows decoded in advance and rows decoded by the Restorer must agree.
 		fast, slow := fsm.NewRestorer(), fsm.NewRestorer()
 		ahead := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, use: addTo(fast)}
 		single := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, use: func(r *row) error { return slow.Add(r.kind, []byte(r.body)) }}
@@ -381,9 +379,8 @@ func FuzzRows(f *testing.F) {
 	})
 }
 
-// sampleRenewals is a machine at a cluster version whose edge session remembers n results of 128
-// KiB each: a limited token with as much metadata as the API allows has renewed itself so many
-// times at once.
+// sampleRenewals returns a machine at the given cluster version whose session holds n results of
+// 128 KiB. They come from n renewals of a limited token with the largest allowed metadata.
 func sampleRenewals(t *testing.T, version uint32, n int) *fsm.Machine {
 	t.Helper()
 	b := sample(t, 0)
@@ -397,8 +394,8 @@ func sampleRenewals(t *testing.T, version uint32, n int) *fsm.Machine {
 	return b.machine
 }
 
-// TestSessionWindowsOfAnySize: each remembered result is a row of its own, so that a snapshot can
-// be read however many large results an edge session has.
+// TestSessionWindowsOfAnySize checks that a session with many large results can be restored. Each
+// result has its own row, so the limit on the row size does not apply to their sum.
 func TestSessionWindowsOfAnySize(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sampleRenewals(t, fsm.ClusterVersion, 600))
@@ -407,12 +404,12 @@ func TestSessionWindowsOfAnySize(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(writeSnapshot(t, got), file) {
-		t.Error("a restored machine writes other bytes")
+		t.Error("a restored machine writes a different snapshot")
 	}
 }
 
-// TestUnreadableSnapshotIsAnError: at cluster version 0 the results are one row, which an older
-// build could not read. Nobody may take what was written for a snapshot.
+// TestUnreadableSnapshotIsAnError checks that Write fails on an oversized row. At cluster version
+// 0, all results of a session share one row.
 func TestUnreadableSnapshotIsAnError(t *testing.T) {
 	t.Parallel()
 	if err := Write(io.Discard, sampleRenewals(t, 0, 600).Freeze()); err == nil {

@@ -24,8 +24,8 @@ type write struct {
 	timedOut chan bool
 }
 
-// writeLoop runs the writes until the store is closed. One goroutine does all of them, because a new
-// one would have to grow its stack for each write.
+// writeLoop runs the writes until the store is closed. One goroutine does all of them, because a
+// new one would have to grow its stack for each write.
 func (w *deadlineWriter) writeLoop() {
 	for {
 		var x write

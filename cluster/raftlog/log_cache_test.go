@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// future is what Raft's entries are part of.
+// future mimics the Raft future that contains a log entry.
 type future struct {
 	log     raft.Log
 	results *[1 << 20]byte
 }
 
-// holds reports whether the cache itself holds an entry, and the right one.
+// holds reports whether an entry is cached, and checks that GetLog returns the right index.
 func (c *logCache) holds(t *testing.T, index uint64) bool {
 	t.Helper()
 	c.mu.RLock()
@@ -55,11 +55,11 @@ func TestLogCache(t *testing.T) {
 	if err := c.GetLog(cachedEntries+10, &l); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("an entry that was deleted: %v, want %v", err, raft.ErrLogNotFound)
 	}
-	put(cachedEntries+9, 10) // again, another one
+	put(cachedEntries+9, 10) // replaces the deleted entry
 	if !c.holds(t, cachedEntries+9) || c.holds(t, cachedEntries+8) {
-		t.Error("after a deletion the next entry alone must be held")
+		t.Error("after a deletion only the next entry must be cached")
 	}
-	// Bytes bound it, too, and the latest is always held.
+	// The cache is also bounded in bytes, but always keeps the latest entry.
 	next := uint64(cachedEntries + 10)
 	for range 5 {
 		put(next, cachedBytes/3)
@@ -70,7 +70,7 @@ func TestLogCache(t *testing.T) {
 	}
 	put(next, cachedBytes+1)
 	if !c.holds(t, next) || c.holds(t, next-1) {
-		t.Error("of an entry above the bound, it alone must be held")
+		t.Error("an oversized entry must be the only cached one")
 	}
 	put(next+100, 1) // after a snapshot was installed
 	if !c.holds(t, next+100) || c.holds(t, next) || c.size != 1 {
@@ -78,7 +78,7 @@ func TestLogCache(t *testing.T) {
 	}
 }
 
-// What an entry is part of does not stay alive with it.
+// TestLogCacheKeepsNoResults checks that a cached entry does not keep its future alive.
 func TestLogCacheKeepsNoResults(t *testing.T) {
 	t.Parallel()
 	c := &logCache{LogStore: &discardingLog{}}
@@ -95,13 +95,13 @@ func TestLogCacheKeepsNoResults(t *testing.T) {
 		case <-gone:
 			runtime.KeepAlive(c)
 			return
-		case <-time.After(100 * time.Millisecond): // cleanups have a goroutine of their own
+		case <-time.After(100 * time.Millisecond): // cleanups run in another goroutine
 		}
 	}
 	t.Error("the results of a stored entry are still alive")
 }
 
-// discardingLog is a log that takes everything.
+// discardingLog accepts and discards all entries.
 type discardingLog struct{ raft.LogStore }
 
 func (*discardingLog) StoreLogs([]*raft.Log) error { return nil }

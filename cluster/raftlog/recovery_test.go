@@ -14,14 +14,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// entries is how many entries testLog has: several files of the log.
+// entries is the length of a test log. It spans several segments.
 const entries = 20
 
 func testEntry(i uint64) *raft.Log {
 	return &raft.Log{Index: i, Term: 1 + i/8, Data: bytes.Repeat([]byte{byte(i)}, 8<<10)}
 }
 
-// testLog is a log with raft.db.
+// testLog is an open log with its stable store and the result of its inspection.
 type testLog struct {
 	*Log
 	stable   *Stable
@@ -39,7 +39,7 @@ func openTestLogWithLogger(t *testing.T, dir string, snapshot uint64, log hclog.
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.segmentSize = 64 << 10 // so that a few entries are several files
+	s.segmentSize = 64 << 10 // a few entries fill a segment
 	r, err := s.Inspect(snapshot)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func openTestLogWithLogger(t *testing.T, dir string, snapshot uint64, log hclog.
 
 func (o testLog) close() error { return errors.Join(o.Log.Close(), o.stable.Close()) }
 
-// append stores the entries from first to last, each by itself.
+// append stores the entries from first to last, one per batch.
 func (o testLog) append(t *testing.T, first, last uint64) {
 	t.Helper()
 	for i := first; i <= last; i++ {
@@ -66,7 +66,7 @@ func (o testLog) append(t *testing.T, first, last uint64) {
 	}
 }
 
-// verify fails unless the log has the entries from first to last, each as it was written.
+// verify checks that the log has exactly the entries from first to last, unchanged.
 func (o testLog) verify(t *testing.T, first, last uint64) {
 	t.Helper()
 	gotFirst, err1 := o.FirstIndex()
@@ -82,7 +82,7 @@ func (o testLog) verify(t *testing.T, first, last uint64) {
 	}
 }
 
-// damages are what disks and people do to a file.
+// damages are the ways in which the tests corrupt a file.
 var damages = map[string]func(name string) error{
 	"bit flipped at the start":  flipBit(func(int) int { return 9 }),
 	"bit flipped in the middle": flipBit(func(size int) int { return size / 2 }),
@@ -98,7 +98,7 @@ var damages = map[string]func(name string) error{
 	"missing": os.Remove,
 }
 
-// flipBit changes a bit of what is in the file: zeros at its end were never written.
+// flipBit returns a function that flips one bit of a file, ignoring the preallocated zeros.
 func flipBit(where func(size int) int) func(string) error {
 	return func(name string) error {
 		b, err := os.ReadFile(name)
@@ -112,18 +112,17 @@ func flipBit(where func(size int) int) func(string) error {
 	}
 }
 
-// TestDamagedLog damages each file of a log in each way. Only entries that were written may be read
-// afterwards, from the snapshot on without a gap. What is missing must be known, and the log goes
-// on.
+// TestDamagedLog applies every kind of damage to every file of a log. The remaining entries must be
+// intact and continue the snapshot, losses must be reported, and the log must accept new entries.
 func TestDamagedLog(t *testing.T) {
 	t.Parallel()
-	whole := t.TempDir()
-	o := openTestLog(t, whole, 0)
+	intact := t.TempDir()
+	o := openTestLog(t, intact, 0)
 	o.append(t, 1, entries)
 	if err := errors.Join(o.stable.SetUint64([]byte(keyTerm), 3), o.close()); err != nil {
 		t.Fatal(err)
 	}
-	files, err := fs.Glob(os.DirFS(whole), "wal/*")
+	files, err := fs.Glob(os.DirFS(intact), "wal/*")
 	if err != nil || len(files) < 4 {
 		t.Fatalf("the log has files %v, %v; want several segments", files, err)
 	}
@@ -132,7 +131,7 @@ func TestDamagedLog(t *testing.T) {
 			for _, snapshot := range []uint64{0, 10, entries} {
 				t.Run(fmt.Sprintf("%s/%s/snapshot at %d", file, damage, snapshot), func(t *testing.T) {
 					dir := filepath.Join(t.TempDir(), "node")
-					if err := os.CopyFS(dir, os.DirFS(whole)); err != nil {
+					if err := os.CopyFS(dir, os.DirFS(intact)); err != nil {
 						t.Fatal(err)
 					}
 					if err := apply(filepath.Join(dir, file)); err != nil {
@@ -153,7 +152,7 @@ func testDamaged(t *testing.T, dir, file string, snapshot uint64) {
 		t.Errorf("entries %d to %d do not continue the snapshot", first, last)
 	}
 	if strings.HasSuffix(file, ".db") || file == ackFileName {
-		o.verify(t, 1, entries) // all of it is elsewhere
+		o.verify(t, 1, entries) // these files hold no entries
 	}
 	have := max(last, snapshot)
 	if missing := have < entries; missing != (o.recovery.Missing.Index == entries) || missing && o.recovery.Missing.Term != testEntry(entries).Term {

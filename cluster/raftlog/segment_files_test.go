@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// fullDisk makes room for new files of a log when it is told so.
+// fullDisk makes the creation of segments fail with cause until makeRoom is called.
 func fullDisk(o testLog, cause error) (makeRoom func()) {
 	o.files.busy.Wait()
 	if spare := o.files.takeSpare(); spare != nil {
@@ -31,18 +31,18 @@ func fullDisk(o testLog, cause error) (makeRoom func()) {
 	return func() { room.Store(true) }
 }
 
-// awaitBlocked waits until writes wait for room.
+// awaitBlocked waits until the log reports that cause blocks its writes.
 func awaitBlocked(t *testing.T, o testLog, cause error) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !errors.Is(o.Blocked(), cause); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("nothing waits for room: %v", o.Blocked())
+			t.Fatalf("writes are not blocked by the disk error: %v", o.Blocked())
 		}
 	}
 }
 
-// TestFullDisk: when the log needs its next file and there is no room for it, writes wait. They go
-// on when there is room again, whether the node was started again meanwhile or not.
+// TestFullDisk checks that writes block while the next segment cannot be created, and resume when
+// there is space again, with or without a restart.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	for _, cause := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.EIO} {
@@ -66,7 +66,7 @@ func TestFullDisk(t *testing.T) {
 				makeRoom()
 				o.append(t, 9, entries)
 				if err := o.Blocked(); err != nil {
-					t.Errorf("writes are said to wait: %v", err)
+					t.Errorf("writes are still blocked: %v", err)
 				}
 				o.verify(t, 1, entries)
 			})
@@ -74,7 +74,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestLeftovers: files that a crash has left in the folder of the log are no obstacle.
+// TestLeftovers checks that the log opens despite partial files left by a crash.
 func TestLeftovers(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -99,8 +99,7 @@ func TestLeftovers(t *testing.T) {
 	}
 }
 
-// TestTruncatedLog: a log that is cut at both ends has the entries between, also after the next
-// start.
+// TestTruncatedLog checks that a log truncated at both ends keeps the rest across a restart.
 func TestTruncatedLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -111,14 +110,14 @@ func TestTruncatedLog(t *testing.T) {
 	}
 	o = openTestLog(t, dir, 12)
 	if len(o.recovery.Damage) > 0 || o.recovery.Missing != (Position{}) {
-		t.Errorf("what was deleted counts as damage: %v, missing %+v", o.recovery.Damage, o.recovery.Missing)
+		t.Errorf("deleted entries are reported as damage: %v, missing %+v", o.recovery.Damage, o.recovery.Missing)
 	}
 	o.verify(t, 13, 18)
 	o.append(t, 19, 21)
 	o.verify(t, 13, 21)
 }
 
-// TestForeignFile: a file that is none of the log's is named.
+// TestForeignFile checks that the error about an unexpected .wal file names the file.
 func TestForeignFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -13,8 +13,8 @@ func vote(s *Stable, term uint64, candidate string) error {
 	return errors.Join(s.SetUint64([]byte(keyTerm), term), s.SetUint64([]byte(keyVoteTerm), term), s.Set([]byte(keyCandidate), []byte(candidate)))
 }
 
-// TestDamagedVotes flips a bit of every byte in raft.db, and cuts the file anywhere. Either the
-// node knows its last vote, or it refuses to start, and says which file is damaged and what to do.
+// TestDamagedVotes flips a bit in every non-zero byte of raft.db, and truncates it at many offsets.
+// The node must either read its last vote, or fail with an error that names the file and a remedy.
 func TestDamagedVotes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -26,7 +26,7 @@ func TestDamagedVotes(t *testing.T) {
 		t.Fatal(err)
 	}
 	name := filepath.Join(dir, "raft.db")
-	whole, err := os.ReadFile(name)
+	intact, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,9 +39,9 @@ func TestDamagedVotes(t *testing.T) {
 		if err == nil {
 			err = s.CheckVotes()
 			term, _ := s.GetUint64([]byte(keyVoteTerm))
-			who, _ := s.Get([]byte(keyCandidate))
-			if err == nil && (term != 42 || string(who) != "n2") {
-				t.Errorf("%s %d: the vote is for %q in term %d", what, at, who, term)
+			candidate, _ := s.Get([]byte(keyCandidate))
+			if err == nil && (term != 42 || string(candidate) != "n2") {
+				t.Errorf("%s %d: the vote is for %q in term %d", what, at, candidate, term)
 			}
 			s.Close()
 		}
@@ -52,23 +52,23 @@ func TestDamagedVotes(t *testing.T) {
 			}
 		}
 	}
-	for at, b := range whole {
+	for at, b := range intact {
 		if b != 0 {
-			damaged := append([]byte(nil), whole...)
+			damaged := append([]byte(nil), intact...)
 			damaged[at] ^= 1 << (at % 8)
 			try("bit flipped at", at, damaged)
 		}
 	}
-	for size := 0; size < len(whole); size += 1000 {
-		try("cut at", size, whole[:size])
+	for size := 0; size < len(intact); size += 1000 {
+		try("cut at", size, intact[:size])
 	}
 	if refused == 0 {
 		t.Error("nothing was refused")
 	}
 }
 
-// TestInterruptedVote: a crash between the two writes of a vote never leaves its term with another
-// candidate.
+// TestInterruptedVote checks that a crash between the two writes of a vote does not pair the new
+// term with the previous candidate.
 func TestInterruptedVote(t *testing.T) {
 	t.Parallel()
 	s, err := OpenStable(t.TempDir())
@@ -81,11 +81,11 @@ func TestInterruptedVote(t *testing.T) {
 	}
 	// The process ends here, before the candidate is stored.
 	term, _ := s.GetUint64([]byte(keyVoteTerm))
-	who, _ := s.Get([]byte(keyCandidate))
-	if term == 6 && string(who) == "n1" {
+	candidate, _ := s.Get([]byte(keyCandidate))
+	if term == 6 && string(candidate) == "n1" {
 		t.Error("the vote for n1 in term 5 counts in term 6")
 	}
 	if err := s.CheckVotes(); err != nil {
-		t.Errorf("what the crash left is refused: %v", err)
+		t.Errorf("CheckVotes after the crash: %v", err)
 	}
 }

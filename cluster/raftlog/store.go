@@ -29,8 +29,8 @@ var (
 //     failed append for ever (#697).
 //
 // A write that missed its deadline continues in the background, although Raft counts it as failed.
-// The next write waits until it has ended and its entries are deleted again. Otherwise entries of an
-// old term could follow, or overwrite, those of a new one.
+// The next write waits until it has ended and its entries are deleted again. Otherwise entries of
+// an old term could follow, or overwrite, those of a new one.
 type Store struct {
 	log         raft.LogStore
 	stable      raft.StableStore
@@ -61,7 +61,8 @@ type Hooks struct {
 }
 
 // OpenEmpty opens the log and the votes of a node that starts from scratch: it founds a cluster, or
-// joined one without a log. Records of earlier entries and votes in the data directory do not count.
+// joined one without a log. Records of earlier entries and votes in the data directory do not
+// count.
 func OpenEmpty(dir string, log hclog.Logger) (*Store, error) {
 	votes, err := OpenStable(dir)
 	if err != nil {

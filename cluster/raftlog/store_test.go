@@ -46,13 +46,12 @@ func TestStalledDisk(t *testing.T) {
 		t.Fatalf("a write that never ends: %v, want ErrDiskStalled", err)
 	}
 	if err := s.StoreLog(&raft.Log{Index: 1, Term: 2}); !errors.Is(err, ErrDiskStalled) {
-		t.Errorf("a write beside a stalled one: %v, want ErrDiskStalled", err)
+		t.Errorf("a write during a stalled one: %v, want ErrDiskStalled", err)
 	}
 	if err := s.DeleteRange(1, 1); !errors.Is(err, ErrDiskStalled) {
-		t.Errorf("a deletion beside a stalled write: %v, want ErrDiskStalled", err)
+		t.Errorf("a deletion during a stalled write: %v, want ErrDiskStalled", err)
 	}
-	// The disk recovers: what Raft believes to have failed must not be there, also not after
-	// entries of a newer term.
+	// The disk recovers. The write that timed out must be undone before the next one.
 	s.writer.deadline = time.Minute
 	close(slow.stall)
 	if err := s.StoreLog(&raft.Log{Index: 1, Term: 2}); err != nil {
@@ -109,8 +108,8 @@ func TestLogStore(t *testing.T) {
 	}
 }
 
-// TestFullDiskIsNamed: the last failed write is remembered for the operator, until one succeeds.
-func TestFullDiskIsNamed(t *testing.T) {
+// TestFullDiskIsReported checks that Failure returns the last write error until a write succeeds.
+func TestFullDiskIsReported(t *testing.T) {
 	t.Parallel()
 	slow, s := newStallingStore(time.Minute)
 	slow.stall = nil
@@ -124,21 +123,21 @@ func TestFullDiskIsNamed(t *testing.T) {
 	}
 }
 
-// TestWriteBackoff: a node whose log fails is kept out of elections, the longer the more often, and
-// is forgiven after it has worked for a while.
+// TestWriteBackoff checks that the election backoff grows with repeated write failures, and resets
+// after a period without any.
 func TestWriteBackoff(t *testing.T) {
 	t.Parallel()
 	var s writeFailures
 	now := time.Now()
 	if left := s.backoff(now); left > 0 {
-		t.Fatalf("a new node has a setback of %s", left)
+		t.Fatalf("a new node has a backoff of %s", left)
 	}
 	for _, want := range []time.Duration{10, 20, 40, 60, 60} {
 		s.extendBackoff(now)
-		s.extendBackoff(now.Add(time.Millisecond)) // the same trouble
+		s.extendBackoff(now.Add(time.Millisecond)) // during the backoff: no doubling
 		now = now.Add(time.Millisecond)
 		if left := s.backoff(now); left != want*time.Second {
-			t.Errorf("a setback of %s, want %ds", left, want)
+			t.Errorf("a backoff of %s, want %ds", left, want)
 		}
 		now = now.Add(want*time.Second + time.Millisecond)
 	}
@@ -148,7 +147,7 @@ func TestWriteBackoff(t *testing.T) {
 	}
 }
 
-// TestBoltOptions: what Raft keeps besides the log does not rewrite a free list with every commit.
+// TestBoltOptions checks that raft.db does not write its free list with every commit.
 func TestBoltOptions(t *testing.T) {
 	t.Parallel()
 	s, err := OpenEmpty(t.TempDir(), hclog.NewNullLogger())
@@ -165,11 +164,11 @@ func TestBoltOptions(t *testing.T) {
 	}
 }
 
-// faultyLog is a log whose writes fail as a test wants.
+// faultyLog is a log whose appends can fail and whose deletions can block.
 type faultyLog struct {
 	raft.LogStore
 	store  error
-	delete chan struct{} // deletions wait for it; nil: they do not
+	delete chan struct{} // if not nil, deletions block until it is closed
 	begun  atomic.Bool   // a deletion has begun
 }
 
@@ -188,9 +187,9 @@ func (f *faultyLog) DeleteRange(first, last uint64) error {
 	return f.LogStore.DeleteRange(first, last)
 }
 
-// TestNoWriteBehindLostEntries: a deletion ends after it was given up, and Raft counts on entries
-// that are gone. A write that waits for its turn must not land behind the gap.
-func TestNoWriteBehindLostEntries(t *testing.T) {
+// TestNoWriteAfterLostEntries covers a deletion that succeeds after its deadline, so that Raft
+// expects entries that are gone. A waiting write must fail, because it would leave a gap.
+func TestNoWriteAfterLostEntries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		mem := raft.NewInmemStore()
@@ -208,7 +207,7 @@ func TestNoWriteBehindLostEntries(t *testing.T) {
 		go func() { written <- s.StoreLogs([]*raft.Log{{Index: 8, Term: 2}}) }()
 		close(f.delete)
 		if err := <-written; !errors.Is(err, ErrEntriesLost) {
-			t.Errorf("a write behind entries that are gone: %v, want ErrEntriesLost", err)
+			t.Errorf("a write after lost entries: %v, want ErrEntriesLost", err)
 		}
 		if last, err := s.LastIndex(); last != 0 || err != nil {
 			t.Errorf("last index %d, %v; want an empty log", last, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// crashRecorder copies a data directory at each message of its log.
+// crashRecorder copies a data directory whenever a message is logged.
 type crashRecorder struct {
 	*testing.T
 	dir   string
@@ -29,21 +29,20 @@ func (i *crashRecorder) Accept(_ string, _ hclog.Level, message string, _ ...any
 	i.taken = append(i.taken, crashImage{message, to})
 }
 
-// TestCrashWhileTruncating: the process ends between any two changes of files while the log is cut.
-// The next start finds the entries from before or those that are to stay, takes neither for damage,
-// and the log goes on.
+// TestCrashWhileTruncating simulates a crash between any two file changes of a truncation. The next
+// start must find the old or the truncated log, report no damage, and accept new entries.
 func TestCrashWhileTruncating(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name                  string
-		first, last, snapshot uint64 // what is deleted, and what the latest snapshot covers
+		first, last, snapshot uint64 // the deleted range, and the end of the latest snapshot
 		keeps                 uint64 // the last entry that stays
 	}{
 		{"the beginning, after a snapshot", 1, 12, 15, entries},
 		{"a few entries of the first file, after a snapshot", 1, 2, 15, entries},
 		{"the end", 15, entries, 0, 14},
 		{"the last entry", entries, entries, 0, entries - 1},
-		{"the end, behind a snapshot", 15, entries, 10, 14},
+		{"the end, after a snapshot", 15, entries, 10, 14},
 		{"all, for a snapshot that ends there", 1, entries, entries, entries},
 		{"all, for a later snapshot", 1, entries, entries + 5, entries + 5},
 	} {
@@ -53,7 +52,7 @@ func TestCrashWhileTruncating(t *testing.T) {
 			log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Trace, Output: io.Discard})
 			o := openTestLogWithLogger(t, taken.dir, 0, log)
 			o.append(t, 1, entries)
-			o.files.busy.Wait() // the next segment is ready, so that nothing changes meanwhile
+			o.files.busy.Wait() // no background work may change files during the copies
 			log.RegisterSink(taken)
 			if err := o.DeleteRange(c.first, c.last); err != nil {
 				t.Fatal(err)
@@ -66,7 +65,7 @@ func TestCrashWhileTruncating(t *testing.T) {
 				t.Run(fmt.Sprint(i, " ", image.step), func(t *testing.T) {
 					o := openTestLog(t, image.dir, c.snapshot)
 					if len(o.recovery.Damage) > 0 || o.recovery.Missing != (Position{}) {
-						t.Errorf("what was deleted counts as damage: %v, missing %+v", o.recovery.Damage, o.recovery.Missing)
+						t.Errorf("deleted entries are reported as damage: %v, missing %+v", o.recovery.Damage, o.recovery.Missing)
 					}
 					first, _ := o.FirstIndex()
 					last, _ := o.LastIndex()

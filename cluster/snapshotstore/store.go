@@ -26,8 +26,8 @@ import (
 //	meta.json       the last entry of the snapshot, and the members
 //	meta.checksum   CRC-32C of meta.json, in hexadecimal; earlier releases do not write it
 //
-// Without the last file, one wrong byte in a member's address would go unnoticed, and a leader could
-// not reach that member.
+// Without the last file, one wrong byte in a member's address would go unnoticed, and a leader
+// could not reach that member.
 type Store struct {
 	*raft.FileSnapshotStore
 	dir string // the folder of the snapshots

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestDamagedSnapshotMetadata: whichever byte of meta.json or of its checksum is damaged, the store
-// never says anything wrong about a snapshot.
+// TestDamagedSnapshotMetadata damages each byte of meta.json and of its checksum. Open must fail or
+// return the original metadata.
 func TestDamagedSnapshotMetadata(t *testing.T) {
 	t.Parallel()
 	store, err := Open(t.TempDir(), 2, hclog.NewNullLogger())

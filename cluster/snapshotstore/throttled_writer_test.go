@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestSyncFile: the file that Raft's store is writing to is where it is looked for.
+// TestSyncFile checks that SyncFile finds the file that Raft's snapshot store is writing.
 func TestSyncFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -55,14 +55,14 @@ func TestThrottledWriter(t *testing.T) {
 		}
 	}
 	if synced != 1 {
-		t.Errorf("synced %d times after one and a half of what gathers, want 1", synced)
+		t.Errorf("synced %d times after 1.5 times syncEvery bytes, want 1", synced)
 	}
 	full := errors.New("the disk is full")
 	p.sync = func() error { return full }
 	if _, err := p.Write(make([]byte, syncEvery/2)); !errors.Is(err, full) {
 		t.Errorf("a disk that is full: %v, want %v", err, full)
 	}
-	p.resumed = p.resumed.Add(-1 << 40) // it would rest for a quarter of an hour
+	p.resumed = p.resumed.Add(-1 << 40) // the next write would sleep for 18 minutes
 	close(closing)
 	if _, err := p.Write([]byte("d")); !errors.Is(err, errClosing) {
 		t.Errorf("closing: %v, want %v", err, errClosing)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestUncommittedSnapshots: the file remembers the first snapshot that may never be committed.
+// TestUncommittedSnapshots checks that the first uncommitted snapshot is known after a restart.
 func TestUncommittedSnapshots(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -27,7 +27,7 @@ func TestCapabilities(t *testing.T) {
 		{"prefix", []string{rules("kv/a* read")}, wantCapabilities{"kv/a": "read", "kv/ab": "read", "kv/a/b/c": "read", "kv/b": "deny", "kv/": "deny"}},
 		{"prefix needs its slash", []string{rules("kv/a/* read")}, wantCapabilities{"kv/a/": "read", "kv/a/b": "read", "kv/a": "deny"}},
 		{"everything", []string{rules("* read")}, wantCapabilities{"": "read", "x": "read", "x/y": "read"}},
-		{"star inside is a letter", []string{rules("kv/*/x read")}, wantCapabilities{"kv/*/x": "read", "kv/a/x": "deny"}},
+		{"star inside is literal", []string{rules("kv/*/x read")}, wantCapabilities{"kv/*/x": "read", "kv/a/x": "deny"}},
 		{"two stars at the end", []string{rules("kv/** read")}, wantCapabilities{"kv/*": "read", "kv/*a": "read", "kv/a": "deny"}},
 		{"exact beats prefix", []string{rules("kv/* read,update", "kv/a list")}, wantCapabilities{"kv/a": "list", "kv/b": "read,update"}},
 		{"longest prefix", []string{rules("kv/* read", "kv/a/* update", "kv/a/b* delete")}, wantCapabilities{"kv/x": "read", "kv/a/x": "update", "kv/a/bc": "delete"}},
@@ -99,7 +99,7 @@ func TestSegments(t *testing.T) {
 		{"then a slash and a glob", []string{"kv/+/x/* read"}, wantCapabilities{"kv/a/x/y": "read", "kv/a/x/y/z": "read", "kv/a/x/": "read", "kv/a/x": "deny", "kv/a/b/x/y": "deny"}},
 		{"then a part and a glob", []string{"kv/+/x* read"}, wantCapabilities{"kv/a/x": "read", "kv/a/xy": "read", "kv/a/xy/z": "read", "kv/a/y": "deny"}},
 		{"then a glob", []string{"kv/+/* read"}, wantCapabilities{"kv/a/x": "read", "kv/a/x/y": "read", "kv/a/": "read", "kv/a": "deny"}},
-		{"a plus in a word is a letter", []string{"kv/a+ read", "a+b/x* update"}, wantCapabilities{"kv/a+": "read", "kv/ab": "deny", "a+b/xy": "update", "ab/x": "deny"}},
+		{"a plus in a word is literal", []string{"kv/a+ read", "a+b/x* update"}, wantCapabilities{"kv/a+": "read", "kv/ab": "deny", "a+b/xy": "update", "ab/x": "deny"}},
 		{"a word that begins with plus", []string{"kv/+a/+ read"}, wantCapabilities{"kv/+a/b": "read", "kv/xa/b": "deny"}},
 
 		{"the later first wildcard: plus", []string{"kv/+/x read", "kv/a/+ update"}, wantCapabilities{"kv/a/x": "update", "kv/b/x": "read"}},
@@ -216,7 +216,7 @@ func TestRoot(t *testing.T) {
 	checkCapabilities(t, Compile(nil), wantCapabilities{"k": "deny"})
 }
 
-// TestDefaultPolicy holds the rights of the built-in default policy.
+// TestDefaultPolicy checks the capabilities of the built-in default policy.
 func TestDefaultPolicy(t *testing.T) {
 	t.Parallel()
 	checkCapabilities(t, mustCompile(t, DefaultPolicyText), wantCapabilities{

@@ -67,7 +67,7 @@ func checkUTF8(t *testing.T, s string) {
 	}
 }
 
-// FuzzFormat checks that formatting keeps the meaning of a policy and is idempotent.
+// FuzzFormat checks that a formatted policy can be parsed.
 func FuzzFormat(f *testing.F) {
 	seeds(f)
 	f.Fuzz(func(t *testing.T, text string) {

@@ -45,9 +45,9 @@ func TestParameters(t *testing.T) {
 		{"JSON has flags in lists", []string{`{"path": {"k": {"capabilities": ["create", "read", "update", "patch", "recover"], "allowed_parameters": {"renewable": [false], "s": ["true"]}}}}`},
 			[]data{{"renewable": false}, {"s": "true"}},
 			[]data{{"renewable": true}, {"s": true}}},
-		{"a star alone is a letter", []string{path(`allowed_parameters = { "a" = ["*"] }`)}, []data{{"a": "*"}}, []data{{"a": "x"}}},
+		{"a star alone is literal", []string{path(`allowed_parameters = { "a" = ["*"] }`)}, []data{{"a": "*"}}, []data{{"a": "x"}}},
 		{"two stars are anything", []string{path(`allowed_parameters = { "a" = ["**"] }`)}, []data{{"a": "x"}, {"a": ""}}, []data{{"a": true}}},
-		{"an inner star is a letter", []string{path(`allowed_parameters = { "a" = ["x*y"] }`)}, []data{{"a": "x*y"}}, []data{{"a": "xzy"}}},
+		{"an inner star is literal", []string{path(`allowed_parameters = { "a" = ["x*y"] }`)}, []data{{"a": "x*y"}}, []data{{"a": "xzy"}}},
 		{"no pattern in the request", []string{path(`allowed_parameters = { "a" = ["xyz"] }`)}, []data{{"a": "xyz"}}, []data{{"a": "x*"}}},
 
 		{"allowed lists: every element", []string{path(`allowed_parameters = { "a" = ["x*", "y"] }`)},

@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// readAll is a server that reads JSON bodies within a budget.
+// readAll returns a handler that reads JSON bodies within a budget.
 func readAll(b *BodyMemory) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer b.Count(r)()
@@ -31,7 +31,7 @@ func readAll(b *BodyMemory) http.Handler {
 	})
 }
 
-// Large bodies share a budget as they arrive, small ones need none.
+// TestBodyBudget checks that only large bodies are charged to the budget.
 func TestBodyBudget(t *testing.T) {
 	t.Parallel()
 	b := &BodyMemory{clients: map[netip.Addr]int64{}}
@@ -67,8 +67,8 @@ func TestBodyBudget(t *testing.T) {
 	}
 }
 
-// What is small as a text and large when it is decoded counts as what it becomes, before it does.
-func TestBodyBudgetOfOthers(t *testing.T) {
+// TestDecodedSizeIsReserved checks that a short body with many values is charged its decoded size.
+func TestDecodedSizeIsReserved(t *testing.T) {
 	t.Parallel()
 	b := &BodyMemory{clients: map[netip.Addr]int64{}}
 	h := readAll(b)
@@ -92,8 +92,8 @@ func TestBodyBudgetOfOthers(t *testing.T) {
 	}
 }
 
-// TestBodyShares: a client that holds as much as it may leaves as much to the next, and everything
-// is there again afterwards.
+// TestBodyShares checks that each client gets at most half of the remaining budget, and that
+// releasing restores the budget.
 func TestBodyShares(t *testing.T) {
 	t.Parallel()
 	b := &BodyMemory{available: 64, clients: map[netip.Addr]int64{}}
@@ -115,7 +115,7 @@ func TestBodyShares(t *testing.T) {
 	}
 }
 
-// FuzzCountValues: a JSON text never has more values than were counted.
+// FuzzCountValues checks that countValues is an upper bound.
 func FuzzCountValues(f *testing.F) {
 	for _, s := range []string{`null`, `{}`, `[[],{"a":[1,2]}]`, `{"a":"\\\"[,","b":[{},{}]}`, `"\\"`} {
 		f.Add([]byte(s))
@@ -131,7 +131,7 @@ func FuzzCountValues(f *testing.F) {
 	})
 }
 
-// valuesIn counts v and all that is in it.
+// valuesIn counts v and all values nested in it.
 func valuesIn(v any) int {
 	n := 1
 	switch v := v.(type) {

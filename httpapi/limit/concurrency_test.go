@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// testWait is a wait that no test reaches.
+// testWait is a waiting time that never expires in a test.
 const testWait = time.Hour
 
 // waitForQueued polls until n requests wait.
@@ -37,7 +37,7 @@ type queuedRequest struct {
 	err  chan error
 }
 
-// queueRequests lets requests of remote wait, one after the other.
+// queueRequests queues n requests from remote, in order.
 func queueRequests(t *testing.T, ctx context.Context, a *Concurrency, remote, name string, order chan<- string, n int) []*queuedRequest {
 	t.Helper()
 	var es []*queuedRequest
@@ -68,17 +68,17 @@ func fillSlots(t *testing.T, a *Concurrency) {
 	}
 }
 
-// checkEmpty requires that nothing is left behind.
+// checkEmpty checks that no slot is taken and no request is queued.
 func checkEmpty(t *testing.T, a *Concurrency) {
 	t.Helper()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.running != 0 || a.waiting != 0 || len(a.queues) != 0 || a.rotation.Len() != 0 {
-		t.Errorf("left behind: %d in work, %d waiting, %d lines, %d turns", a.running, a.waiting, len(a.queues), a.rotation.Len())
+		t.Errorf("left behind: %d running, %d waiting, %d queues, %d in rotation", a.running, a.waiting, len(a.queues), a.rotation.Len())
 	}
 }
 
-// Lines take turns: who has one request that waits is next but one, however many another has.
+// TestClientQueuesTakeTurns checks that clients are served round-robin, regardless of queue length.
 func TestClientQueuesTakeTurns(t *testing.T) {
 	t.Parallel()
 	a := NewConcurrency(1, 100, testWait)
@@ -87,7 +87,7 @@ func TestClientQueuesTakeTurns(t *testing.T) {
 	queueRequests(t, t.Context(), a, "192.0.2.1:1", "flood", order, 4)
 	queueRequests(t, t.Context(), a, "192.0.2.2:1", "one", order, 1)
 	queueRequests(t, t.Context(), a, "[2001:db8::1]:1", "six", order, 1)
-	queueRequests(t, t.Context(), a, "[2001:db8::2]:1", "same", order, 1) // of the same network
+	queueRequests(t, t.Context(), a, "[2001:db8::2]:1", "same", order, 1) // the same /64 network
 	var got []string
 	for range 7 {
 		a.Release()
@@ -100,25 +100,26 @@ func TestClientQueuesTakeTurns(t *testing.T) {
 	checkEmpty(t, a)
 }
 
-// When the room is used up, a flooder makes room for others, and is refused itself.
+// TestQueueCapacityIsShared checks that other clients evict the requests of a client that has
+// filled the queue, up to their fair share.
 func TestQueueCapacityIsShared(t *testing.T) {
 	t.Parallel()
 	a := NewConcurrency(1, 6, testWait)
 	fillSlots(t, a)
 	flood := queueRequests(t, t.Context(), a, "192.0.2.1:1", "flood", nil, 6)
 	if err := a.Acquire(t.Context(), "192.0.2.1:2"); err != ErrOverloaded {
-		t.Errorf("beyond the room: %v, want a refusal", err)
+		t.Errorf("full queue: %v, want a refusal", err)
 	}
-	enterLate := func(remote string) *queuedRequest {
+	acquireAsync := func(remote string) *queuedRequest {
 		e := &queuedRequest{err: make(chan error, 1)}
 		go func() { e.err <- a.Acquire(t.Context(), remote) }()
 		return e
 	}
 	var others []*queuedRequest
 	for i := range 3 {
-		others = append(others, enterLate("192.0.2.2:1"))
+		others = append(others, acquireAsync("192.0.2.2:1"))
 		if err := <-flood[5-i].err; err != ErrOverloaded {
-			t.Errorf("the flooder's last: %v, want a refusal", err)
+			t.Errorf("newest request of the flooding client: %v, want a refusal", err)
 		}
 	}
 	if err := a.Acquire(t.Context(), "192.0.2.2:4"); err != ErrOverloaded {
@@ -136,7 +137,7 @@ func TestQueueCapacityIsShared(t *testing.T) {
 	checkEmpty(t, a)
 }
 
-// Waiting ends: after the longest wait, and with the client.
+// TestWaitingEnds checks that a request leaves the queue on a timeout or a disconnect.
 func TestWaitingEnds(t *testing.T) {
 	t.Parallel()
 	a := NewConcurrency(1, 10, time.Millisecond)
@@ -155,12 +156,11 @@ func TestWaitingEnds(t *testing.T) {
 	checkEmpty(t, a)
 }
 
-// However requests come, wait and leave, no more are in work than there are slots, and no slot is
-// lost.
+// TestSlotsUnderLoad checks that concurrent requests never exceed the limit and leak no slot.
 func TestSlotsUnderLoad(t *testing.T) {
 	t.Parallel()
 	a := NewConcurrency(3, 20, 200*time.Microsecond)
-	var inWork, most, let, refused atomic.Int64
+	var running, most, admitted, refused atomic.Int64
 	var wg sync.WaitGroup
 	for i := range 64 {
 		wg.Go(func() {
@@ -169,23 +169,22 @@ func TestSlotsUnderLoad(t *testing.T) {
 					refused.Add(1)
 					continue
 				}
-				let.Add(1)
-				n := inWork.Add(1)
+				admitted.Add(1)
+				n := running.Add(1)
 				for m := most.Load(); n > m && !most.CompareAndSwap(m, n); m = most.Load() {
 				}
-				inWork.Add(-1)
+				running.Add(-1)
 				a.Release()
 			}
 		})
 	}
 	wg.Wait()
-	if most.Load() > 3 || let.Load() == 0 {
-		t.Errorf("%d in work at once, want at most 3; %d let in, %d refused", most.Load(), let.Load(), refused.Load())
+	if most.Load() > 3 || admitted.Load() == 0 {
+		t.Errorf("%d running at once, want at most 3; %d admitted, %d refused", most.Load(), admitted.Load(), refused.Load())
 	}
 	checkEmpty(t, a)
 }
 
-// A free slot costs no allocation.
 func TestFreeSlotAllocatesNothing(t *testing.T) {
 	a := NewConcurrency(1, 1, testWait)
 	ctx := context.Background()

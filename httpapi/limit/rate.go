@@ -35,7 +35,8 @@ const (
 	maxRateClients = 1 << 14
 )
 
-// NewRate returns a limiter of rate attempts a second for each client; a negative rate is unlimited.
+// NewRate returns a limiter of rate attempts a second for each client; a negative rate is
+// unlimited.
 func NewRate(rate int) *Rate {
 	r := &Rate{burst: max(1, rate*BurstSeconds), clients: map[rateKey]*list.Element{}}
 	if rate > 0 {

@@ -16,13 +16,13 @@ func TestRate(t *testing.T) {
 		}
 	}
 	if r.Allow("m", "192.0.2.1:2", now) {
-		t.Error("one more than the burst was let in")
+		t.Error("one more than the burst was admitted")
 	}
 	if !r.Allow("m", "192.0.2.2:1", now) || !r.Allow("n", "192.0.2.1:1", now) {
 		t.Error("another client, or another mount, was refused")
 	}
 	if r.Allow("m", "192.0.2.1:1", now.Add(499*time.Millisecond)) || !r.Allow("m", "192.0.2.1:1", now.Add(500*time.Millisecond)) {
-		t.Error("a place is free again at another time than after half a second")
+		t.Error("the next attempt must be allowed after exactly half a second")
 	}
 	for i := range maxRateClients + 5 {
 		r.Allow("m", netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), 1).String(), now)

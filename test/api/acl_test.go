@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestWhichRuleWins asks for capabilities under several rules. Every rule is a policy of its
-// own, so that no order of them can matter.
+// TestWhichRuleWins checks the priority of overlapping rules. Each rule is a separate policy, so
+// their order cannot matter.
 func TestWhichRuleWins(t *testing.T) {
 	u := root(t)
 	tests := []struct {
@@ -43,7 +43,7 @@ func TestWhichRuleWins(t *testing.T) {
 				policies = append(policies, u.policy(rule(pattern, caps)))
 			}
 			tk := u.child(obj{"policies": policies, "no_default_policy": true})
-			u.mayOn(tk, tt.want)
+			u.wantCapabilities(tk, tt.want)
 		})
 	}
 }
@@ -52,8 +52,8 @@ func rule(pattern, capabilities string) string {
 	return fmt.Sprintf("path %q { capabilities = [\"%s\"] }\n", pattern, strings.ReplaceAll(capabilities, ",", `", "`))
 }
 
-// mayOn checks the capabilities of a token on paths, as root and by accessor.
-func (u user) mayOn(tk issued, want map[string]string) {
+// wantCapabilities checks the capabilities of a token on paths, both by token and by accessor.
+func (u user) wantCapabilities(tk issued, want map[string]string) {
 	u.Helper()
 	var paths []string
 	for p := range want {
@@ -86,17 +86,17 @@ func TestRulesAreMerged(t *testing.T) {
 		{[]string{u.name("missing")}, "deny"},
 	} {
 		tk := u.child(obj{"policies": tt.policies, "no_default_policy": true})
-		u.mayOn(tk, map[string]string{"kv/a": tt.want, "kv/b": "deny"})
+		u.wantCapabilities(tk, map[string]string{"kv/a": tt.want, "kv/b": "deny"})
 	}
 	tk := u.child(obj{"policies": []string{read}, "no_default_policy": true})
-	u.mayOn(tk, map[string]string{"kv/a": "read"})
+	u.wantCapabilities(tk, map[string]string{"kv/a": "read"})
 	u.post("sys/policies/acl/"+read, obj{"policy": rule("kv/a", "list")}).want(204)
-	u.mayOn(tk, map[string]string{"kv/a": "list"})
+	u.wantCapabilities(tk, map[string]string{"kv/a": "list"})
 	u.remove("sys/policies/acl/" + read).want(204)
-	u.mayOn(tk, map[string]string{"kv/a": "deny"})
+	u.wantCapabilities(tk, map[string]string{"kv/a": "deny"})
 }
 
-// TestVerbsNeedTheirCapability sends every verb with every capability to a role.
+// TestVerbsNeedTheirCapability tries every HTTP method with every capability on a token role.
 func TestVerbsNeedTheirCapability(t *testing.T) {
 	u := root(t)
 	n := u.role(obj{})
@@ -114,7 +114,7 @@ func TestVerbsNeedTheirCapability(t *testing.T) {
 	}
 	u.Cleanup(func() { u.remove("auth/token/roles/" + n + "-new") })
 	for _, granted := range []string{"create", "read", "update", "delete", "list", "patch", "sudo", "subscribe"} {
-		tk := u.with(rule("auth/token/roles*", granted))
+		tk := u.tokenWithPolicy(rule("auth/token/roles*", granted))
 		for _, v := range verbs {
 			r := u.as(tk.id).do(v.method, v.path, body(v.method))
 			if v.capability == granted {
@@ -134,7 +134,7 @@ func body(method string) any {
 	return nil
 }
 
-// TestListRules: a rule for a folder may be written with and without its slash.
+// TestListRules checks that a rule for a folder applies with or without the trailing slash.
 func TestListRules(t *testing.T) {
 	u := root(t)
 	u.role(obj{})
@@ -153,7 +153,7 @@ func TestListRules(t *testing.T) {
 		`{"path": {"auth/token/roles": {"capabilities": ["list"]}}}`:                  200,
 		`{"path": [{"auth/token/roles": {"policy": "deny"}}, {"x": {"policy": ""}}]}`: 403,
 	} {
-		tk := u.with(text)
+		tk := u.tokenWithPolicy(text)
 		for _, path := range []string{"auth/token/roles", "auth/token/roles/"} {
 			if r := u.as(tk.id).list(path); r.status != want {
 				t.Errorf("%s with %s: status %d, want %d", r.what, text, r.status, want)
@@ -185,16 +185,16 @@ func TestSudo(t *testing.T) {
 				"update,list,sudo":               tt.status,
 			} {
 				for _, pattern := range []string{tt.path + "*", "*"} {
-					tk := u.with(fmt.Sprintf("path %q { capabilities = [%s] }", pattern, `"`+strings.ReplaceAll(caps, ",", `","`)+`"`))
+					tk := u.tokenWithPolicy(fmt.Sprintf("path %q { capabilities = [%s] }", pattern, `"`+strings.ReplaceAll(caps, ",", `","`)+`"`))
 					u.as(tk.id).do(tt.method, tt.path, tt.body).want(status)
 				}
 			}
 		})
 	}
-	u.alive(victim)
+	u.wantAlive(victim)
 }
 
-// TestParameters: what a request may say.
+// TestParameters checks allowed, denied and required parameters.
 func TestParameters(t *testing.T) {
 	u := root(t)
 	tests := []struct {
@@ -208,7 +208,7 @@ func TestParameters(t *testing.T) {
 			[]obj{{"ttl": "5m", "display_name": "any"}}, []obj{{"ttl": "6m"}}},
 		{"denied", `denied_parameters = { "ttl" = [] "display_name" = ["bad*", "*evil"] }`,
 			[]obj{{}, {"display_name": "good"}}, []obj{{"ttl": "5m"}, {"TTL": "5m"}, {"display_name": "bad one"}, {"display_name": "more evil"}}},
-		{"nothing may be said", `denied_parameters = { "*" = [] }`, []obj{{}}, []obj{{"ttl": "5m"}}},
+		{"all denied", `denied_parameters = { "*" = [] }`, []obj{{}}, []obj{{"ttl": "5m"}}},
 		{"required", `required_parameters = ["ttl"]`, []obj{{"ttl": "5m"}}, []obj{{}, {"display_name": "x"}}},
 		{"lists", `denied_parameters = { "policies" = ["admin*"] }`,
 			[]obj{{"policies": []string{"default"}}, {"policies": "default"}},
@@ -267,7 +267,7 @@ func TestPolicyTexts(t *testing.T) {
 func TestDefaultPolicy(t *testing.T) {
 	u := root(t)
 	tk := u.child(nil)
-	u.mayOn(tk, map[string]string{
+	u.wantCapabilities(tk, map[string]string{
 		"auth/token/lookup-self": "read", "auth/token/renew-self": "update", "auth/token/revoke-self": "update", "sys/capabilities-self": "update",
 		"sys/renew": "update", "sys/leases/renew": "update", "sys/leases/lookup": "update", "cubbyhole/x": "create,delete,list,read,update",
 		"sys/wrapping/unwrap": "update", "sys/tools/hash": "update", "auth/token/create": "deny", "sys/policies/acl": "deny", "auth/token/lookup": "deny",
@@ -279,11 +279,11 @@ func TestDefaultPolicy(t *testing.T) {
 	v.post("sys/policies/acl/"+u.name("x"), obj{"policy": rule("x", "read")}).refused(403, "permission denied")
 	v.post("auth/token/renew-self", obj{}).want(200)
 	v.post("auth/token/revoke-self", nil).want(204)
-	u.dead(tk)
+	u.wantDead(tk)
 }
 
-// TestPolicyWithoutEffect: what restricts or allows nothing is said, and a deny that would not hold
-// is refused.
+// TestPolicyWithoutEffect checks that an ineffective policy is accepted with a warning, and that an
+// ineffective deny rule is rejected.
 func TestPolicyWithoutEffect(t *testing.T) {
 	u := root(t)
 	n := u.name("policy")

@@ -7,18 +7,18 @@ import (
 	"testing"
 )
 
-// machine makes a role at a new approle mount and returns the mount, the role ID and a secret ID.
-func (u user) machine(role obj) (at, roleID, secretID string) {
+// newAppRole creates a role at a new approle mount. It returns the mount, role ID and a secret ID.
+func (u user) newAppRole(role obj) (at, roleID, secretID string) {
 	u.Helper()
 	at = u.mount("approle")
 	u.post("auth/"+at+"/role/r", role).want(204)
 	return at, u.get("auth/" + at + "/role/r/role-id").want(200).str("data.role_id"), u.post("auth/"+at+"/role/r/secret-id", nil).want(200).str("data.secret_id")
 }
 
-// TestApproleOnEveryNode: what one node wrote, the next one knows, and a use is taken once.
+// TestApproleOnEveryNode checks that all nodes see each change, and that a login costs one use.
 func TestApproleOnEveryNode(t *testing.T) {
 	u := root(t)
-	at, roleID, _ := u.machine(obj{"token_policies": "x", "token_ttl": "10m", "secret_id_num_uses": 3})
+	at, roleID, _ := u.newAppRole(obj{"token_policies": "x", "token_ttl": "10m", "secret_id_num_uses": 3})
 	body := func(secret string) obj { return obj{"role_id": roleID, "secret_id": secret} }
 	for range 3 {
 		secret := u.post("auth/"+at+"/role/r/secret-id", obj{"metadata": `{"k":"v"}`}).want(200).str("data.secret_id")
@@ -39,11 +39,10 @@ func TestApproleOnEveryNode(t *testing.T) {
 	u.post("auth/"+at+"/tidy/secret-id", nil).want(202).warns("Tidy operation")
 }
 
-// TestOneUseOfASecretID: of clients on all nodes that log in with a secret ID of one use, one gets
-// in.
+// TestOneUseOfASecretID checks that exactly one concurrent login gets a single-use secret ID.
 func TestOneUseOfASecretID(t *testing.T) {
 	u := root(t)
-	at, roleID, _ := u.machine(obj{"secret_id_num_uses": 1, "token_policies": "x"})
+	at, roleID, _ := u.newAppRole(obj{"secret_id_num_uses": 1, "token_policies": "x"})
 	u.post("sys/auth/"+at+"/tune", obj{"user_lockout_config": obj{"lockout_disable": "true"}}).want(204)
 	for range 10 {
 		secret := u.post("auth/"+at+"/role/r/secret-id", nil).want(200).str("data.secret_id")
@@ -68,17 +67,17 @@ func TestOneUseOfASecretID(t *testing.T) {
 	}
 }
 
-// TestManyUsesOfASecretID: clients on all nodes that log in at once with one secret ID all get in,
-// and each takes one use.
+// TestManyUsesOfASecretID checks that concurrent logins with the same secret ID all succeed and
+// consume one use each.
 func TestManyUsesOfASecretID(t *testing.T) {
 	u := root(t)
-	at, roleID, secret := u.machine(obj{"secret_id_num_uses": 1000, "token_policies": "x"})
+	at, roleID, secret := u.newAppRole(obj{"secret_id_num_uses": 1000, "token_policies": "x"})
 	const clients = 100
 	var wg sync.WaitGroup
 	for range clients {
 		wg.Go(func() {
-			// also at the first try
-			if r := u.as("").once("POST", "auth/"+at+"/login", obj{"role_id": roleID, "secret_id": secret}); r.status != http.StatusOK {
+			// The login must succeed without a retry.
+			if r := u.as("").doOnce("POST", "auth/"+at+"/login", obj{"role_id": roleID, "secret_id": secret}); r.status != http.StatusOK {
 				t.Errorf("a login was answered with %d %s", r.status, r.raw)
 			}
 		})
@@ -87,13 +86,13 @@ func TestManyUsesOfASecretID(t *testing.T) {
 	u.post("auth/"+at+"/role/r/secret-id/lookup", obj{"secret_id": secret}).want(200).is("data.secret_id_num_uses", 1000-clients)
 }
 
-// TestApproleLockOut: wrong secret IDs lock a role out, on every node; nobody's role ID is no
-// different.
+// TestApproleLockOut checks that wrong secret IDs lock a role out on every node. An unknown role ID
+// gets the same responses.
 func TestApproleLockOut(t *testing.T) {
 	u := root(t)
-	at, roleID, secret := u.machine(obj{"token_policies": "x"})
+	at, roleID, secret := u.newAppRole(obj{"token_policies": "x"})
 	u.post("sys/auth/"+at+"/tune", obj{"user_lockout_config": obj{"lockout_threshold": "3", "lockout_duration": "10m"}}).want(204)
-	for range 4 { // a client whose secret ID is spent
+	for range 4 { // looks like a used-up secret ID, which causes no lockout
 		u.as("").post("auth/"+at+"/login", obj{"role_id": roleID, "secret_id": "01234567-89ab-4cde-8f01-23456789abcd"}).refused(400, "invalid role or secret ID")
 	}
 	u.as("").post("auth/"+at+"/login", obj{"role_id": roleID, "secret_id": secret}).want(200)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestBatchTokenRace: no use of a batch token that begins after its parent's death was acknowledged
-// succeeds, on any node.
+// TestBatchTokenRace checks that all nodes reject a batch token once the revocation of its parent
+// has been acknowledged.
 func TestBatchTokenRace(t *testing.T) {
 	u := root(t)
 	for range 5 {
@@ -48,7 +48,7 @@ func TestBatchTokenRace(t *testing.T) {
 		dead.Store(true)
 		wg.Wait()
 		if before.Load() == 0 {
-			t.Error("nobody used it while it lived")
+			t.Error("no request succeeded before the revocation")
 		}
 	}
 }

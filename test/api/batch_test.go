@@ -2,8 +2,8 @@ package api
 
 import "testing"
 
-// TestBatchTokenOnEveryNode: a batch token made on one node works on all, and is dead on all once
-// its parent's or its path's end was acknowledged; a rotation does not touch it.
+// TestBatchTokenOnEveryNode checks that a batch token works on all nodes until its parent or its
+// path is revoked. A key rotation does not affect it.
 func TestBatchTokenOnEveryNode(t *testing.T) {
 	u := root(t)
 	alive := func(id string, status int) {
@@ -22,7 +22,7 @@ func TestBatchTokenOnEveryNode(t *testing.T) {
 		u.post("auth/token/revoke", obj{"token": parent}).want(204)
 		alive(id, 403)
 	}
-	at, roleID, secret := u.machine(obj{"token_policies": "x", "token_ttl": "10m", "token_type": "batch"})
+	at, roleID, secret := u.newAppRole(obj{"token_policies": "x", "token_ttl": "10m", "token_type": "batch"})
 	for range 3 {
 		body := obj{"role_id": roleID, "secret_id": secret}
 		id := u.as("").post("auth/"+at+"/login", body).want(200).is("auth.token_type", "batch").str("auth.client_token")

@@ -12,13 +12,12 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// TestMariaDBUsers: who asks Grove for a user of a MariaDB can log in there until the token that
-// asked dies.
+// TestMariaDBUsers checks that a dynamic MariaDB user can log in until its lease or token ends.
 func TestMariaDBUsers(t *testing.T) {
 	u := root(t)
 	loopbackOnly(t)
 	d := testservices.NewMariaDB(t)
-	u.borrow(d, obj{"plugin_name": "mysql-database-plugin", "connection_url": fmt.Sprintf("{{username}}:{{password}}@tcp(%s)/", d.Addr())},
+	u.checkDynamicUsers(d, obj{"plugin_name": "mysql-database-plugin", "connection_url": fmt.Sprintf("{{username}}:{{password}}@tcp(%s)/", d.Addr())},
 		"CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT SELECT ON *.* TO '{{name}}'@'%'",
 		func(name, password string) error {
 			conf := driver.NewConfig()
@@ -32,12 +31,12 @@ func TestMariaDBUsers(t *testing.T) {
 		})
 }
 
-// TestRedisUsers is the same with a Redis.
+// TestRedisUsers checks that a dynamic Redis user can log in until its lease or token ends.
 func TestRedisUsers(t *testing.T) {
 	u := root(t)
 	loopbackOnly(t)
 	d := testservices.NewRedis(t, false)
-	u.borrow(d, obj{"plugin_name": "redis-database-plugin", "host": d.Host, "port": d.Port}, `["~app:*", "+@read"]`, func(name, password string) error {
+	u.checkDynamicUsers(d, obj{"plugin_name": "redis-database-plugin", "host": d.Host, "port": d.Port}, `["~app:*", "+@read"]`, func(name, password string) error {
 		c, err := redis.DialContext(t.Context(), "tcp", d.Addr(), redis.DialUsername(name), redis.DialPassword(password))
 		if err == nil {
 			c.Close()
@@ -46,9 +45,9 @@ func TestRedisUsers(t *testing.T) {
 	})
 }
 
-// borrow has users made and dropped: one by its lease, one with its token, after the password of
-// Grove's own account was changed.
-func (u user) borrow(d *testservices.Database, config obj, creation string, login func(name, password string) error) {
+// checkDynamicUsers rotates the root password and creates two database users. One must be dropped
+// when its lease is revoked, the other when its token is revoked.
+func (u user) checkDynamicUsers(d *testservices.Database, config obj, creation string, login func(name, password string) error) {
 	u.Helper()
 	at := u.name("db")
 	u.post("sys/mounts/"+at, obj{"type": "database"}).want(204)
@@ -59,11 +58,11 @@ func (u user) borrow(d *testservices.Database, config obj, creation string, logi
 	u.post(at+"/config/db", config).want(204)
 	u.post(at+"/rotate-root/db", nil).want(204)
 	if login(d.Username, d.Password) == nil {
-		u.Error("the old password of Grove's account is good")
+		u.Error("the old password of Grove's account still works")
 	}
 	u.post(at+"/roles/r", obj{"db_name": "db", "creation_statements": creation, "default_ttl": "10m"}).want(204)
 	for _, end := range []string{"lease", "token"} {
-		tk := u.with(`path "` + at + `/creds/r" { capabilities = ["read"] }`)
+		tk := u.tokenWithPolicy(`path "` + at + `/creds/r" { capabilities = ["read"] }`)
 		r := u.as(tk.id).get(at+"/creds/r").want(200).is("lease_duration", 600)
 		name, password := r.str("data.username"), r.str("data.password")
 		if err := login(name, password); err != nil {

@@ -2,7 +2,8 @@ package api
 
 import "testing"
 
-// TestIdempotencyKey: the same request under the same key, on whatever node, is one request.
+// TestIdempotencyKey checks that a request repeated with the same key takes effect once, on any
+// node.
 func TestIdempotencyKey(t *testing.T) {
 	u := root(t)
 	parent := u.as(u.child(obj{"policies": []string{"root"}, "ttl": "1h"}).id)

@@ -17,13 +17,13 @@ import (
 	jose "github.com/go-jose/go-jose/v4"
 )
 
-// signer is who issues JWTs, with a JWKS URL over HTTPS.
+// signer issues JWTs and serves its JWKS over HTTPS.
 type signer struct {
 	*testing.T
 	url, ca string
 
 	mu  sync.Mutex
-	key jose.JSONWebKey // of now
+	key jose.JSONWebKey // the current key
 }
 
 func newSigner(t *testing.T) *signer {
@@ -40,7 +40,7 @@ func newSigner(t *testing.T) *signer {
 	return s
 }
 
-// rotate makes a new key; the old one is published no more.
+// rotate replaces the published key with a new one.
 func (s *signer) rotate(kid string) {
 	s.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -80,7 +80,7 @@ func (s *signer) issue(claims obj) string {
 	return text
 }
 
-// loopbackOnly skips where the nodes cannot reach what the test starts.
+// loopbackOnly skips the test if the nodes are remote and so cannot reach its local servers.
 func loopbackOnly(t *testing.T) {
 	t.Helper()
 	if u, err := url.Parse(nodes[0]); err != nil || u.Hostname() != "127.0.0.1" && u.Hostname() != "localhost" {
@@ -88,7 +88,7 @@ func loopbackOnly(t *testing.T) {
 	}
 }
 
-// TestJWTOnEveryNode: configured on one node, used on all, also after the keys were rotated.
+// TestJWTOnEveryNode checks JWT logins on all nodes, before and after a key rotation.
 func TestJWTOnEveryNode(t *testing.T) {
 	u := root(t)
 	loopbackOnly(t)
@@ -119,7 +119,7 @@ func TestJWTOnEveryNode(t *testing.T) {
 	u.as("").post("auth/"+at+"/login", obj{"role": "ci", "jwt": s.issue(obj{"ref": "refs/heads/main", "exp": time.Now().Unix() - 2})}).refused(400, "token is expired")
 }
 
-// TestJWTStaticKeys: keys in the configuration need nothing outside.
+// TestJWTStaticKeys checks logins with public keys from the configuration instead of a JWKS URL.
 func TestJWTStaticKeys(t *testing.T) {
 	u := root(t)
 	s, at := newSigner(t), u.mount("jwt")

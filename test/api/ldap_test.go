@@ -8,9 +8,8 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// TestLDAPOnEveryNode: users of a real directory log in at each node, with the policies of their
-// groups and their own; whoever leaves a group renews no more, and guesses are counted by all nodes
-// together.
+// TestLDAPOnEveryNode checks that users of a real directory get their own and their groups'
+// policies on every node. Leaving a group prevents renewal, and failed logins count across nodes.
 func TestLDAPOnEveryNode(t *testing.T) {
 	u := root(t)
 	loopbackOnly(t)
@@ -40,7 +39,7 @@ func TestLDAPOnEveryNode(t *testing.T) {
 		return c.Modify(m)
 	})
 	u.as(amys).post("auth/token/renew-self", nil).refused(400, "policies have changed, not renewing")
-	u.as(amys).get("auth/token/lookup-self").want(200) // until its TTL is over
+	u.as(amys).get("auth/token/lookup-self").want(200) // valid until its TTL ends
 	u.as("").post(at+"/login/amy", obj{"password": "amy-pw"}).want(200).is("auth.policies", []any{"default", "sre"})
 	for i := range 5 {
 		u.as("").post(at+"/login/"+[]string{"bob", "BOB", " bob"}[i%3], obj{"password": "guess"}).refused(400, "failed to bind as user")

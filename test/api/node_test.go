@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// on sends a request without a token to one node.
-func on(t *testing.T, node, path string) (int, obj) {
+// getFromNode sends a GET without a token to one node.
+func getFromNode(t *testing.T, node, path string) (int, obj) {
 	t.Helper()
 	resp, err := client.Get(node + "/v1/" + path)
 	if err != nil {
@@ -23,12 +23,12 @@ func on(t *testing.T, node, path string) (int, obj) {
 	return resp.StatusCode, body
 }
 
-// settles waits until nothing is wrong any more. Who leads may change at any time, and the nodes
-// hear of it one after the other.
-func (u user) settles(wrong func() string) {
+// eventually polls until problem returns an empty string. Leadership can change at any time, and
+// the nodes do not learn of it simultaneously.
+func (u user) eventually(problem func() string) {
 	u.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		what := wrong()
+		what := problem()
 		if what == "" {
 			return
 		}
@@ -39,13 +39,13 @@ func (u user) settles(wrong func() string) {
 	}
 }
 
-// disagreement is what the nodes say differently about who leads, or "".
+// disagreement describes how the nodes disagree about the leader, or returns "".
 func disagreement(t *testing.T) string {
 	t.Helper()
 	var leader any
 	leaders := 0
 	for i, n := range nodes {
-		_, l := on(t, n, "sys/leader")
+		_, l := getFromNode(t, n, "sys/leader")
 		if i == 0 {
 			leader = l["leader_address"]
 		}
@@ -62,16 +62,16 @@ func disagreement(t *testing.T) string {
 	return ""
 }
 
-// TestNodesAgree: every node serves, and all say the same of the cluster.
+// TestNodesAgree checks that all nodes are healthy and report the same cluster and leader.
 func TestNodesAgree(t *testing.T) {
 	u := root(t)
 	var cluster any
 	for i, n := range nodes {
-		status, h := on(t, n, "sys/health")
+		status, h := getFromNode(t, n, "sys/health")
 		if status != http.StatusOK || h["initialized"] != true || h["sealed"] != false || h["cluster_id"] == "" {
 			t.Errorf("%s: health %d %v", n, status, h)
 		}
-		_, seal := on(t, n, "sys/seal-status")
+		_, seal := getFromNode(t, n, "sys/seal-status")
 		if i == 0 {
 			cluster = h["cluster_id"]
 		}
@@ -79,7 +79,7 @@ func TestNodesAgree(t *testing.T) {
 			t.Errorf("%s: cluster %v, %v, want %v", n, h["cluster_id"], seal["cluster_id"], cluster)
 		}
 	}
-	u.settles(func() string { return disagreement(t) })
+	u.eventually(func() string { return disagreement(t) })
 	raft, _ := u.get("sys/storage/raft/configuration").want(200).at("data.config.servers").([]any)
 	ha, _ := u.get("sys/ha-status").want(200).at("data.nodes").([]any)
 	if len(raft) < len(nodes) || len(ha) != len(raft) {
@@ -93,16 +93,16 @@ func TestNodesAgree(t *testing.T) {
 			}
 		}
 	}
-	u.one("sys/storage/raft/configuration", "data.config.servers", "leader")
+	u.wantOneMarked("sys/storage/raft/configuration", "data.config.servers", "leader")
 	for _, path := range []string{"sys/storage/raft/configuration", "sys/ha-status", "sys/internal/counters/tokens", "sys/auth", "sys/mounts"} {
 		u.as("").get(path).refused(403, "permission denied")
 	}
 }
 
-// one checks that just one of a list is marked.
-func (u user) one(path, list, mark string) {
+// wantOneMarked waits until the field mark is true in exactly one element of a list.
+func (u user) wantOneMarked(path, list, mark string) {
 	u.Helper()
-	u.settles(func() string {
+	u.eventually(func() string {
 		all, _ := u.get(path).want(200).at(list).([]any)
 		marked := 0
 		for _, e := range all {
@@ -138,7 +138,7 @@ func TestLeaseTree(t *testing.T) {
 		t.Fatalf("leases %v, want one", keys)
 	}
 	id := "auth/token/create/" + n + "/deep/" + keys[0].(string)
-	v := u.as(tk.id) // who knows the ID may look, and renew
+	v := u.as(tk.id) // the default policy allows a lookup by lease ID
 	v.post("sys/leases/lookup", obj{"lease_id": id}).want(200).is("data.id", id).is("data.renewable", true).is("data.last_renewal", nil)
 	u.post("auth/token/renew", obj{"token": tk.id}).want(200)
 	if u.post("sys/leases/lookup", obj{"lease_id": id}).want(200).str("data.last_renewal") == "" {
@@ -147,7 +147,7 @@ func TestLeaseTree(t *testing.T) {
 	v.do("PUT", "sys/leases/revoke", obj{"lease_id": id}).refused(403, "permission denied")
 	v.list("sys/leases/lookup/auth/").refused(403, "permission denied")
 	u.do("PUT", "sys/leases/revoke", obj{"lease_id": id, "sync": true}).want(204)
-	u.dead(tk)
+	u.wantDead(tk)
 	u.list("sys/leases/lookup/auth/token/create/"+n+"/deep/").want(404).is("errors", []string{})
 	for _, path := range []string{"sys/leases/lookup", "sys/leases/revoke", "sys/leases/renew"} {
 		u.do("PUT", path, obj{}).refused(400, "lease_id must be specified")

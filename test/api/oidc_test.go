@@ -19,16 +19,16 @@ import (
 	"github.com/zitadel/oidc/v3/example/server/storage"
 )
 
-// provider is an OpenID provider that was written by others, over HTTPS.
+// provider is a third-party OpenID provider, served over HTTPS.
 type provider struct{ url, ca string }
 
-// newProvider starts one with a user and a client, who may come back to some URIs.
+// newProvider starts a provider with a user, and a client that has the given redirect URIs.
 func newProvider(t *testing.T, client, secret string, redirects ...string) *provider {
 	t.Helper()
 	s := httptest.NewUnstartedServer(nil)
-	s.Config.ErrorLog = log.New(io.Discard, "", 0) // a browser that breaks off
+	s.Config.ErrorLog = log.New(io.Discard, "", 0) // hides connections aborted by the browser
 	at := "https://" + s.Listener.Addr().String()
-	// its own: those of the package have no lock
+	// The library's global client registry has no lock, so use a private one.
 	clients := map[string]*storage.Client{client: storage.WebClient(client, secret, redirects...)}
 	s.Config.Handler = exampleop.SetupServer(at, storage.NewStorageWithClients(storage.NewUserStore(at), clients), slog.New(slog.DiscardHandler), false)
 	s.StartTLS()
@@ -36,8 +36,7 @@ func newProvider(t *testing.T, client, secret string, redirects ...string) *prov
 	return &provider{at, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))}
 }
 
-// newBrowser starts a headless Chromium, which lives as long as the test, and a few minutes at
-// most.
+// newBrowser starts a headless Chromium that runs until the test ends, at most for a few minutes.
 func newBrowser(t *testing.T) context.Context {
 	t.Helper()
 	bin := ""
@@ -50,7 +49,7 @@ func newBrowser(t *testing.T) context.Context {
 	if bin == "" {
 		t.Skip("NO CHROMIUM: OIDC LOGIN IN A BROWSER IS NOT TESTED (install the package chromium)")
 	}
-	// which outlives the test's: a browser is closed in peace
+	// This context outlives t.Context, so that the browser can shut down cleanly.
 	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
 	t.Cleanup(cancel)
 	quiet := func(string, ...any) {}
@@ -63,8 +62,8 @@ func newBrowser(t *testing.T) context.Context {
 	return ctx
 }
 
-// logIn fills the provider's form, and returns what the browser shows in the end, at a URL that
-// starts with one.
+// logIn submits the provider's login form, waits for a URL that starts with end, and returns the
+// text of that page.
 func logIn(t *testing.T, browser context.Context, at, end string) string {
 	t.Helper()
 	const name, password = chromedp.CSS("#username"), chromedp.CSS("#password")
@@ -78,7 +77,7 @@ func logIn(t *testing.T, browser context.Context, at, end string) string {
 		if err == nil && strings.HasPrefix(where, end) {
 			shown, err = chromedp.Run(browser, chromedp.Evaluate[string](`document.readyState === "complete" ? document.body.innerText : ""`))
 		}
-		switch { // an error: a navigation is under way
+		switch { // errors are expected during a navigation
 		case err == nil && shown != "":
 			return shown
 		case browser.Err() != nil:
@@ -88,7 +87,7 @@ func logIn(t *testing.T, browser context.Context, at, end string) string {
 	}
 }
 
-// TestRefusedCallbackSpendsState: whatever comes back after a refusal is refused on every node.
+// TestRefusedCallbackSpendsState checks that a failed callback invalidates its state on all nodes.
 func TestRefusedCallbackSpendsState(t *testing.T) {
 	u := root(t)
 	loopbackOnly(t)
@@ -110,9 +109,8 @@ func TestRefusedCallbackSpendsState(t *testing.T) {
 	}
 }
 
-// TestOIDCLoginInBrowser: a user logs in at a real provider, in a real browser. One node begins,
-// another one finishes, a third takes the token; and nothing of it works twice. The second time the
-// provider has the browser post to the callback.
+// TestOIDCLoginInBrowser logs in at a real provider with a real browser, in both response modes.
+// The steps of a login go to different nodes, and its callback cannot be replayed.
 func TestOIDCLoginInBrowser(t *testing.T) {
 	u := root(t)
 	loopbackOnly(t)
@@ -155,7 +153,7 @@ func TestOIDCLoginInBrowser(t *testing.T) {
 	u.as(token).get("auth/token/lookup-self").want(403)
 }
 
-// tokenShown is the token in the answer that a browser shows.
+// tokenShown extracts the token from the response that the browser displays.
 func (u user) tokenShown(text string) string {
 	u.Helper()
 	var answer struct {

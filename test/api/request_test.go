@@ -41,7 +41,7 @@ func TestTokenHeaders(t *testing.T) {
 	}
 }
 
-// TestEnvelope: every answer with data has the same keys.
+// TestEnvelope checks that all responses with a body have the same top-level keys.
 func TestEnvelope(t *testing.T) {
 	u := root(t)
 	n := u.role(obj{})
@@ -86,7 +86,7 @@ func TestListVerb(t *testing.T) {
 	u.list("auth/token/roles/"+n).refused(404, "unsupported path")
 }
 
-// TestBodies: what counts as a body.
+// TestBodies checks which combinations of content type and body are accepted.
 func TestBodies(t *testing.T) {
 	u := root(t)
 	const form, js = "application/x-www-form-urlencoded", "application/json"
@@ -132,8 +132,8 @@ func TestBodies(t *testing.T) {
 	u.do("PUT", "auth/token/revoke", obj{"token": tk.id}).want(204)
 }
 
-// TestHostileText sends what is not text everywhere where text is stored. Whatever is
-// answered, every node must still serve afterwards.
+// TestHostileText sends invalid UTF-8 in fields that are stored as text. No request may cause a
+// server error, and every node must still serve afterwards.
 func TestHostileText(t *testing.T) {
 	u := root(t)
 	form := []string{"Content-Type", "application/x-www-form-urlencoded"}

@@ -23,7 +23,7 @@ func TestRoleDefaults(t *testing.T) {
 	}
 }
 
-// TestRolePolicies: which policies a role gives, asked for by a parent that has few.
+// TestRolePolicies checks which policies a role grants to the child of a parent that lacks them.
 func TestRolePolicies(t *testing.T) {
 	u := root(t)
 	p, q := u.name("p"), u.name("q")
@@ -34,7 +34,7 @@ func TestRolePolicies(t *testing.T) {
 		text      string
 	}{
 		{"nothing asked: all that are allowed", obj{"allowed_policies": []string{p, q}}, obj{}, []string{"default", p, q}, ""},
-		{"allowed to whom has it not", obj{"allowed_policies": p}, obj{"policies": []string{p}}, []string{"default", p}, ""},
+		{"allowed although the parent lacks it", obj{"allowed_policies": p}, obj{"policies": []string{p}}, []string{"default", p}, ""},
 		{"cleaned", obj{"allowed_policies": []string{" " + strings.ToUpper(p), p}}, obj{"policies": []string{strings.ToUpper(p)}}, []string{"default", p}, ""},
 		{"not allowed", obj{"allowed_policies": p}, obj{"policies": []string{q}}, nil, "must be subset of the role's allowed policies"},
 		{"allowed by a pattern", obj{"allowed_policies_glob": p + "*"}, obj{"policies": []string{p + "-x"}, "no_default_policy": true}, []string{p + "-x"}, ""},
@@ -67,11 +67,11 @@ func TestRoleTokens(t *testing.T) {
 	tests := []struct {
 		name      string
 		role, ask obj
-		want      obj // of lookup
+		want      obj // fields of the lookup response
 	}{
 		{"plain", obj{}, obj{"ttl": "1h"}, obj{"orphan": false, "renewable": true, "num_uses": 0, "explicit_max_ttl": 0, "period": nil}},
 		{"orphan", obj{"orphan": true}, obj{}, obj{"orphan": true}},
-		{"orphan cannot be asked away", obj{"orphan": true}, obj{"no_parent": false}, obj{"orphan": true}},
+		{"the request cannot override orphan", obj{"orphan": true}, obj{"no_parent": false}, obj{"orphan": true}},
 		{"not renewable", obj{"renewable": false}, obj{"renewable": true}, obj{"renewable": false}},
 		{"period", obj{"token_period": "300s"}, obj{}, obj{"creation_ttl": 300}},
 		{"old period", obj{"period": "300s"}, obj{}, obj{"creation_ttl": 300}},

@@ -51,7 +51,7 @@ func TestPolicyChangeTakesEffectAtOnce(t *testing.T) {
 
 func TestCapabilities(t *testing.T) {
 	u := root(t)
-	tk := u.with(`path "kv/a" { capabilities = ["update", "read", "sudo"] }
+	tk := u.tokenWithPolicy(`path "kv/a" { capabilities = ["update", "read", "sudo"] }
 path "kv/+/x" { capabilities = ["list"] }
 path "kv/b/*" { policy = "deny" }`)
 	u.post("sys/capabilities", obj{"token": tk.id, "path": "kv/a"}).want(200).is("capabilities", []string{"read", "sudo", "update"})
@@ -94,10 +94,10 @@ func TestLeases(t *testing.T) {
 		t.Errorf("lease id %q, want h and 64 hex digits", last)
 	}
 	id := "auth/token/create/" + n + "/" + last
-	u.post("sys/leases/lookup", obj{"lease_id": id}).want(200).is("data.id", id).left("data.ttl", 600, begin).is("data.last_renewal", nil)
+	u.post("sys/leases/lookup", obj{"lease_id": id}).want(200).is("data.id", id).remainingTTL("data.ttl", 600, begin).is("data.last_renewal", nil)
 	u.post("sys/leases/renew", obj{"lease_id": id, "increment": 300}).refused(400, "tokens cannot be renewed through this endpoint")
 	u.post("sys/leases/revoke", obj{"lease_id": id}).want(204)
-	u.dead(a)
+	u.wantDead(a)
 	u.post("sys/leases/lookup", obj{"lease_id": id}).refused(400, "invalid lease")
 	u.post("sys/leases/lookup", obj{}).refused(400, "lease_id must be specified")
 	u.post("sys/leases/renew", obj{"lease_id": "none"}).refused(400, "lease not found")
@@ -118,17 +118,17 @@ func TestBreakGlass(t *testing.T) {
 		}
 		u.do("PUT", path+"auth/token/create/"+n, nil).want(204)
 		for _, a := range all {
-			u.dead(a)
+			u.wantDead(a)
 		}
 	}
-	u.alive(stays)
+	u.wantAlive(stays)
 	near, _ := u.issue("create-orphan", obj{"policies": []string{"default"}, "ttl": "1h"})
-	// whole segments only, and a warning
+	// A prefix matches whole segments only. The response is a warning.
 	u.do("PUT", "sys/leases/revoke-prefix/auth/token/create-orp", nil).want(200)
-	u.alive(near)
-	weak := u.with(`path "sys/leases/revoke-prefix/*" { capabilities = ["update"] }`)
+	u.wantAlive(near)
+	weak := u.tokenWithPolicy(`path "sys/leases/revoke-prefix/*" { capabilities = ["update"] }`)
 	u.as(weak.id).do("PUT", "sys/leases/revoke-prefix/auth/token/create/"+other, nil).refused(403, "permission denied")
-	u.alive(stays)
+	u.wantAlive(stays)
 }
 
 func TestErrorShapes(t *testing.T) {
@@ -159,12 +159,12 @@ func TestErrorShapes(t *testing.T) {
 		})
 	}
 	u.do("GET", "/v2/x", nil).want(404)
-	nobody := u.child(nil)
-	// not even whether it is there
-	u.as(nobody.id).get("nomount/x").refused(403, "permission denied")
+	unprivileged := u.child(nil)
+	// The response must not reveal whether the mount exists.
+	u.as(unprivileged.id).get("nomount/x").refused(403, "permission denied")
 	u.as("").get("auth/token/lookup-self").want(403).is("errors", []string{"permission denied"})
 	u.as("hvs.none").get("auth/token/lookup-self").refused(403, "invalid token")
-	u.as("").do("GET", "auth/token/lookup-self", nil, "Authorization", "Bearer "+nobody.id).want(200)
+	u.as("").do("GET", "auth/token/lookup-self", nil, "Authorization", "Bearer "+unprivileged.id).want(200)
 	u.as("").do("GET", "auth/token/lookup-self", nil, "Authorization", "Basic cm9vdDpyb290").refused(403, "permission denied")
 	u.post("auth/token/create", obj{"ttl": "1m", "zzz": 1, "aaa": 2}).want(200).warns("unrecognized parameters: [aaa zzz]")
 }
@@ -185,24 +185,24 @@ func TestHealthAndStatus(t *testing.T) {
 	u.get("sys/seal-status").want(200).is("sealed", false).is("storage_type", "raft")
 	u.get("sys/init").want(200).is("initialized", true)
 	u.do("PUT", "sys/init", obj{}).refused(400, "already initialized")
-	u.settles(func() string {
+	u.eventually(func() string {
 		if u.get("sys/leader").want(200).str("leader_address") == "" {
 			return "no leader address"
 		}
 		return ""
 	})
-	r := root2(t).get("sys/storage/raft/configuration").want(200)
+	r := rootUser(t).get("sys/storage/raft/configuration").want(200)
 	servers, _ := r.at("data.config.servers").([]any)
 	if len(servers) == 0 {
 		t.Error("no server in the raft configuration")
 	}
-	root2(t).one("sys/ha-status", "data.nodes", "active_node")
-	root2(t).get("sys/internal/counters/tokens").want(200)
-	root2(t).get("sys/auth").want(200).is("data.token/.type", "token")
-	root2(t).get("sys/auth/token/tune").want(200).is("data.force_no_cache", false)
-	root2(t).get("sys/mounts").want(200)
-	root2(t).post("auth/token/tidy", nil).want(http.StatusAccepted).warns("Tidy operation")
+	rootUser(t).wantOneMarked("sys/ha-status", "data.nodes", "active_node")
+	rootUser(t).get("sys/internal/counters/tokens").want(200)
+	rootUser(t).get("sys/auth").want(200).is("data.token/.type", "token")
+	rootUser(t).get("sys/auth/token/tune").want(200).is("data.force_no_cache", false)
+	rootUser(t).get("sys/mounts").want(200)
+	rootUser(t).post("auth/token/tidy", nil).want(http.StatusAccepted).warns("Tidy operation")
 }
 
-// root2 is root in a test that is parallel already.
-func root2(t *testing.T) user { return user{t, *tokenFlag} }
+// rootUser is like root, for a test that has already called t.Parallel.
+func rootUser(t *testing.T) user { return user{t, *tokenFlag} }

@@ -58,7 +58,7 @@ func TestCreateRefusals(t *testing.T) {
 	plain := u.child(obj{"policies": []string{u.policy(`path "auth/token/create" { capabilities = ["update"] }`)}})
 	sudo := u.child(obj{"policies": []string{u.policy(`path "auth/token/create" { capabilities = ["update", "sudo"] }`)}})
 	limited := u.child(obj{"policies": []string{"root"}, "ttl": "1h", "num_uses": 20})
-	mortal := u.child(obj{"policies": []string{"root"}, "ttl": "1h"})
+	expiring := u.child(obj{"policies": []string{"root"}, "ttl": "1h"})
 	chosen := u.name("chosen")
 	_, made := u.issue("create", obj{"id": chosen, "policies": []string{"default"}})
 	made.warns("SHA1").is("auth.client_token", chosen)
@@ -86,7 +86,7 @@ func TestCreateRefusals(t *testing.T) {
 		{"more than the parent has", plain.id, obj{"policies": []string{"other"}}, 400, "child policies must be subset of parent"},
 		{"root from sudo", sudo.id, obj{"policies": []string{"root"}}, 400, "root tokens may not be created"},
 		{"limited parent", limited.id, obj{}, 400, "restricted use token cannot generate child tokens"},
-		{"immortal from mortal", mortal.id, obj{"policies": []string{"root"}}, 400, "expiring root tokens cannot create"},
+		{"immortal from mortal", expiring.id, obj{"policies": []string{"root"}}, 400, "expiring root tokens cannot create"},
 		{"malformed", u.token, "notjson", 400, "JSON"},
 		{"a list", u.token, "[]", 400, "JSON"},
 		{"cut off", u.token, `{"ttl":`, 400, "JSON"},
@@ -109,18 +109,18 @@ func TestUses(t *testing.T) {
 	for left := 2; left >= 0; left-- {
 		u.as(three.id).get("auth/token/lookup-self").want(200).is("data.num_uses", left)
 	}
-	u.dead(three)
+	u.wantDead(three)
 
 	two := u.child(obj{"policies": []string{"default"}, "num_uses": 2})
 	for range 3 {
 		u.as(two.id).get("sys/health")
 		u.post("auth/token/lookup", obj{"token": two.id}).want(200).is("data.num_uses", 2)
 	}
-	// a denial costs a use
+	// A denied request costs a use.
 	u.as(two.id).get("sys/policies/acl/default").refused(403, "permission denied")
 	u.post("auth/token/lookup", obj{"token": two.id}).want(200).is("data.num_uses", 1)
 	u.as(two.id).get("no/such/path").refused(403, "permission denied")
-	u.dead(two)
+	u.wantDead(two)
 }
 
 func TestUsesAreCountedOnceUnderARace(t *testing.T) {
@@ -152,7 +152,7 @@ func TestLookup(t *testing.T) {
 	r.is("data.id", tk.id).is("data.accessor", tk.accessor).is("data.display_name", "token-web-app").is("data.meta", obj{"a": "b"})
 	r.is("data.path", "auth/token/create").is("data.creation_ttl", 3600).is("data.explicit_max_ttl", 7200).is("data.period", nil)
 	r.is("data.orphan", false).is("data.renewable", true).is("data.type", "service").is("data.policies", []string{"default"})
-	r.left("data.ttl", 3600, begin).between("data.creation_time", begin.Unix()-60, time.Now().Unix()+60)
+	r.remainingTTL("data.ttl", 3600, begin).between("data.creation_time", begin.Unix()-60, time.Now().Unix()+60)
 	for _, k := range []string{"data.issue_time", "data.expire_time"} {
 		if _, err := time.Parse(time.RFC3339Nano, r.str(k)); err != nil {
 			t.Errorf("%s: %v", k, err)
@@ -178,11 +178,11 @@ func TestRenew(t *testing.T) {
 	u.post("auth/token/renew", obj{"token": tk.id, "increment": 60}).want(200).is("auth.lease_duration", 60)
 	begin := time.Now()
 	u.post("auth/token/renew-accessor", obj{"accessor": tk.accessor, "increment": "901"}).want(200).is("auth.lease_duration", 901).is("auth.client_token", "")
-	u.post("auth/token/lookup", obj{"token": tk.id}).want(200).left("data.ttl", 901, begin)
+	u.post("auth/token/lookup", obj{"token": tk.id}).want(200).remainingTTL("data.ttl", 901, begin)
 
 	begin = time.Now()
 	capped := u.child(obj{"policies": []string{"default"}, "ttl": "60s", "explicit_max_ttl": "120s"})
-	u.post("auth/token/renew", obj{"token": capped.id, "increment": "10m"}).want(200).left("auth.lease_duration", 120, begin).warns("TTL of \"10m\" exceeded")
+	u.post("auth/token/renew", obj{"token": capped.id, "increment": "10m"}).want(200).remainingTTL("auth.lease_duration", 120, begin).warns("TTL of \"10m\" exceeded")
 	periodic := u.child(obj{"policies": []string{"default"}, "period": "300s"})
 	u.post("auth/token/renew", obj{"token": periodic.id, "increment": "50s"}).want(200).is("auth.lease_duration", 300)
 
@@ -200,10 +200,10 @@ func TestExpiryTakesTheTree(t *testing.T) {
 	parent := u.child(obj{"policies": []string{"root"}, "ttl": "1h"})
 	child := u.as(parent.id).child(obj{"policies": []string{"default"}, "ttl": "1h"})
 	u.as(child.id).get("auth/token/lookup-self").want(200)
-	// now that all of it was looked at
+	// Shorten the TTL only now, so that a slow setup cannot outlast it.
 	u.post("auth/token/renew", obj{"token": parent.id, "increment": "1s"}).want(200).is("auth.lease_duration", 1)
-	u.ends(parent)
-	u.dead(child)
+	u.awaitExpiry(parent)
+	u.wantDead(child)
 }
 
 func TestRevoke(t *testing.T) {
@@ -214,21 +214,21 @@ func TestRevoke(t *testing.T) {
 	}
 	orphan := u.as(chain[2].id).child(obj{"policies": []string{"default"}, "ttl": "1h", "no_parent": true})
 	u.post("auth/token/revoke", obj{"token": chain[2].id}).want(204)
-	u.alive(chain[0])
-	u.alive(chain[1])
+	u.wantAlive(chain[0])
+	u.wantAlive(chain[1])
 	for _, c := range chain[2:] {
-		u.dead(c)
+		u.wantDead(c)
 	}
-	u.alive(orphan)
+	u.wantAlive(orphan)
 	u.post("auth/token/revoke", obj{"token": chain[2].id}).want(204)
 	u.post("auth/token/revoke", obj{"token": "hvs.none"}).want(204)
 	u.post("auth/token/revoke", obj{}).refused(400, "missing token ID")
 	u.as(chain[0].id).post("auth/token/revoke-self", nil).want(204)
-	u.dead(chain[1])
+	u.wantDead(chain[1])
 
 	by := u.child(nil)
 	u.post("auth/token/revoke-accessor", obj{"accessor": by.accessor}).want(204)
-	u.dead(by)
+	u.wantDead(by)
 	u.post("auth/token/revoke-accessor", obj{"accessor": by.accessor}).want(200).warns("No token found with this accessor")
 	u.post("auth/token/revoke-accessor", obj{}).refused(400, "missing accessor")
 }
@@ -239,14 +239,14 @@ func TestRevokeOrphan(t *testing.T) {
 	b := u.as(a.id).child(obj{"policies": []string{"root"}, "ttl": "1h"})
 	c := u.as(b.id).child(nil)
 	u.post("auth/token/revoke-orphan", obj{"token": a.id}).want(204)
-	u.dead(a)
+	u.wantDead(a)
 	u.post("auth/token/lookup", obj{"token": b.id}).want(200).is("data.orphan", true)
 	u.post("auth/token/lookup", obj{"token": c.id}).want(200).is("data.orphan", false)
 	u.post("auth/token/revoke-orphan", obj{"token": a.id}).refused(400, "token to revoke not found")
 	u.post("auth/token/revoke-orphan", obj{}).refused(400, "missing token ID")
-	weak := u.with(`path "auth/token/revoke-orphan" { capabilities = ["update"] }`)
+	weak := u.tokenWithPolicy(`path "auth/token/revoke-orphan" { capabilities = ["update"] }`)
 	u.as(weak.id).post("auth/token/revoke-orphan", obj{"token": b.id}).refused(403, "permission denied")
-	u.alive(b)
+	u.wantAlive(b)
 }
 
 func TestManyChildrenDieAtOnce(t *testing.T) {
@@ -272,7 +272,7 @@ func TestManyChildrenDieAtOnce(t *testing.T) {
 		if kids[k].id == "" {
 			t.Fatalf("child %d was not made", k)
 		}
-		u.dead(kids[k])
+		u.wantDead(kids[k])
 	}
 }
 
@@ -296,7 +296,7 @@ func TestRoles(t *testing.T) {
 	bound := u.role(obj{"token_bound_cidrs": "203.0.113.0/24"})
 	far, _ := u.issue("create/"+bound, obj{"policies": []string{"default"}})
 	u.as(far.id).get("auth/token/lookup-self").refused(403, "permission denied")
-	u.alive(far)
+	u.wantAlive(far)
 
 	for text, body := range map[string]obj{
 		`invalid 'token_type' value "bogus"`: {"token_type": "bogus"},
@@ -319,8 +319,8 @@ func TestRoles(t *testing.T) {
 
 func TestRoleNeedsCreateForNew(t *testing.T) {
 	u := root(t)
-	create := u.with(`path "auth/token/roles/*" { capabilities = ["create"] }`)
-	update := u.with(`path "auth/token/roles/*" { capabilities = ["update"] }`)
+	create := u.tokenWithPolicy(`path "auth/token/roles/*" { capabilities = ["create"] }`)
+	update := u.tokenWithPolicy(`path "auth/token/roles/*" { capabilities = ["update"] }`)
 	n := u.name("role")
 	u.Cleanup(func() { u.remove("auth/token/roles/" + n) })
 	u.as(update.id).post("auth/token/roles/"+n, obj{}).refused(403, "permission denied")

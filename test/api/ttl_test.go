@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// limits are the mount's default and maximal TTL in seconds.
-func (u user) limits() (standard, most int64) {
+// mountTTLs returns the default and maximum TTL of the token mount, in seconds.
+func (u user) mountTTLs() (defaultTTL, maxTTL int64) {
 	u.Helper()
 	r := u.get("sys/auth/token/tune").want(200)
 	var ns [2]int64
@@ -25,12 +25,12 @@ func (u user) limits() (standard, most int64) {
 
 func TestTTL(t *testing.T) {
 	u := root(t)
-	standard, most := u.limits()
+	defaultTTL, maxTTL := u.mountTTLs()
 	_, made := u.issue("create", obj{"policies": []string{"default"}})
-	made.is("auth.lease_duration", standard).is("auth.renewable", true)
+	made.is("auth.lease_duration", defaultTTL).is("auth.renewable", true)
 	begin := time.Now()
-	_, made = u.issue("create", obj{"policies": []string{"default"}, "ttl": fmt.Sprintf("%ds", most+3600)})
-	made.left("auth.lease_duration", most, begin).warns("exceeded the effective max_ttl")
+	_, made = u.issue("create", obj{"policies": []string{"default"}, "ttl": fmt.Sprintf("%ds", maxTTL+3600)})
+	made.remainingTTL("auth.lease_duration", maxTTL, begin).warns("exceeded the effective max_ttl")
 	for ttl, want := range map[any]int{"45s": 45, "1h30m": 5400, "90": 90, 3600: 3600, "2d": 172800, "1.5h": 5400} {
 		_, made := u.issue("create", obj{"policies": []string{"default"}, "ttl": ttl})
 		made.is("auth.lease_duration", want)
@@ -48,16 +48,16 @@ func TestExplicitMaxTTL(t *testing.T) {
 	begin := time.Now()
 	tk, _ = u.issue("create", obj{"policies": []string{"default"}, "ttl": "60s", "explicit_max_ttl": "120s"})
 	for range 3 {
-		u.post("auth/token/renew", obj{"token": tk.id, "increment": "10m"}).want(200).left("auth.lease_duration", 120, begin).warns("TTL of")
+		u.post("auth/token/renew", obj{"token": tk.id, "increment": "10m"}).want(200).remainingTTL("auth.lease_duration", 120, begin).warns("TTL of")
 	}
 	u.post("auth/token/create", obj{"explicit_max_ttl": "-1h"}).refused(400, "explicit_max_ttl must be positive")
 	n := u.role(obj{"token_explicit_max_ttl": "100s"})
 	begin = time.Now()
 	_, made = u.issue("create/"+n, obj{"policies": []string{"default"}, "ttl": "1h"})
-	made.left("auth.lease_duration", 100, begin)
+	made.remainingTTL("auth.lease_duration", 100, begin)
 	begin = time.Now()
 	_, made = u.issue("create/"+n, obj{"policies": []string{"default"}, "explicit_max_ttl": "50s"})
-	made.left("auth.lease_duration", 50, begin).warns("using the lesser value of 50 seconds")
+	made.remainingTTL("auth.lease_duration", 50, begin).warns("using the lesser value of 50 seconds")
 }
 
 func TestPeriodic(t *testing.T) {
@@ -76,16 +76,16 @@ func TestPeriodic(t *testing.T) {
 	u.post("auth/token/create", obj{"period": "-1h"}).refused(400, "period must be positive")
 }
 
-// TestExpiry waits for tokens of a second or two to end, renewed and not.
+// TestExpiry checks the expiry of short-lived tokens, with and without a renewal.
 func TestExpiry(t *testing.T) {
 	u := root(t)
 	short := u.child(obj{"policies": []string{"default"}, "ttl": "2s"})
 	renewed, _ := u.renewed(obj{"policies": []string{"default"}, "ttl": "2s"})
 	capped, r := u.renewed(obj{"policies": []string{"default"}, "ttl": "2s", "explicit_max_ttl": "3s"})
 	r.between("auth.lease_duration", 1, 3)
-	u.ends(short)
-	u.ends(capped)
-	u.alive(renewed)
+	u.awaitExpiry(short)
+	u.awaitExpiry(capped)
+	u.wantAlive(renewed)
 	u.post("auth/token/renew", obj{"token": short.id}).refused(400, "token not found")
 	u.post("auth/token/lookup-accessor", obj{"accessor": short.accessor}).refused(400, "invalid accessor")
 	if u.list("auth/token/accessors").want(200).has("data.keys", short.accessor) {
@@ -93,8 +93,8 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-// renewed makes a token of two seconds and renews it for an hour. If the two seconds are over
-// before that, it takes another one.
+// renewed creates a token whose TTL is two seconds and renews it for an hour. It starts over if the
+// token expires before the renewal.
 func (u user) renewed(body obj) (issued, *reply) {
 	u.Helper()
 	for {
@@ -107,17 +107,17 @@ func (u user) renewed(body obj) (issued, *reply) {
 	}
 }
 
-// ends waits until a token is refused, and checks that it stays so on every node.
-func (u user) ends(tk issued) {
+// awaitExpiry waits until a token is rejected, and checks that other nodes reject it too.
+func (u user) awaitExpiry(tk issued) {
 	u.Helper()
 	deadline := time.Now().Add(patience)
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for u.as(tk.id).get("auth/token/lookup-self").status == 200 {
 		if time.Now().After(deadline) {
-			u.Fatal("the token does not end")
+			u.Fatal("the token does not expire")
 		}
 		<-tick.C
 	}
-	u.dead(tk)
+	u.wantDead(tk)
 }

@@ -17,34 +17,34 @@ import (
 // obj is a JSON object.
 type obj = map[string]any
 
-// user sends requests with one token; each goes to the next node.
+// user sends requests with one token to the nodes in turn.
 type user struct {
 	*testing.T
 	token string
 }
 
 var (
-	turn   atomic.Uint64
-	serial atomic.Uint64
-	start  = time.Now().UnixNano()
-	client = &http.Client{Timeout: 40 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 32}}
+	nextNode atomic.Uint64
+	serial   atomic.Uint64
+	start    = time.Now().UnixNano()
+	client   = &http.Client{Timeout: 40 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 32}}
 )
 
-// root is the user with the root token. The test runs beside all others.
+// root marks the test as parallel and returns a user with the root token.
 func root(t *testing.T) user {
 	t.Parallel()
 	return user{t, *tokenFlag}
 }
 
-// as is the same test with another token.
+// as returns a user with another token.
 func (u user) as(token string) user { return user{u.T, token} }
 
-// name gives a name that no other test or run uses.
+// name returns a name that is unique across tests and runs.
 func (u user) name(prefix string) string {
 	return fmt.Sprintf("%s-%x-%d", prefix, start, serial.Add(1))
 }
 
-// reply is an answer.
+// reply is an HTTP response with chainable assertions.
 type reply struct {
 	u      user
 	what   string
@@ -54,25 +54,25 @@ type reply struct {
 	body   obj
 }
 
-// patience is how long a test waits for what comes by itself, on a machine however busy.
+// patience is the timeout for an expected event. It allows for a busy machine.
 const patience = time.Minute
 
-// do sends a request. body is nil, an object, or a string that is sent as it is. As every client
-// should, it sends again what was answered with 503, which says that nothing was done: on a busy
-// machine the nodes may be without a leader for a while.
+// do sends a request. body is nil, a value to encode as JSON, or a raw string. do retries after a
+// 503, which means that the request had no effect: on a busy machine the cluster can be without a
+// leader for a while.
 func (u user) do(method, path string, body any, headers ...string) *reply {
 	u.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		r := u.once(method, path, body, headers...)
+		r := u.doOnce(method, path, body, headers...)
 		if r.status != http.StatusServiceUnavailable || time.Now().After(deadline) {
 			return r
 		}
-		u.Logf("%s: once more, after %.300s", r.what, r.raw)
+		u.Logf("%s: retrying after %.300s", r.what, r.raw)
 	}
 }
 
-// once sends a request, to the next node.
-func (u user) once(method, path string, body any, headers ...string) *reply {
+// doOnce sends a request to the next node, without retries.
+func (u user) doOnce(method, path string, body any, headers ...string) *reply {
 	u.Helper()
 	var rd io.Reader
 	switch b := body.(type) {
@@ -91,7 +91,7 @@ func (u user) once(method, path string, body any, headers ...string) *reply {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, nodes[turn.Add(1)%uint64(len(nodes))]+path, rd)
+	req, err := http.NewRequestWithContext(ctx, method, nodes[nextNode.Add(1)%uint64(len(nodes))]+path, rd)
 	if err != nil {
 		u.Fatal(err)
 	}
@@ -130,7 +130,7 @@ func (r *reply) want(status int) *reply {
 	return r
 }
 
-// refused checks the status and that an error has the text.
+// refused checks the status, and that an error contains text.
 func (r *reply) refused(status int, text string) *reply {
 	r.u.Helper()
 	r.want(status)
@@ -140,7 +140,7 @@ func (r *reply) refused(status int, text string) *reply {
 	return r
 }
 
-// at gives the value at a dotted path, nil if there is none.
+// at returns the value at a dotted path, or nil.
 func (r *reply) at(path string) any {
 	var v any = r.body
 	for _, k := range strings.Split(path, ".") {
@@ -170,14 +170,13 @@ func (r *reply) is(path string, want any) *reply {
 	return r
 }
 
-// left checks a number of seconds that were so many at a moment not before from, and have run
-// since.
-func (r *reply) left(path string, seconds int64, from time.Time) *reply {
+// remainingTTL checks a TTL that has been counting down from seconds, at the earliest since from.
+func (r *reply) remainingTTL(path string, seconds int64, from time.Time) *reply {
 	r.u.Helper()
 	return r.between(path, seconds-int64(time.Since(from).Seconds())-2, seconds)
 }
 
-// between checks a number.
+// between checks that the number at a path is in the range [lo, hi].
 func (r *reply) between(path string, lo, hi int64) *reply {
 	r.u.Helper()
 	n, ok := r.at(path).(json.Number)
@@ -188,7 +187,7 @@ func (r *reply) between(path string, lo, hi int64) *reply {
 	return r
 }
 
-// warns checks that a warning has the text.
+// warns checks that a warning contains text.
 func (r *reply) warns(text string) *reply {
 	r.u.Helper()
 	if !strings.Contains(fmt.Sprint(r.body["warnings"]), text) {
@@ -197,7 +196,7 @@ func (r *reply) warns(text string) *reply {
 	return r
 }
 
-// str gives the string at a path.
+// str returns the string at a path.
 func (r *reply) str(path string) string {
 	r.u.Helper()
 	s, ok := r.at(path).(string)
@@ -221,7 +220,7 @@ func (r *reply) has(path, s string) bool {
 // issued is a token that a test made.
 type issued struct{ id, accessor string }
 
-// issue makes a token as u, at a path below auth/token/, and revokes it in the end.
+// issue creates a token through a path below auth/token/, and revokes it when the test ends.
 func (u user) issue(path string, body obj) (issued, *reply) {
 	u.Helper()
 	r := u.post("auth/token/"+path, body).want(200)
@@ -230,7 +229,7 @@ func (u user) issue(path string, body obj) (issued, *reply) {
 	return t, r
 }
 
-// token makes a child with the default policy.
+// child creates a child token. A nil body requests the default policy.
 func (u user) child(body obj) issued {
 	u.Helper()
 	if body == nil {
@@ -240,7 +239,7 @@ func (u user) child(body obj) issued {
 	return t
 }
 
-// policy writes a policy of its own and returns its name.
+// policy creates a policy and returns its unique name.
 func (u user) policy(text string) string {
 	u.Helper()
 	n := u.name("policy")
@@ -249,13 +248,13 @@ func (u user) policy(text string) string {
 	return n
 }
 
-// with makes a token with just one policy of this text.
-func (u user) with(text string) issued {
+// tokenWithPolicy creates a token whose only policy has the given text.
+func (u user) tokenWithPolicy(text string) issued {
 	u.Helper()
 	return u.child(obj{"policies": []string{u.policy(text)}, "no_default_policy": true, "ttl": "10m"})
 }
 
-// role writes a token role of its own.
+// role creates a token role and returns its unique name.
 func (u user) role(body obj) string {
 	u.Helper()
 	n := u.name("role")
@@ -264,15 +263,15 @@ func (u user) role(body obj) string {
 	return n
 }
 
-// alive and dead check a token on two nodes, at the very next requests.
-func (u user) alive(t issued) {
+// wantAlive and wantDead check a token on two nodes, without waiting.
+func (u user) wantAlive(t issued) {
 	u.Helper()
 	for range 2 {
 		u.as(*tokenFlag).post("auth/token/lookup", obj{"token": t.id}).want(200)
 	}
 }
 
-func (u user) dead(t issued) {
+func (u user) wantDead(t issued) {
 	u.Helper()
 	for range 2 {
 		u.as(*tokenFlag).post("auth/token/lookup", obj{"token": t.id}).refused(403, "bad token")

@@ -14,7 +14,7 @@ func (u user) mount(kind string) string {
 	return at
 }
 
-// TestUserpassOnEveryNode: what one node wrote, the next one knows.
+// TestUserpassOnEveryNode checks that a password change applies on other nodes immediately.
 func TestUserpassOnEveryNode(t *testing.T) {
 	u := root(t)
 	at := u.mount("userpass")
@@ -28,7 +28,7 @@ func TestUserpassOnEveryNode(t *testing.T) {
 	}
 }
 
-// TestDisableKillsAtOnce: when disabling is answered, no node takes a token of the mount.
+// TestDisableKillsAtOnce checks that all nodes reject the tokens of a mount once it is disabled.
 func TestDisableKillsAtOnce(t *testing.T) {
 	u := root(t)
 	at := u.mount("userpass")
@@ -46,7 +46,7 @@ func TestDisableKillsAtOnce(t *testing.T) {
 	u.as("").do("POST", "auth/"+at+"/login/bob", obj{"password": "pw"}).want(403)
 }
 
-// TestGuessersOnAllNodes: at most the threshold of guesses is answered as wrong, wherever they go.
+// TestGuessersOnAllNodes checks that failed logins on different nodes add up to a lockout.
 func TestGuessersOnAllNodes(t *testing.T) {
 	u := root(t)
 	at := u.mount("userpass")

@@ -5,14 +5,13 @@ import (
 	"testing"
 )
 
-// wrapped asks for an answer that is wrapped for ttl.
+// wrapped sends a request whose response is wrapped for ttl.
 func (u user) wrapped(ttl, method, path string, body any) *reply {
 	u.Helper()
 	return u.do(method, path, body, "X-Vault-Wrap-TTL", ttl)
 }
 
-// TestWrappedElsewhere: what one node has wrapped, another looks up and unwraps, and a third gives
-// out no more.
+// TestWrappedElsewhere checks that other nodes can look up a wrapped response and unwrap it once.
 func TestWrappedElsewhere(t *testing.T) {
 	u := root(t)
 	for _, tt := range []struct {
@@ -37,8 +36,8 @@ func TestWrappedElsewhere(t *testing.T) {
 	}
 }
 
-// TestWrappedLogin: neither the login nor the revocation by the accessor that is told ever saw the
-// token.
+// TestWrappedLogin checks that the token of a wrapped login works after unwrapping, and can be
+// revoked by its accessor before that.
 func TestWrappedLogin(t *testing.T) {
 	u := root(t)
 	m := u.name("userpass")
@@ -57,13 +56,14 @@ func TestWrappedLogin(t *testing.T) {
 	u.as(id).get("auth/token/lookup-self").want(403)
 	u.as("").wrapped("60", "POST", "auth/"+m+"/login/bob", obj{"password": "wrong"}).want(400)
 
-	// A disabled mount takes along what is wrapped of it.
+	// Disabling a mount revokes its wrapping tokens.
 	w = login()
 	u.remove("sys/auth/" + m).want(204)
 	u.post("sys/wrapping/unwrap", obj{"token": w.str("wrap_info.token")}).want(400)
 }
 
-// TestWrappingTTLBounds of policies hold for what is wrapped, and refuse what is not.
+// TestWrappingTTLBounds checks that a policy with wrapping TTL bounds denies requests that are
+// unwrapped or outside the bounds.
 func TestWrappingTTLBounds(t *testing.T) {
 	u := root(t)
 	tk := u.child(obj{"ttl": "10m", "policies": []string{u.policy(`path "auth/token/create" { capabilities = ["update"] min_wrapping_ttl = "1m" max_wrapping_ttl = 300 }`)}})
@@ -75,8 +75,7 @@ func TestWrappingTTLBounds(t *testing.T) {
 	}
 }
 
-// TestOldUnwrapping: clients from before sys/wrapping read the answer where the wrapping token
-// keeps it.
+// TestOldUnwrapping checks unwrapping through cubbyhole/response, which old clients use.
 func TestOldUnwrapping(t *testing.T) {
 	u := root(t)
 	id := u.wrapped("60", "POST", "sys/wrapping/wrap", obj{"a": "b"}).want(200).str("wrap_info.token")

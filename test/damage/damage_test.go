@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// TestAny: each level damages one file, and no other.
+// TestAny checks that each level damages exactly one file.
 func TestAny(t *testing.T) {
 	t.Parallel()
 	content := map[string][]byte{"raft.db": bytes.Repeat([]byte{7}, 900), "wal/1.wal": append(bytes.Repeat([]byte{9}, 500), make([]byte, 4096)...)}
 	for level := range 100 {
 		dir := t.TempDir()
-		for name, b := range content { // order: each file once
+		for name, b := range content { // order: the files are independent
 			path := filepath.Join(dir, name)
 			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 				t.Fatal(err)
@@ -27,7 +27,7 @@ func TestAny(t *testing.T) {
 			t.Fatal(err)
 		}
 		damaged := 0
-		for name, whole := range content { // order: counted
+		for name, whole := range content { // order: only the count matters
 			got, err := os.ReadFile(filepath.Join(dir, name))
 			if err != nil {
 				t.Fatal(err)

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestOthers: another process gets no port of this one's block, not even one that is free.
-func TestOthers(t *testing.T) {
+// TestBlockIsExclusive checks that another process gets no port from this process's block.
+func TestBlockIsExclusive(t *testing.T) {
 	const child = "GROVE_TEST_PORT_CHILD"
 	p, err := Get(1)
 	if err != nil {
@@ -22,7 +22,7 @@ func TestOthers(t *testing.T) {
 		return
 	}
 	for range 3 {
-		cmd := exec.Command(os.Args[0], "-test.run=^TestOthers$", "-test.v")
+		cmd := exec.Command(os.Args[0], "-test.run=^TestBlockIsExclusive$", "-test.v")
 		cmd.Env = append(os.Environ(), child+"=1")
 		out, err := cmd.Output()
 		_, rest, _ := strings.Cut(string(out), "port ")
@@ -34,7 +34,7 @@ func TestOthers(t *testing.T) {
 	}
 }
 
-func TestFree(t *testing.T) {
+func TestPortsAreUnique(t *testing.T) {
 	seen := map[int]bool{}
 	for range 100 {
 		p, err := Get(3)
@@ -50,8 +50,8 @@ func TestFree(t *testing.T) {
 	}
 }
 
-// TestTaken: what somebody listens at is left out, and so is a row that it interrupts.
-func TestTaken(t *testing.T) {
+// TestBusyPortIsSkipped checks that Get returns no range that contains a port in use.
+func TestBusyPortIsSkipped(t *testing.T) {
 	p, err := Get(1)
 	if err != nil {
 		t.Fatal(err)
@@ -59,13 +59,13 @@ func TestTaken(t *testing.T) {
 	busy := p + 2
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", busy))
 	if err != nil {
-		t.Skipf("somebody has port %d: %v", busy, err)
+		t.Skipf("port %d is in use: %v", busy, err)
 	}
 	defer l.Close()
 	if got, err := Get(3); err != nil || (got <= busy && busy < got+3) {
 		t.Errorf("Get(3) = %d, %v, and %d is taken", got, err, busy)
 	}
 	if _, err := Get(blockSize + 1); err == nil {
-		t.Error("more ports than there are")
+		t.Error("Get returned more ports than a block has")
 	}
 }

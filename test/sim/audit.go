@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/audit"
 )
 
-// auditChanged is the key in model.changed for changes of audit devices and headers.
+// auditChanged is the key in configModel.changed for changes of audit devices and headers.
 const auditChanged = "audit devices"
 
 var auditPaths = []string{"file/", "file/a/", "syslog/", "s/", "file", ""}

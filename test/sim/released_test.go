@@ -18,12 +18,12 @@ import (
 type releasedEntry struct {
 	Entry   []byte            `cbor:"1,keyasint"`
 	Results [sha256.Size]byte `cbor:"2,keyasint"`           // hash of the encoded results
-	State   []byte            `cbor:"3,keyasint,omitempty"` // optional: snapshot.Digest after the entry
+	State   []byte            `cbor:"3,keyasint,omitempty"` // snapshot.Digest afterwards, or nil
 }
 
 // TestReleasedLogsGiveTheSameState applies logs that a released build wrote, all at cluster version
-// 0, and expects the results and the state hashes of that build. During a rolling upgrade both builds
-// apply the same log, so the files are kept for ever and never written again.
+// 0, and expects the results and the state hashes of that build. During a rolling upgrade both
+// builds apply the same log, so the files are kept for ever and never written again.
 func TestReleasedLogsGiveTheSameState(t *testing.T) {
 	files, err := filepath.Glob("testdata/released/*.log.zst")
 	if err != nil || len(files) == 0 {

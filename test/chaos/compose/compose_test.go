@@ -16,23 +16,23 @@ import (
 
 var containers = flag.Bool("containers", false, "run the tests that need root and Docker")
 
-// effects maps a kind of fault to a check of its effect while it holds. Kinds without a visible
-// effect are missing.
+// effects maps a kind of fault to a check that runs while the fault is active. Kinds without a
+// visible effect have no entry.
 var effects = map[string]func(t *testing.T, v *faultTarget, s fault.Step){
-	fault.Kill:           dead,
-	fault.RollingRestart: dead,
-	fault.Replace:        replaced,
-	fault.Blackout:       silent,
-	fault.Pause:          silent,
-	fault.RestartStorm:   dead,
-	fault.Partition:      silent,
-	fault.Deaf:           silent,
-	fault.Mute:           silent,
-	fault.Slow:           slowed,
-	fault.DiskFull:       full,
-	fault.Damage:         dead,
-	fault.CrashImage:     dead,
-	fault.SlowDisk:       lateSyncs,
+	fault.Kill:           checkDown,
+	fault.RollingRestart: checkDown,
+	fault.Replace:        checkReplaced,
+	fault.Blackout:       checkNoAnswer,
+	fault.Pause:          checkNoAnswer,
+	fault.RestartStorm:   checkDown,
+	fault.Partition:      checkNoAnswer,
+	fault.Deaf:           checkNoAnswer,
+	fault.Mute:           checkNoAnswer,
+	fault.Slow:           checkSlowNetwork,
+	fault.DiskFull:       checkDiskFull,
+	fault.Damage:         checkDown,
+	fault.CrashImage:     checkDown,
+	fault.SlowDisk:       checkSlowDisk,
 }
 
 // TestEachKind injects each kind of fault once into three containers. The fault must have its
@@ -41,7 +41,7 @@ func TestEachKind(t *testing.T) {
 	if !*containers {
 		t.Skip("needs root and Docker: go test ./test/chaos/compose -containers")
 	}
-	c := cluster(t)
+	c := startCluster(t)
 	v := (*faultTarget)(c)
 	for i, kind := range fault.Kinds() {
 		t.Run(kind, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestEachKind(t *testing.T) {
 	}
 }
 
-func cluster(t *testing.T) *Cluster {
+func startCluster(t *testing.T) *Cluster {
 	t.Helper()
 	root, err := filepath.Abs("../../..")
 	if err != nil {
@@ -91,14 +91,14 @@ func cluster(t *testing.T) *Cluster {
 	return c
 }
 
-// read sends a read to a node that needs the leader.
+// read sends node n a read that requires contact with the leader.
 func read(v *faultTarget, n int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	return v.nodes[n].call(ctx, http.MethodGet, "auth/token/lookup-self", v.token, nil, nil)
 }
 
-func dead(t *testing.T, v *faultTarget, s fault.Step) {
+func checkDown(t *testing.T, v *faultTarget, s fault.Step) {
 	if err := read(v, s.Nodes[0]); err == nil {
 		t.Error("the node answers")
 	}
@@ -107,15 +107,15 @@ func dead(t *testing.T, v *faultTarget, s fault.Step) {
 	}
 }
 
-// silent checks a node that cannot reach a majority and therefore must not answer.
-func silent(t *testing.T, v *faultTarget, s fault.Step) {
+// checkNoAnswer checks a node that cannot reach a majority and therefore must not answer.
+func checkNoAnswer(t *testing.T, v *faultTarget, s fault.Step) {
 	if err := read(v, s.Nodes[0]); err == nil {
 		t.Error("the node answers")
 	}
 }
 
-func replaced(t *testing.T, v *faultTarget, s fault.Step) {
-	dead(t, v, s)
+func checkReplaced(t *testing.T, v *faultTarget, s fault.Step) {
+	checkDown(t, v, s)
 	if left, err := os.ReadDir(v.nodes[s.Nodes[0]].data()); err != nil || len(left) > 0 {
 		t.Errorf("on the disk that was wiped: %v, %v", left, err)
 	}
@@ -125,9 +125,9 @@ func replaced(t *testing.T, v *faultTarget, s fault.Step) {
 	}
 }
 
-// slowed checks the latency under a delay of 170 ms in each direction. A follower needs one round
-// trip to the leader, and the leader needs one to the followers.
-func slowed(t *testing.T, v *faultTarget, s fault.Step) {
+// checkSlowNetwork checks the latency under a delay of 170 ms in each direction. A follower needs
+// one round trip to the leader, and the leader needs one to the followers.
+func checkSlowNetwork(t *testing.T, v *faultTarget, s fault.Step) {
 	var times []time.Duration
 	for range 3 {
 		start := time.Now()
@@ -141,9 +141,9 @@ func slowed(t *testing.T, v *faultTarget, s fault.Step) {
 	}
 }
 
-// lateSyncs checks a node whose syncs take 420 ms. It serves a write that was made on another node
-// only after the write is synced to its own log.
-func lateSyncs(t *testing.T, v *faultTarget, s fault.Step) {
+// checkSlowDisk checks a node whose syncs take 420 ms. It serves a write that was made on another
+// node only after the write is synced to its own log.
+func checkSlowDisk(t *testing.T, v *faultTarget, s fault.Step) {
 	start := time.Now()
 	var made struct {
 		Auth struct {
@@ -161,7 +161,7 @@ func lateSyncs(t *testing.T, v *faultTarget, s fault.Step) {
 	}
 }
 
-func full(t *testing.T, v *faultTarget, s fault.Step) {
+func checkDiskFull(t *testing.T, v *faultTarget, s fault.Step) {
 	if err := os.WriteFile(filepath.Join(v.nodes[s.Nodes[0]].data(), "more"), make([]byte, 1<<16), 0o600); err == nil {
 		t.Error("there is room on the disk")
 	}

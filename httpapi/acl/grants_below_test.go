@@ -6,7 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-func TestReaches(t *testing.T) {
+func TestGrantsBelow(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		rules, prefix string
