@@ -79,7 +79,7 @@ func staticResponse(content any) http.HandlerFunc {
 func ServeBaseline(ctx context.Context, address string, t *tls.Config, ready func(url string) error) error {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		return fmt.Errorf("null server: %w", err)
+		return fmt.Errorf("baseline server: %w", err)
 	}
 	url := "http://" + l.Addr().String()
 	if t != nil {
@@ -106,25 +106,25 @@ func BaselineProcess(name string, args ...string) func(context.Context) (string,
 		cmd.WaitDelay = 5 * time.Second
 		out, err := cmd.StdoutPipe()
 		if err != nil {
-			return "", nil, fmt.Errorf("null server: %w", err)
+			return "", nil, fmt.Errorf("baseline server: %w", err)
 		}
 		if err := cmd.Start(); err != nil {
-			return "", nil, fmt.Errorf("null server: %w", err)
+			return "", nil, fmt.Errorf("baseline server: %w", err)
 		}
 		stop := func() error {
 			if err := cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
-				return fmt.Errorf("stopping the null server: %w", err)
+				return fmt.Errorf("stopping the baseline server: %w", err)
 			}
 			var killed *exec.ExitError
 			if err := cmd.Wait(); err != nil && !errors.As(err, &killed) {
-				return fmt.Errorf("stopping the null server: %w", err)
+				return fmt.Errorf("stopping the baseline server: %w", err)
 			}
 			return nil
 		}
 		line, err := bufio.NewReader(io.LimitReader(out, 1<<10)).ReadString('\n')
 		words := strings.Fields(line)
 		if err != nil || len(words) == 0 {
-			return "", nil, errors.Join(fmt.Errorf("the null server does not come up: %q", line), stop())
+			return "", nil, errors.Join(fmt.Errorf("the baseline server did not start: %q", line), stop())
 		}
 		return words[len(words)-1], stop, nil
 	}

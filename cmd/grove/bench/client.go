@@ -113,7 +113,7 @@ func (c *client) create(ctx context.Context, parent string, body []byte) ([]byte
 	}
 	id, ok := findStringField(got, []byte(`"client_token"`))
 	if !ok {
-		return nil, &failure{class: classMalformed, text: "no client_token in the answer"}
+		return nil, &failure{class: classMalformed, text: "no client_token in the response"}
 	}
 	return id, nil
 }

@@ -99,7 +99,7 @@ func (c *Config) Validate() error {
 		return errors.New("no token: set VAULT_TOKEN, or log in")
 	}
 	if !needsNoEscaping([]byte(c.Token)) {
-		return errors.New("the token has characters that no header may carry")
+		return errors.New("the token has characters that are not allowed in an HTTP header")
 	}
 	if len(c.Workloads) == 0 {
 		return fmt.Errorf("name at least one workload: %s", strings.Join(Workloads(), ", "))

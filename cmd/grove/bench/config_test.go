@@ -18,14 +18,14 @@ func TestValidate(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	for want, spoil := range map[string]func(*Config){
-		"no address":                               func(c *Config) { c.Addresses = nil },
-		`address "a:1": want http://`:              func(c *Config) { c.Addresses[1] = "a:1" },
-		`address "ftp://a"`:                        func(c *Config) { c.Addresses[1] = "ftp://a" },
-		`address "http://:1"`:                      func(c *Config) { c.Addresses[1] = "http://:1" },
-		`address "http://a?b"`:                     func(c *Config) { c.Addresses[1] = "http://a?b" },
-		"no token: set VAULT_TOKEN":                func(c *Config) { c.Token = "" },
-		"characters that no header may carry":      func(c *Config) { c.Token = "a\r\nb" },
-		"name at least one workload: create, look": func(c *Config) { c.Workloads = nil },
+		"no address":                                        func(c *Config) { c.Addresses = nil },
+		`address "a:1": want http://`:                       func(c *Config) { c.Addresses[1] = "a:1" },
+		`address "ftp://a"`:                                 func(c *Config) { c.Addresses[1] = "ftp://a" },
+		`address "http://:1"`:                               func(c *Config) { c.Addresses[1] = "http://:1" },
+		`address "http://a?b"`:                              func(c *Config) { c.Addresses[1] = "http://a?b" },
+		"no token: set VAULT_TOKEN":                         func(c *Config) { c.Token = "" },
+		"characters that are not allowed in an HTTP header": func(c *Config) { c.Token = "a\r\nb" },
+		"name at least one workload: create, look":          func(c *Config) { c.Workloads = nil },
 		`workload "make": create, lookup, use, renew, revoke, mixed, tree, fill, failover are allowed`: func(c *Config) { c.Workloads = []string{"use", "make"} },
 		"-clients=-1: 1 to 10000":        func(c *Config) { c.Load.Clients = -1 },
 		"-clients=10001":                 func(c *Config) { c.Load.Clients = 10001 },

@@ -1,5 +1,5 @@
-// Package bench loads servers of the token API and measures rates, latencies, and whether the
-// guarantees of a token store hold meanwhile.
+// Package bench is a load generator for the token API. It measures rates, latencies, and whether
+// the guarantees of a token store hold meanwhile.
 //
 // # Contract
 //
@@ -14,7 +14,7 @@
 //   - At a fixed rate, a latency starts when the request was due, so that a server that stalls
 //     cannot hide the requests that it delayed. Requests that were due and never sent are counted
 //     apart.
-//   - A rate counts the answers within the measured part. Requests that end later appear in the
+//   - A rate counts the answers within the measured phase. Requests that end later appear in the
 //     latencies only.
 //   - A result is invalid if less than half of the requests succeeded, or if survivors or writes
 //     could not be looked up. An invalid result, a broken guarantee and a failed clean-up are
@@ -24,10 +24,11 @@
 //
 // Each client has one HTTP/1.1 connection, written and read on its own goroutine, because
 // net/http's client uses about as much processor time as the server under test, often on the same
-// machine. It follows no redirects. The null server for comparison is a process of its own, as real
-// servers are.
+// machine. It follows no redirects. The baseline server for comparison is a process of its own, as
+// real servers are.
 //
-// The workload tree has one bystander for each node instead of a load: the result is the longest
-// wait of any client, which a busy machine would hide. The workload failover never repeats a
-// create, which could make two tokens; it looks up every acknowledged token afterwards.
+// The tree workload runs only one bystander, a client that looks up an unrelated token, per node.
+// It measures their longest wait, which a full load would distort. The failover workload never
+// retries a create, which could create two tokens, and looks up every acknowledged token at the
+// end.
 package bench

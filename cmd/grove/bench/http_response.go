@@ -14,7 +14,7 @@ import (
 const maxResponseBytes = 16 << 20
 
 // errMalformed reports a response that is not valid HTTP/1.x.
-var errMalformed = errors.New("the answer is not HTTP")
+var errMalformed = errors.New("the response is not valid HTTP")
 
 // response parses one HTTP/1.x response. It ignores all headers that do not frame the body.
 type response struct {
@@ -30,14 +30,14 @@ type response struct {
 func (a *response) read() error {
 	for { // skip 1xx responses
 		if err := a.readHeader(); err != nil {
-			return fmt.Errorf("reading the answer: %w", err)
+			return fmt.Errorf("reading the response: %w", err)
 		}
 		if a.status >= 200 {
 			break
 		}
 	}
 	if err := a.readBody(); err != nil {
-		return fmt.Errorf("reading the answer's body: %w", err)
+		return fmt.Errorf("reading the response's body: %w", err)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func TestWarmupLeavesNoBacklog(t *testing.T) {
 	t.Parallel()
 	p := scheduleStartedAgo(Load{Rate: 1000, Warmup: time.Second, Duration: time.Hour}, time.Second)
 	if got, ok := p.next(t.Context()); !ok || got.warm || got.due != time.Second {
-		t.Errorf("%+v, %v, want the first turn of the measured part", got, ok)
+		t.Errorf("%+v, %v, want the first turn of the measured phase", got, ok)
 	}
 }
 

@@ -135,7 +135,7 @@ func TestProgress(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := b.String()
-	for _, want := range []string{"lookup: making 10 tokens", `lookup: \d+ s  \d+/s`, "revoking the tokens of the run"} {
+	for _, want := range []string{"lookup: creating 10 tokens", `lookup: \d+ s  \d+/s`, "revoking the tokens of the run"} {
 		if !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%q lacks %q", got, want)
 		}
@@ -145,7 +145,7 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-func TestNullHandler(t *testing.T) {
+func TestBaselineHandler(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(BaselineHandler())
 	defer s.Close()
@@ -180,7 +180,7 @@ func TestNullHandler(t *testing.T) {
 	}
 }
 
-func TestServeNull(t *testing.T) {
+func TestServeBaseline(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -210,7 +210,7 @@ func TestServeNull(t *testing.T) {
 	}
 }
 
-func TestServeNullTLS(t *testing.T) {
+func TestServeBaselineTLS(t *testing.T) {
 	t.Parallel()
 	// This server only provides a certificate and a client that trusts it.
 	like := httptest.NewTLSServer(http.NotFoundHandler())
@@ -237,7 +237,7 @@ func TestServeNullTLS(t *testing.T) {
 	}
 }
 
-func TestNullProcess(t *testing.T) {
+func TestBaselineProcess(t *testing.T) {
 	t.Parallel()
 	url, stop, err := BaselineProcess("sh", "-c", "echo serving on http://127.0.0.1:1; exec sleep 600")(t.Context())
 	if err != nil || url != "http://127.0.0.1:1" {
@@ -246,7 +246,7 @@ func TestNullProcess(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
-	if _, _, err := BaselineProcess("sh", "-c", "exit 1")(t.Context()); err == nil || !strings.Contains(err.Error(), "does not come up") {
+	if _, _, err := BaselineProcess("sh", "-c", "exit 1")(t.Context()); err == nil || !strings.Contains(err.Error(), "did not start") {
 		t.Errorf("%v", err)
 	}
 	if _, _, err := BaselineProcess("/none")(t.Context()); err == nil {

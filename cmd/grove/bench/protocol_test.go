@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-func TestAnswer(t *testing.T) {
+func TestReadResponse(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		raw, body string
@@ -67,7 +67,7 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
-func FuzzAnswer(f *testing.F) {
+func FuzzReadResponse(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nh\r\n0\r\n\r\n"))
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
@@ -78,7 +78,7 @@ func FuzzAnswer(f *testing.F) {
 	})
 }
 
-func TestTextOf(t *testing.T) {
+func TestFindStringField(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ body, want string }{
 		{`{"auth":{"client_token":"a.b"}}`, "a.b"},
@@ -102,8 +102,8 @@ func TestTextOf(t *testing.T) {
 	}
 }
 
-// FuzzTextOf checks that other fields cannot confuse findStringField.
-func FuzzTextOf(f *testing.F) {
+// FuzzFindStringField checks that other fields cannot confuse findStringField.
+func FuzzFindStringField(f *testing.F) {
 	f.Add("k", `"client_token":"x"`)
 	f.Add(`"client_token`, `\":"client_token"`)
 	f.Fuzz(func(t *testing.T, key, value string) {
@@ -123,7 +123,7 @@ func FuzzTextOf(f *testing.F) {
 	})
 }
 
-func TestReason(t *testing.T) {
+func TestErrorMessage(t *testing.T) {
 	t.Parallel()
 	for body, want := range map[string]string{
 		`{"errors":["a","b\n c"]}`:  "a; b c",
@@ -249,7 +249,7 @@ func TestRequestEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestFailed(t *testing.T) {
+func TestClassifyError(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer s.Close()

@@ -59,7 +59,7 @@ type recorder struct {
 
 	mu           sync.Mutex
 	all          *hdrhistogram.Histogram // latencies of successes
-	inTime       int64                   // successes that ended within the measured part
+	inTime       int64                   // successes that ended within the measured phase
 	failures     map[string]int64        // by class
 	firstError   string
 	last         time.Duration // end of the latest sample

@@ -98,7 +98,7 @@ func (r *Result) invalid() error {
 	case r.Figures.Count == 0:
 		return fmt.Errorf("%s: no request succeeded: %s", r.Workload, r.Figures.FirstError)
 	case r.Failover != nil && r.Failover.Unverified > 0:
-		return fmt.Errorf("failover: no node says whether %d acknowledged tokens are there", r.Failover.Unverified)
+		return fmt.Errorf("failover: %d acknowledged tokens could not be verified on any node", r.Failover.Unverified)
 	case r.Failover != nil:
 		return r.Failover.killErr // failed requests are expected in a failover
 	case r.Tree != nil && r.Tree.Unverified > 0:

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrInterrupted reports that Run was canceled. The last result then covers a shortened load.
-var ErrInterrupted = errors.New("interrupted: the results are of a shorter run than was asked for")
+var ErrInterrupted = errors.New("interrupted: the results cover a shortened run")
 
 // cleanupTimeout limits the final verification and the cleanup.
 const cleanupTimeout = 2 * time.Minute
@@ -138,11 +138,11 @@ func (r *run) parentToken(ctx context.Context) (string, error) {
 		c.nextNode()
 	}
 	if err != nil {
-		return "", fmt.Errorf("making a token: %w", err)
+		return "", fmt.Errorf("creating a token: %w", err)
 	}
 	id, ok := findStringField(body, []byte(`"client_token"`))
 	if !ok {
-		return "", errors.New("making a token: no client_token in the answer: is it a server of the token API?")
+		return "", errors.New("creating a token: no client_token in the response: does the server implement the token API?")
 	}
 	accessor, _ := findStringField(body, []byte(`"accessor"`))
 	r.parent, r.accessor = string(id), string(accessor)
@@ -198,7 +198,7 @@ func (r *run) forEach(ctx context.Context, n int, do func(ctx context.Context, c
 
 // createTokens creates n children of parent.
 func (r *run) createTokens(ctx context.Context, what string, n int, parent string, body []byte) ([]string, error) {
-	r.progress.setLine(fmt.Sprintf("%s: making %d tokens", what, n))
+	r.progress.setLine(fmt.Sprintf("%s: creating %d tokens", what, n))
 	defer r.progress.setLine("")
 	ids := make([]string, n)
 	err := r.forEach(ctx, n, func(ctx context.Context, c *client, i int) error {
@@ -207,7 +207,7 @@ func (r *run) createTokens(ctx context.Context, what string, n int, parent strin
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("making %d tokens: %w", n, err)
+		return nil, fmt.Errorf("creating %d tokens: %w", n, err)
 	}
 	return ids, nil
 }

@@ -50,7 +50,7 @@ func TestSteadyWorkloads(t *testing.T) {
 			}
 			for _, a := range f.addresses {
 				if f.nodes[strings.TrimPrefix(a, "http://")] == 0 {
-					t.Errorf("nobody asked %s", a)
+					t.Errorf("no request reached %s", a)
 				}
 			}
 		})
@@ -121,8 +121,8 @@ func TestFaults(t *testing.T) {
 		class string // class of the failures; "": not checked
 		fails int64
 	}{
-		"no permission":          {respondWith(403, `{"errors":["permission denied"]}`), "lookup: making a token: 403: permission denied", "", 0},
-		"another kind of server": {respondWith(200, `<html>`), "is it a server of the token API?", "", 0},
+		"no permission":          {respondWith(403, `{"errors":["permission denied"]}`), "lookup: creating a token: 403: permission denied", "", 0},
+		"another kind of server": {respondWith(200, `<html>`), "does the server implement the token API?", "", 0},
 		"all fail": {func(w http.ResponseWriter, r *http.Request) bool {
 			return r.URL.Path == pathLookupSelf && respondWith(503, `{"errors":["no leader"]}`)(w, r)
 		}, "lookup: no request succeeded: 503: no leader", "503", 40},
@@ -253,7 +253,7 @@ func TestOutputFails(t *testing.T) {
 	}
 }
 
-func TestCompareNull(t *testing.T) {
+func TestCompareBaseline(t *testing.T) {
 	t.Parallel()
 	f, baseline := newFake(t, 1), newFake(t, 1)
 	cfg := f.config("create", "tree")
@@ -393,7 +393,7 @@ func TestFailoverToTheNextNode(t *testing.T) {
 	}
 }
 
-func TestFailoverKillsNobody(t *testing.T) {
+func TestFailoverRejectsUnknownPID(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, 1)
 	cfg := f.config("failover")

@@ -13,15 +13,15 @@ type workload struct {
 }
 
 var workloads = []workload{
-	{"create", "make tokens", true, steady("create", createPlan)},
-	{"lookup", "look up tokens with themselves", true, steady("lookup", lookupPlan)},
-	{"use", "the same with tokens of limited uses: each request is a replicated write", true, steady("use", usePlan)},
-	{"renew", "renew tokens with themselves", true, steady("renew", renewPlan)},
-	{"revoke", "revoke tokens made before; ends when they are used up", true, steady("revoke", revokePlan)},
+	{"create", "create tokens", true, steady("create", createPlan)},
+	{"lookup", "call lookup-self with random tokens", true, steady("lookup", lookupPlan)},
+	{"use", "call lookup-self with use-limited tokens: each request is a replicated write", true, steady("use", usePlan)},
+	{"renew", "call renew-self with random tokens", true, steady("renew", renewPlan)},
+	{"revoke", "revoke tokens created in advance, until none is left", true, steady("revoke", revokePlan)},
 	{"mixed", "90 % lookup, 5 % use, 3 % create, 1 % renew, 1 % revoke", true, steady("mixed", mixedPlan)},
-	{"tree", "revoke a parent of many while others look up tokens; nothing of it may live", false, runTree},
-	{"fill", "make tokens that stay", true, runFill},
-	{"failover", "create while a node is killed; what was acknowledged must be there", false, runFailover},
+	{"tree", "revoke a large tree during lookups, and check that none of its tokens survives", false, runTree},
+	{"fill", "create tokens that remain after the run", true, runFill},
+	{"failover", "create tokens while a node is killed, and check that no acknowledged token is lost", false, runFailover},
 }
 
 // Workloads returns the names of all workloads.

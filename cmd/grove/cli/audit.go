@@ -61,9 +61,9 @@ func newAuditEnable(env *process.Env) *cobra.Command {
 		}
 		return s.printLine("Success! Enabled the %s audit device at: %s/", kind, at)
 	})
-	c.Flags().StringVar(&path, "path", "", "where to enable it (default the type)")
-	c.Flags().StringVar(&description, "description", "", "for people")
-	c.Flags().BoolVar(&local, "local", false, "kept and shown, without effect")
+	c.Flags().StringVar(&path, "path", "", "path of the device (default: its type)")
+	c.Flags().StringVar(&description, "description", "", "description of the device")
+	c.Flags().BoolVar(&local, "local", false, "stored for compatibility; has no effect")
 	return c
 }
 

@@ -76,9 +76,9 @@ func mustIssueToken(t *testing.T, addr, token, path, body string) (id, accessor 
 	return out.Auth.ClientToken, out.Auth.Accessor
 }
 
-// TestEveryWayToDie checks that each token of a revoked or expired tree gets an audit record with
-// the reason and the request.
-func TestEveryWayToDie(t *testing.T) {
+// TestEndedTokensAreAudited checks that each token of a revoked or expired tree gets an audit
+// record with the reason and the request.
+func TestEndedTokensAreAudited(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
 	file := filepath.Join(t.TempDir(), "audit.log")

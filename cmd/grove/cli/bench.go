@@ -46,7 +46,7 @@ func (f *baselineFlags) serve(ctx context.Context, env *process.Env) error {
 		return err
 	}
 	return bench.ServeBaseline(ctx, f.address, t, func(url string) error {
-		_, err := fmt.Fprintln(env.Stdout, "Null server on", url)
+		_, err := fmt.Fprintln(env.Stdout, "Baseline server on", url)
 		return err
 	})
 }
@@ -54,7 +54,7 @@ func (f *baselineFlags) serve(ctx context.Context, env *process.Env) error {
 func newBench(env *process.Env) *cobra.Command {
 	f := &benchFlags{}
 	c := &cobra.Command{
-		Use: "bench WORKLOAD...", Short: "Measure servers of the token API", Long: benchHelp(),
+		Use: "bench WORKLOAD...", Short: "Benchmark servers that implement the token API", Long: benchHelp(),
 		ValidArgs: bench.Workloads(),
 		RunE:      func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), env, args) },
 	}
@@ -67,34 +67,34 @@ func (f *benchFlags) register(c *cobra.Command) {
 	fl := c.Flags()
 	fl.Lookup("address").Usage = "servers, separated by commas; also GROVE_ADDR or VAULT_ADDR (default " + client.DefaultAddress + ")"
 	fl.StringVar(&f.format, "format", "", "table or json; also GROVE_FORMAT or VAULT_FORMAT")
-	fl.StringVar(&f.cfg.Token, "token", "", "token that may make tokens; others can see it in the list of processes: better GROVE_TOKEN or VAULT_TOKEN")
-	fl.IntVar(&f.cfg.Load.Clients, "clients", 32, "clients that send at the same time")
-	fl.DurationVar(&f.cfg.Load.Duration, "duration", 0, "length of the measured part (default 10s, unless -count is given)")
-	fl.IntVar(&f.cfg.Load.Count, "count", 0, "end after so many measured requests")
-	fl.Float64Var(&f.cfg.Load.Rate, "rate", 0, "requests per second of all clients; latencies count from when a request was due (default as fast as answered)")
-	fl.DurationVar(&f.cfg.Load.Warmup, "warmup", bench.DefaultWarmup, "load before the measured part")
-	fl.DurationVar(&f.cfg.Load.Timeout, "timeout", 0, "of one request (default 10s)")
-	fl.IntVar(&f.cfg.Tokens.PoolSize, "tokens", 0, "tokens made beforehand (default 1000; revoke: 10000, or as many as -count or -rate need)")
+	fl.StringVar(&f.cfg.Token, "token", "", "token that may create tokens; visible in the process list, so prefer GROVE_TOKEN or VAULT_TOKEN")
+	fl.IntVar(&f.cfg.Load.Clients, "clients", 32, "number of concurrent clients")
+	fl.DurationVar(&f.cfg.Load.Duration, "duration", 0, "length of the measured phase (default 10s, unless -count is given)")
+	fl.IntVar(&f.cfg.Load.Count, "count", 0, "stop after this many measured requests")
+	fl.Float64Var(&f.cfg.Load.Rate, "rate", 0, "total requests per second; latency counts from a request's scheduled time (default: as fast as possible)")
+	fl.DurationVar(&f.cfg.Load.Warmup, "warmup", bench.DefaultWarmup, "length of the unmeasured warm-up")
+	fl.DurationVar(&f.cfg.Load.Timeout, "timeout", 0, "timeout of one request (default 10s)")
+	fl.IntVar(&f.cfg.Tokens.PoolSize, "tokens", 0, "number of tokens to create in advance (default 1000; revoke: 10000, or as many as -count or -rate need)")
 	fl.DurationVar(&f.cfg.Tokens.TTL, "ttl", 0, "TTL of the tokens (default 1h)")
 	fl.IntVar(&f.cfg.Tree.Children, "children", 0, "tree: children of the parent, or of the end of the chain (default 1000, unless -depth is given)")
 	fl.IntVar(&f.cfg.Tree.Depth, "depth", 0, "tree: length of a chain below the parent")
-	fl.IntVar(&f.cfg.Failover.KillPID, "kill-pid", 0, "failover: process to kill, if you do not do it yourself")
-	fl.DurationVar(&f.cfg.Failover.KillAfter, "kill-after", bench.DefaultKillAfter, "failover: when to kill it")
+	fl.IntVar(&f.cfg.Failover.KillPID, "kill-pid", 0, "failover: ID of the process to kill (default: you kill a node yourself)")
+	fl.DurationVar(&f.cfg.Failover.KillAfter, "kill-after", bench.DefaultKillAfter, "failover: delay before the process is killed")
 	fl.BoolVar(&f.cfg.Keep, "keep", false, "do not revoke the run's tokens at the end")
 	fl.StringVar(&f.plot, "plot", "", "draw throughput and latencies into this .svg or .png file")
-	fl.StringVar(&f.baseline.address, "null", "", "do not load anything: serve a null server on this address")
-	fl.StringVar(&f.baseline.cert, "null-cert", "", "certificate of the null server, a PEM file: it serves TLS then")
-	fl.StringVar(&f.baseline.key, "null-key", "", "its key, a PEM file")
-	fl.BoolVar(&f.compareBaseline, "compare-null", false, "run each workload on a null server first, and print the ratio")
+	fl.StringVar(&f.baseline.address, "null", "", "run only a baseline server, which sends fixed responses, on this address")
+	fl.StringVar(&f.baseline.cert, "null-cert", "", "PEM certificate file of the baseline server; enables TLS")
+	fl.StringVar(&f.baseline.key, "null-key", "", "PEM key file for -null-cert")
+	fl.BoolVar(&f.compareBaseline, "compare-null", false, "run each workload on a baseline server first, and print the ratio")
 }
 
 func benchHelp() string {
 	var b strings.Builder
-	b.WriteString("Loads servers that speak the token API and prints rates, latencies and errors.\n\nWorkloads:\n")
+	b.WriteString("Send load to servers that implement the token API, and print rates, latencies and errors.\n\nWorkloads:\n")
 	for _, name := range bench.Workloads() {
 		fmt.Fprintf(&b, "  %-9s %s\n", name, bench.Describe(name))
 	}
-	b.WriteString("\nThe tokens that it makes descend from one, which it revokes at the end.")
+	b.WriteString("\nCreated tokens are revoked at the end, except with fill or -keep.")
 	return b.String()
 }
 
@@ -103,7 +103,7 @@ func (f *benchFlags) run(ctx context.Context, env *process.Env, args []string) e
 		return f.baseline.serve(ctx, env)
 	}
 	if f.baseline != (baselineFlags{}) {
-		return errors.New("-null-cert and -null-key are the null server's: they need -null")
+		return errors.New("-null-cert and -null-key require -null")
 	}
 	if err := f.configure(env, args); err != nil {
 		return err

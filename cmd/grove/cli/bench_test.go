@@ -74,7 +74,7 @@ func TestBenchRefuses(t *testing.T) {
 		"lookup -clients=-1":          "-clients=-1",
 		"lookup -ca-cert=/none":       "CA certificate",
 		"lookup -bogus":               "Unknown flag: --bogus",
-		"-null=nowhere:x":             "Null server: listen",
+		"-null=nowhere:x":             "Baseline server: listen",
 	} {
 		r := runCLI(t.Context(), vars, "", append([]string{"bench"}, strings.Fields(args)...)...)
 		if r.code != 1 || !strings.Contains(r.errOut, want) || r.out != "" {
@@ -85,7 +85,7 @@ func TestBenchRefuses(t *testing.T) {
 		t.Errorf("%d wrong calls reached the server", n)
 	}
 	r := runCLI(t.Context(), vars, "", "bench", "lookup")
-	if r.code != 2 || r.errOut != "Lookup: making a token: 403: permission denied\n" || r.out != "" {
+	if r.code != 2 || r.errOut != "Lookup: creating a token: 403: permission denied\n" || r.out != "" {
 		t.Errorf("%+v, want code 2", r)
 	}
 	r = runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "HOME": t.TempDir()}, "", "bench", "lookup")
@@ -94,7 +94,7 @@ func TestBenchRefuses(t *testing.T) {
 	}
 }
 
-func TestBenchNull(t *testing.T) {
+func TestBenchBaseline(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -102,8 +102,8 @@ func TestBenchNull(t *testing.T) {
 	env := &process.Env{Stdin: strings.NewReader(""), Stdout: out, Stderr: &cmdtest.Buffer{}, Getenv: func(string) string { return "" }}
 	code := make(chan int, 1)
 	go func() { code <- Run(ctx, []string{"bench", "-null=127.0.0.1:0"}, env) }()
-	eventually(t, "the null server is up", func() bool { return strings.HasSuffix(out.String(), "\n") })
-	url, ok := strings.CutPrefix(strings.TrimSpace(out.String()), "Null server on ")
+	eventually(t, "the baseline server is up", func() bool { return strings.HasSuffix(out.String(), "\n") })
+	url, ok := strings.CutPrefix(strings.TrimSpace(out.String()), "Baseline server on ")
 	if !ok {
 		t.Fatalf("%q", out)
 	}
@@ -118,17 +118,17 @@ func TestBenchNull(t *testing.T) {
 			t.Errorf("code %d", c)
 		}
 	case <-time.After(time.Minute):
-		t.Error("the null server does not stop")
+		t.Error("the baseline server does not stop")
 	}
 }
 
-func TestBenchNullFlags(t *testing.T) {
+func TestBenchBaselineFlags(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		args []string
 		want string
 	}{
-		"a certificate without -null": {[]string{"-null-cert=x", "lookup"}, "they need -null"},
+		"a certificate without -null": {[]string{"-null-cert=x", "lookup"}, "require -null"},
 		"no such certificate":         {[]string{"-null=127.0.0.1:0", "-null-cert=/nowhere", "-null-key=/nowhere"}, "-null-cert and -null-key: open /nowhere"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -51,8 +51,9 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-// TestWaysToTheServer checks the precedence of address settings: each overrides the previous ones.
-func TestWaysToTheServer(t *testing.T) {
+// TestAddressPrecedence checks the precedence of address settings: each overrides the previous
+// ones.
+func TestAddressPrecedence(t *testing.T) {
 	t.Parallel()
 	const closedPort = "http://127.0.0.1:1"
 	vars := map[string]string{}

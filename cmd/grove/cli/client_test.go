@@ -184,10 +184,10 @@ func TestWrongCalls(t *testing.T) {
 		"token renew -accessor":             "-accessor needs an accessor",
 		"token revoke":                      "Want a token",
 		"token revoke -self x":              "-self takes no argument",
-		"token revoke -self -accessor":      "-self excludes",
+		"token revoke -self -accessor":      "-self cannot be combined",
 		"token revoke -accessor -mode=path": "Want a token",
 		"token revoke -mode=tree x":         "-mode=tree: orphan and path are allowed",
-		"token tree -path=a x":              "-path excludes an accessor",
+		"token tree -path=a x":              "-path cannot be combined with an accessor",
 		"token tree -plot=a.pdf":            "-plot=a.pdf: want a name that ends with .svg or .png",
 		"token capabilities":                "Accepts between 1 and 2 arg(s)",
 		"lease revoke -force x":             "-force needs -prefix",
@@ -202,7 +202,7 @@ func TestWrongCalls(t *testing.T) {
 		"login -method=nonsense x":          `Login method "nonsense" is not supported`,
 		"login -":                           "No token was given",
 		"server":                            "A node needs -config=FILE, or -dev",
-		"server -dev -config=x":             "-dev and -config exclude each other",
+		"server -dev -config=x":             "-dev and -config are mutually exclusive",
 		"server -dev -dev-nodes=2":          "-dev-nodes=2: 1, 3 and 5 are allowed",
 		"server -dev -dev-listen-address=x": "-dev-listen-address=x: want host:port",
 		"server -dev -log-level=loud":       `Log level "loud"`,
@@ -246,7 +246,7 @@ func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{}`))
 	r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": strings.Replace(f.URL, "http:", "https:", 1)}, "", "token", "lookup")
-	if r.code != 2 || !strings.Contains(r.errOut, "It speaks plain HTTP") {
+	if r.code != 2 || !strings.Contains(r.errOut, "The server uses plain HTTP") {
 		t.Errorf("TLS to a plain server: %+v", r)
 	}
 	// Use a fixed port, because another test could reuse the port of a closed server.

@@ -43,7 +43,7 @@ func printUsage(c *cobra.Command) error {
 		b.WriteString("\nFlags:\n" + own.FlagUsages())
 	}
 	if shared.HasAvailableFlags() {
-		b.WriteString("\nFlags of all commands that ask a server:\n" + shared.FlagUsages())
+		b.WriteString("\nCommon client flags:\n" + shared.FlagUsages())
 	}
 	_, err := fmt.Fprint(c.OutOrStderr(), b.String())
 	return err

@@ -31,13 +31,13 @@ func newLeaseRenew(env *process.Env) *cobra.Command {
 		}
 		return s.print.Response(a)
 	})
-	c.Flags().StringVarP(&increment, "increment", "i", "", "TTL to ask for")
+	c.Flags().StringVarP(&increment, "increment", "i", "", "requested TTL")
 	return c
 }
 
 func newLeaseRevoke(env *process.Env) *cobra.Command {
 	var prefix, force, wait bool
-	c := clientCommand(env, "revoke ID | PREFIX", "Revoke a lease, or all below a path", cobra.ExactArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, "revoke ID | PREFIX", "Revoke a lease, or all leases with a prefix", cobra.ExactArgs(1), func(s *session, args []string) error {
 		path, body, done := "sys/leases/revoke", map[string]any{"lease_id": args[0], "sync": wait}, "Success! Revoked lease: %s"
 		switch {
 		case force && !prefix:
@@ -54,7 +54,7 @@ func newLeaseRevoke(env *process.Env) *cobra.Command {
 		return s.printRevoked(a, done, args[0])
 	})
 	c.Flags().BoolVar(&prefix, "prefix", false, "the argument is a path prefix")
-	c.Flags().BoolVarP(&force, "force", "f", false, "forget what cannot be taken back")
-	c.Flags().BoolVar(&wait, "sync", false, "wait until it is taken back outside, too")
+	c.Flags().BoolVarP(&force, "force", "f", false, "delete the leases even if their credentials cannot be revoked; requires -prefix")
+	c.Flags().BoolVar(&wait, "sync", false, "wait until the external credentials are revoked")
 	return c
 }

@@ -25,10 +25,10 @@ type loginFlags struct {
 
 func newLogin(env *process.Env) *cobra.Command {
 	f := &loginFlags{}
-	c := clientCommand(env, "login [TOKEN | - | @FILE | KEY=VALUE…]", "Log in, or check a token, and keep the token for later commands", cobra.ArbitraryArgs, f.run)
+	c := clientCommand(env, "login [TOKEN | - | @FILE | KEY=VALUE…]", "Log in and store the token for later commands", cobra.ArbitraryArgs, f.run)
 	c.Flags().StringVar(&f.method, "method", "token", "login method: "+methodNames())
-	c.Flags().StringVar(&f.path, "path", "", "where the method is mounted (default: its name)")
-	c.Flags().BoolVar(&f.noStore, "no-store", false, "do not keep the token")
+	c.Flags().StringVar(&f.path, "path", "", "mount path of the method (default: its name)")
+	c.Flags().BoolVar(&f.noStore, "no-store", false, "do not store the token")
 	c.Flags().BoolVar(&f.noPrint, "no-print", false, "do not print the token")
 	c.Flags().BoolVar(&f.tokenOnly, "token-only", false, "only print the token: -no-store -field=token")
 	return c
@@ -131,7 +131,7 @@ func (s *session) readToken(args []string) (t string, look bool, err error) {
 func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client.Response, error) {
 	login, ok := loginMethods()[f.method]
 	if !ok {
-		return "", nil, fmt.Errorf("login method %q is not supported: %s are", f.method, methodNames())
+		return "", nil, fmt.Errorf("login method %q is not supported; the methods are %s", f.method, methodNames())
 	}
 	fields, err := s.parseFields(args)
 	if err != nil {
@@ -153,7 +153,7 @@ func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client
 	auth, _ := a.Fields["auth"].(map[string]any)
 	t, _ := auth["client_token"].(string)
 	if t == "" {
-		return "", nil, errors.New("the answer to the login has no token")
+		return "", nil, errors.New("the login response contains no token")
 	}
 	return t, a, nil
 }

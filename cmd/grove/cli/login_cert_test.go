@@ -60,7 +60,7 @@ func TestLoginByCertificate(t *testing.T) {
 	cl.ClearToken()
 	got, err := cl.Logical().Write("auth/tls/login", nil)
 	if err != nil || got.Auth.Metadata["common_name"] != "web-1" || got.Auth.LeaseDuration != 300 {
-		t.Fatalf("the reference's client: %+v, %v", got, err)
+		t.Fatalf("Vault's client: %+v, %v", got, err)
 	}
 	cl.SetToken(got.Auth.ClientToken)
 	if _, err := cl.Auth().Token().RenewSelf(0); err != nil {

@@ -42,7 +42,7 @@ type browserResult struct {
 func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, error) {
 	for name, v := range fields { // order: any invalid field may be reported
 		if _, ok := v.(string); !ok {
-			return nil, fmt.Errorf("%s=… is given more than once, or is no text", name)
+			return nil, fmt.Errorf("%s=… is given more than once, or is not a string", name)
 		}
 	}
 	text := func(name, fallback string) string {
@@ -53,7 +53,7 @@ func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, 
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort(text("listenaddress", "localhost"), text("port", oidcPort)))
 	if err != nil {
-		return nil, fmt.Errorf("listening for the browser (port=… takes another port): %w", server.ExplainStartError(err))
+		return nil, fmt.Errorf("listening for the browser (port=… selects another port): %w", server.ExplainStartError(err))
 	}
 	defer l.Close()
 	_, port, err := net.SplitHostPort(l.Addr().String())
@@ -75,17 +75,17 @@ func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, 
 // requestAuthURL asks the server for the provider's login URL and saves its state parameter.
 func (b *browserLogin) requestAuthURL(role, redirectURI string) (string, error) {
 	body := map[string]any{"role": role, "redirect_uri": redirectURI, "client_nonce": b.nonce}
-	a, err := b.s.put("asking where to log in", b.mount+"/oidc/auth_url", body)
+	a, err := b.s.put("requesting the login URL", b.mount+"/oidc/auth_url", body)
 	if err != nil {
 		return "", err
 	}
 	target, _ := a.Data()["auth_url"].(string)
 	if target == "" {
-		return "", fmt.Errorf("the server gives no URL to log in at: the role %q must be of type oidc and have %s among its allowed_redirect_uris", role, redirectURI)
+		return "", fmt.Errorf("the server returned no login URL: the role %q must be of type oidc and have %s among its allowed_redirect_uris", role, redirectURI)
 	}
 	u, err := url.Parse(target)
 	if err != nil {
-		return "", fmt.Errorf("the URL to log in at: %w", err)
+		return "", fmt.Errorf("parsing the login URL: %w", err)
 	}
 	b.state = u.Query().Get("state")
 	return target, nil
@@ -114,7 +114,7 @@ func (b *browserLogin) wait(l net.Listener) (*client.Response, error) {
 	case err := <-failed:
 		return nil, fmt.Errorf("listening for the browser: %w", err)
 	case <-late.C:
-		return nil, fmt.Errorf("no browser has come back within %s", oidcWait)
+		return nil, fmt.Errorf("no callback from the browser within %s", oidcWait)
 	case <-b.s.ctx.Done():
 		return nil, b.s.ctx.Err()
 	}
@@ -125,12 +125,12 @@ func (b *browserLogin) wait(l net.Listener) (*client.Response, error) {
 func (b *browserLogin) handleCallback(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
 	if err := r.ParseForm(); err != nil || r.Form.Get("state") != b.state {
-		b.writePage(w, http.StatusBadRequest, "Login failed", "This is not the login that is waited for.")
+		b.writePage(w, http.StatusBadRequest, "Login failed", "This callback does not belong to the pending login.")
 		return
 	}
 	a, err := b.finish(r)
 	if err == nil {
-		b.writePage(w, http.StatusOK, "You are logged in", "You can close this window, and go on in the terminal.")
+		b.writePage(w, http.StatusOK, "You are logged in", "You can close this window and return to the terminal.")
 	} else {
 		b.writePage(w, http.StatusBadRequest, "Login failed", err.Error())
 	}
@@ -170,6 +170,6 @@ func (b *browserLogin) writePage(w http.ResponseWriter, status int, title, text 
 	h.Set("Referrer-Policy", "no-referrer")
 	w.WriteHeader(status)
 	if err := browserPage.Execute(w, struct{ Title, Text string }{title, text}); err != nil {
-		fmt.Fprintf(b.s.env.Stderr, "the browser left before its page: %v\n", err)
+		fmt.Fprintf(b.s.env.Stderr, "cannot send the result page to the browser: %v\n", err)
 	}
 }

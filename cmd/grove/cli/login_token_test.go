@@ -28,7 +28,7 @@ func TestLoginToken(t *testing.T) {
 	_, before := f.requests()
 	r := runCLI(t.Context(), vars, "", "login", "hvs.a=b", "lookup=false")
 	if _, after := f.requests(); r.code != 0 || after != before || !strings.Contains(r.out, "token                hvs.a=b\ntoken_accessor       n/a\n") {
-		t.Errorf("without a look: %+v, %d requests", r, after-before)
+		t.Errorf("lookup=false: %+v, %d requests", r, after-before)
 	}
 	if got, err := client.FindToken(&process.Env{Getenv: func(k string) string { return vars[k] }}); got != "hvs.a=b" || err != nil {
 		t.Errorf("kept %q, %v", got, err)
@@ -46,8 +46,8 @@ func TestLoginToken(t *testing.T) {
 	}
 }
 
-// TestLoginAsOneself checks that the LDAP user name defaults to the local one.
-func TestLoginAsOneself(t *testing.T) {
+// TestLDAPDefaultUser checks that the LDAP user name defaults to the local one.
+func TestLDAPDefaultUser(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{"auth":{"client_token":"hvs.new"}}`))
 	vars := map[string]string{"VAULT_ADDR": f.URL, "USER": "bob"}

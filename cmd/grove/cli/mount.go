@@ -50,7 +50,7 @@ func newMountList(env *process.Env, m mountClass) *cobra.Command {
 		}
 		return s.printColumns(list, columns)
 	})
-	c.Flags().BoolVar(&detailed, "detailed", false, "also show UUIDs, options and what is tuned")
+	c.Flags().BoolVar(&detailed, "detailed", false, "also show UUIDs, options and tuning settings")
 	return c
 }
 
@@ -82,16 +82,16 @@ func newMountEnable(env *process.Env, m mountClass) *cobra.Command {
 		}
 		return s.printLine("Success! Enabled %s %s at: %s/", kind, m.vaultName, at)
 	})
-	c.Flags().StringVar(&f.path, "path", "", "where to mount it (default: its type)")
+	c.Flags().StringVar(&f.path, "path", "", "mount path (default: its type)")
 	c.Flags().StringVar(&plugin, "plugin-name", "", "the type, if TYPE is \"plugin\"")
-	c.Flags().Bool("local", false, "kept and shown, without effect")
-	c.Flags().Bool("seal-wrap", false, "kept and shown, without effect")
+	c.Flags().Bool("local", false, "stored for compatibility; has no effect")
+	c.Flags().Bool("seal-wrap", false, "stored for compatibility; has no effect")
 	f.register(c, m)
 	return c
 }
 
 func newMountDisable(env *process.Env, m mountClass) *cobra.Command {
-	return clientCommand(env, "disable PATH", "Disable a "+m.helpName+"; all its "+m.issues+" die", cobra.ExactArgs(1), func(s *session, args []string) error {
+	return clientCommand(env, "disable PATH", "Disable a "+m.helpName+" and revoke all its "+m.issues, cobra.ExactArgs(1), func(s *session, args []string) error {
 		at := trimPath(args[0])
 		if _, err := s.do(request{action: "disabling " + m.vaultName + " at " + at + "/", method: http.MethodDelete, path: m.route + "/" + at}); err != nil {
 			return err
@@ -103,7 +103,7 @@ func newMountDisable(env *process.Env, m mountClass) *cobra.Command {
 func newMountTune(env *process.Env, m mountClass) *cobra.Command {
 	f := &mountFlags{}
 	var c *cobra.Command
-	c = clientCommand(env, "tune PATH", "Change what is tuned for a "+m.helpName, cobra.ExactArgs(1), func(s *session, args []string) error {
+	c = clientCommand(env, "tune PATH", "Change the settings of a "+m.helpName, cobra.ExactArgs(1), func(s *session, args []string) error {
 		at := trimPath(args[0])
 		body, err := f.config(c)
 		if err != nil {
@@ -125,7 +125,7 @@ func newMountTune(env *process.Env, m mountClass) *cobra.Command {
 }
 
 func newMountMove(env *process.Env, m mountClass) *cobra.Command {
-	return clientCommand(env, "move FROM TO", "Move a "+m.helpName+"; all its "+m.issues+" die", cobra.ExactArgs(2), func(s *session, args []string) error {
+	return clientCommand(env, "move FROM TO", "Move a "+m.helpName+" and revoke all its "+m.issues, cobra.ExactArgs(2), func(s *session, args []string) error {
 		from, to := m.prefix+trimPath(args[0])+"/", m.prefix+trimPath(args[1])+"/"
 		if _, err := s.put("moving "+m.vaultName+" "+from, "sys/remount", map[string]any{"from": from, "to": to}); err != nil {
 			return err
@@ -143,28 +143,28 @@ var mountOptions = []struct {
 	name, use string
 	list      bool // may be repeated
 }{
-	{"default-lease-ttl", "TTL of what asks for none", false},
-	{"max-lease-ttl", "longest TTL", false},
+	{"default-lease-ttl", "default TTL of tokens and leases", false},
+	{"max-lease-ttl", "maximum TTL of tokens and leases", false},
 	{"token-type", "default-service, default-batch, service or batch", false},
 	{"listing-visibility", "hidden or unauth", false},
-	{"audit-non-hmac-request-keys", "field of requests that is recorded in clear; may be repeated", true},
-	{"audit-non-hmac-response-keys", "field of answers that is recorded in clear; may be repeated", true},
-	{"passthrough-request-headers", "header of requests that it gets; may be repeated", true},
-	{"allowed-response-headers", "header that it may answer with; may be repeated", true},
+	{"audit-non-hmac-request-keys", "request field that audit devices record unhashed; may be repeated", true},
+	{"audit-non-hmac-response-keys", "response field that audit devices record unhashed; may be repeated", true},
+	{"passthrough-request-headers", "request header to pass to the mount; may be repeated", true},
+	{"allowed-response-headers", "response header that the mount may set; may be repeated", true},
 }
 
 // lockoutOptions are the fields of user_lockout_config, each with its flag.
 var lockoutOptions = []struct{ name, flag, use string }{
 	{"lockout_threshold", "user-lockout-threshold", "failed logins that lock a user out"},
 	{"lockout_duration", "user-lockout-duration", "how long a user stays locked out"},
-	{"lockout_counter_reset_duration", "user-lockout-counter-reset-duration", "after how long without a failure they are forgotten"},
-	{"lockout_disable", "user-lockout-disable", "true: nobody is locked out"},
+	{"lockout_counter_reset_duration", "user-lockout-counter-reset-duration", "time without a failed login after which the counter is reset"},
+	{"lockout_disable", "user-lockout-disable", "true disables user lockout"},
 }
 
 func (f *mountFlags) register(c *cobra.Command, m mountClass) {
 	fl := c.Flags()
-	fl.StringVar(&f.description, "description", "", "what it is for")
-	fl.StringToString("options", nil, "KEY=VALUE that is kept with it; may be repeated")
+	fl.StringVar(&f.description, "description", "", "description of the mount")
+	fl.StringToString("options", nil, "mount option as KEY=VALUE; may be repeated")
 	for _, o := range mountOptions {
 		if o.list {
 			fl.StringArray(o.name, nil, o.use)

@@ -20,13 +20,13 @@ type initFlags struct {
 
 func newOperatorInit(env *process.Env) *cobra.Command {
 	f := &initFlags{}
-	c := clientCommand(env, "init", "Make a new cluster of the node", cobra.NoArgs, f.run)
+	c := clientCommand(env, "init", "Initialize a new cluster on this node", cobra.NoArgs, f.run)
 	fl := c.Flags()
-	fl.BoolVar(&f.status, "status", false, "only say whether it was done: exit code 0 if so, 2 if not")
-	fl.IntVarP(&f.shares, "key-shares", "n", 1, "accepted for scripts; there are no unseal keys")
-	fl.IntVarP(&f.threshold, "key-threshold", "t", 1, "accepted for scripts; there are no unseal keys")
+	fl.BoolVar(&f.status, "status", false, "only report whether the node is initialized: exit code 0 if so, 2 if not")
+	fl.IntVarP(&f.shares, "key-shares", "n", 1, "ignored, accepted for Vault compatibility; there are no unseal keys")
+	fl.IntVarP(&f.threshold, "key-threshold", "t", 1, "ignored, accepted for Vault compatibility; there are no unseal keys")
 	for _, name := range []string{"recovery-shares", "recovery-threshold", "stored-shares"} {
-		fl.Int(name, 0, "accepted for scripts; there are no such keys")
+		fl.Int(name, 0, "ignored, accepted for Vault compatibility; there are no such keys")
 	}
 	return c
 }
@@ -91,7 +91,7 @@ func newOperatorMembers(env *process.Env) *cobra.Command {
 }
 
 func newOperatorStepDown(env *process.Env) *cobra.Command {
-	return clientCommand(env, "step-down", "Make the leader hand over", cobra.NoArgs, func(s *session, _ []string) error {
+	return clientCommand(env, "step-down", "Transfer leadership to another node", cobra.NoArgs, func(s *session, _ []string) error {
 		if _, err := s.put("stepping down", "sys/step-down", nil); err != nil {
 			return err
 		}
@@ -108,9 +108,9 @@ func newOperatorCheck(env *process.Env) *cobra.Command {
 		}
 		return s.checkReplicas(method)
 	})
-	c.Long = "Have all nodes hash their state at one index of the log and compare, and verify every invariant of each. A node that differs from the majority " +
-		"stops. Exit code 2 unless all nodes are ok. The leader compares by itself, too (state_check_interval)."
-	c.Flags().BoolVar(&last, "last", false, "only say what the leader found when it last compared by itself")
+	c.Long = "Compare the state hashes of all nodes at the same log index, and verify each node's invariants. A node that differs from the majority " +
+		"stops. The exit code is 2 unless all nodes pass. The leader also compares the hashes periodically (state_check_interval)."
+	c.Flags().BoolVar(&last, "last", false, "only show the result of the last periodic comparison")
 	return c
 }
 
@@ -133,21 +133,21 @@ func (s *session) checkReplicas(method string) error {
 
 func newOperatorJoinToken(env *process.Env) *cobra.Command {
 	var ttl string
-	c := clientCommand(env, "join-token", "Make a token that lets one node into the cluster", cobra.NoArgs, func(s *session, _ []string) error {
+	c := clientCommand(env, "join-token", "Create a token that allows one node to join the cluster", cobra.NoArgs, func(s *session, _ []string) error {
 		body := map[string]any{}
 		if ttl != "" {
 			body["ttl"] = ttl
 		}
-		a, err := s.do(request{action: "making a join token", method: http.MethodPost, path: "sys/grove/join-token", body: body})
+		a, err := s.do(request{action: "creating a join token", method: http.MethodPost, path: "sys/grove/join-token", body: body})
 		if err != nil {
 			return err
 		}
 		if !s.print.ForHumans() {
 			return s.print.Response(a)
 		}
-		return s.printLine("Join token: %v\n\nIt lets one node in, until %v. On that node:\n\n  grove operator raft join -join-token=- ADDRESS-OF-A-MEMBER\n\nor join_token in its configuration, beside retry_join.", a.Data()["join_token"], a.Data()["expire_time"])
+		return s.printLine("Join token: %v\n\nOne node can join with it until %v. On that node, run\n\n  grove operator raft join -join-token=- ADDRESS-OF-A-MEMBER\n\nor set join_token and retry_join in its configuration.", a.Data()["join_token"], a.Data()["expire_time"])
 	})
-	c.Flags().StringVar(&ttl, "ttl", "", "how long it may be used: 1h, 90s (default 1h)")
+	c.Flags().StringVar(&ttl, "ttl", "", "TTL of the join token, such as 90s (default 1h)")
 	return c
 }
 
@@ -165,8 +165,8 @@ func newOperatorSealKey(env *process.Env) *cobra.Command {
 		_, err = fmt.Fprintln(env.Stdout, key.Text())
 		return err
 	}}
-	c.Long = "Print the key under which the cluster's data keys are sealed. It is in no snapshot: keep a copy in a safe place beside the snapshots, and give it to " +
-		"another cluster with seal_key_file before that is initialized, so that what a snapshot holds sealed can be read there."
+	c.Long = "Print the key that encrypts the cluster's data keys. Snapshots do not contain it, so keep a copy in a safe place. " +
+		"To restore a snapshot's encrypted data on another cluster, set seal_key_file there before initializing that cluster."
 	c.Flags().StringVar(&dir, "data-dir", "", "the data directory of a node")
 	return c
 }

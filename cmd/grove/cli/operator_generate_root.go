@@ -36,18 +36,18 @@ const rootAttemptPath = "sys/generate-root/attempt"
 func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
 	f := &generateRootFlags{}
 	var c *cobra.Command
-	c = clientCommand(env, "generate-root [KEY]", "Make a root token with access to a node's data directory", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+	c = clientCommand(env, "generate-root [KEY]", "Generate a root token using access to a node's data directory", cobra.MaximumNArgs(1), func(s *session, args []string) error {
 		return f.run(s, args, c.Flags().Changed("address"))
 	})
-	c.Long = "Make a root token without a token. Run it on the machine of a node that serves, as root or as the node's user. The node is the one that uses the data directory: " +
-		"its address is known there, unless -address is given. The token cannot be renewed. An attempt that is in progress at the node is canceled.\n\n" +
-		"Without -data-dir it takes the single steps of the reference. KEY, or - for standard input, is what the node has written into generate-root.key in its data directory."
+	c.Long = "Generate a root token without logging in. Run the command on the machine of a running node, as root or as the node's user. " +
+		"The node's address is read from the data directory, unless -address is given. The token cannot be renewed. An attempt that is in progress at the node is canceled.\n\n" +
+		"Without -data-dir the command runs one step at a time, as in Vault. KEY, or - for standard input, is the content of generate-root.key in the node's data directory."
 	fl := c.Flags()
 	fl.StringVar(&f.dir, "data-dir", "", "the data directory of the node")
-	fl.StringVar(&f.ttl, "ttl", "1h", "how long the token lives, at most 24h")
+	fl.StringVar(&f.ttl, "ttl", "1h", "TTL of the token, at most 24h")
 	fl.BoolVar(&f.init, "init", false, "only start an attempt")
 	fl.BoolVar(&f.status, "status", false, "only show the attempt")
-	fl.BoolVar(&f.cancel, "cancel", false, "only end the attempt")
+	fl.BoolVar(&f.cancel, "cancel", false, "only cancel the attempt")
 	fl.StringVar(&f.nonce, "nonce", "", "the nonce of the attempt that KEY is for")
 	fl.StringVar(&f.decode, "decode", "", "decode an encoded token with -otp")
 	fl.StringVar(&f.otp, "otp", "", "the one-time password for -init and -decode")
@@ -108,7 +108,7 @@ func (f *generateRootFlags) generate(s *session, addressed bool) error {
 	if !s.print.ForHumans() {
 		return s.print.Object(map[string]any{"token": token}, nil)
 	}
-	return s.printLine("Root token: %s\n\nIt lives for %s and cannot be renewed. Give an administrator a login with it, then revoke it:\n\n  VAULT_TOKEN=… grove token revoke -self", token, f.ttl)
+	return s.printLine("Root token: %s\n\nIt is valid for %s and cannot be renewed. Use it to set up an administrator's login, then revoke it:\n\n  VAULT_TOKEN=… grove token revoke -self", token, f.ttl)
 }
 
 func (s *session) cancelRoot() error {
@@ -123,7 +123,7 @@ func (s *session) updateRoot(nonce, key, ttl string) (*client.Response, error) {
 // submitKey sends the key of an attempt.
 func (f *generateRootFlags) submitKey(s *session, key string) error {
 	if f.nonce == "" {
-		return errors.New("-nonce is needed: -init has shown it")
+		return errors.New("-nonce is needed: use the nonce that -init printed")
 	}
 	if key == "-" {
 		var err error
@@ -182,9 +182,9 @@ func (f *generateRootFlags) explain(err error) error {
 	var exit *process.ExitError
 	switch {
 	case !errors.As(err, &api):
-		return fmt.Errorf("%w\n\nA root token is made by the running cluster: start the node that uses %s, or give its address with -address", err, f.dir)
+		return fmt.Errorf("%w\n\nGenerating a root token requires a running cluster: start the node that uses %s, or give its address with -address", err, f.dir)
 	case api.Status == http.StatusServiceUnavailable && errors.As(err, &exit):
-		return process.Exit(exit.Code, fmt.Errorf("%w\n\nA root token needs a majority of the voters: start the other nodes. If they are lost for good, raft/peers.json brings the cluster back", exit.Err))
+		return process.Exit(exit.Code, fmt.Errorf("%w\n\nA root token needs a majority of the voters: start the other nodes. If they are permanently lost, recover the cluster with raft/peers.json", exit.Err))
 	}
 	return err
 }
@@ -194,7 +194,7 @@ func (f *generateRootFlags) explain(err error) error {
 func decodeRoot(encoded, otp string) (string, error) {
 	b, err := base64.RawStdEncoding.DecodeString(encoded)
 	if err != nil || len(b) != len(otp) {
-		return "", errors.New("the encoded token does not fit the one-time password")
+		return "", errors.New("the encoded token does not match the one-time password")
 	}
 	subtle.XORBytes(b, b, []byte(otp))
 	return string(b), nil

@@ -64,7 +64,7 @@ func TestGenerateRoot(t *testing.T) {
 	}
 	done, err := c.Sys().GenerateRootUpdate(strings.TrimSpace(key), started.Nonce)
 	if err != nil || !done.Complete {
-		t.Fatalf("the reference's client: %+v, %v", done, err)
+		t.Fatalf("Vault's client: %+v, %v", done, err)
 	}
 	if id, err = decodeRoot(done.EncodedRootToken, started.OTP); err != nil {
 		t.Fatal(err)
@@ -76,12 +76,12 @@ func TestGenerateRootRefusals(t *testing.T) {
 	t.Parallel()
 	node := cmdtest.WriteFiles(t, map[string]string{"grove.json": `{"node_id":"n","api_address":"http://127.0.0.1:1"}`})
 	for want, args := range map[string][]string{
-		"-data-dir is needed":                 nil,
-		"has no grove.json":                   {"-data-dir=" + t.TempDir()},
-		"start the node that uses " + node:    {"-data-dir=" + node},
-		"-nonce is needed":                    {"key"},
-		"does not fit the one-time password":  {"-decode=AAAA", "-otp=x"},
-		"ccepts at most 1 arg(s), received 2": {"a", "b"},
+		"-data-dir is needed":                  nil,
+		"has no grove.json":                    {"-data-dir=" + t.TempDir()},
+		"start the node that uses " + node:     {"-data-dir=" + node},
+		"-nonce is needed":                     {"key"},
+		"does not match the one-time password": {"-decode=AAAA", "-otp=x"},
+		"ccepts at most 1 arg(s), received 2":  {"a", "b"},
 	} {
 		if r := runCLI(t.Context(), nil, "", append([]string{"operator", "generate-root"}, args...)...); r.code == 0 || !strings.Contains(r.errOut, want) {
 			t.Errorf("%q: %+v, want %q", args, r, want)

@@ -24,13 +24,13 @@ type rotateFlags struct {
 
 func newOperatorRotateCA(env *process.Env) *cobra.Command {
 	f := &rotateFlags{}
-	c := clientCommand(env, "rotate-ca", "Replace the authority of the links between nodes", cobra.NoArgs, f.run)
-	c.Long = "Replace the authority that signs the certificates of the links between nodes, and with it the key of gossip. " +
-		"Clients notice nothing. All nodes must be up: one that is down holds the rotation up until it is back or was taken out with `grove operator raft remove-peer`."
+	c := clientCommand(env, "rotate-ca", "Rotate the CA for connections between nodes", cobra.NoArgs, f.run)
+	c.Long = "Rotate the CA that signs the certificates for connections between nodes, and the gossip key. " +
+		"Clients are not affected. A node that is down blocks the rotation until it returns or is removed with `grove operator raft remove-peer`."
 	fl := c.Flags()
-	fl.BoolVar(&f.status, "status", false, "only say how far it is")
-	fl.BoolVar(&f.detach, "detach", false, "start it, and do not wait for its end")
-	fl.DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long to wait for its end; it goes on afterwards")
+	fl.BoolVar(&f.status, "status", false, "only show the progress of the rotation")
+	fl.BoolVar(&f.detach, "detach", false, "start the rotation without waiting for it")
+	fl.DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long to wait; the rotation continues after a timeout")
 	return c
 }
 
@@ -39,7 +39,7 @@ func (f *rotateFlags) run(s *session, _ []string) error {
 	if f.status {
 		method = http.MethodGet
 	}
-	a, err := s.do(request{action: "rotating the authority", method: method, path: "sys/grove/rotate-ca"})
+	a, err := s.do(request{action: "rotating the CA", method: method, path: "sys/grove/rotate-ca"})
 	if err != nil {
 		return err
 	}
@@ -64,14 +64,14 @@ func (f *rotateFlags) await(s *session, a *client.Response) (*client.Response, e
 			return a, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("the rotation is not over after %s: it waits for %s", f.timeout, describePending(a.Data()["waiting_for"]))
+			return nil, fmt.Errorf("the rotation is not complete after %s: it waits for %s", f.timeout, describePending(a.Data()["waiting_for"]))
 		}
 		select {
 		case <-tick.C:
 		case <-s.ctx.Done():
 			return nil, s.ctx.Err()
 		}
-		next, err := s.get("following the rotation of the authority", "sys/grove/rotate-ca")
+		next, err := s.get("reading the status of the CA rotation", "sys/grove/rotate-ca")
 		if err != nil {
 			return nil, err
 		}

@@ -45,7 +45,7 @@ policies             ["root"]
 		"field of data":   {args: "token lookup -field=ttl", body: lookupResponse, out: "3661"},
 		"field list":      {args: "token lookup -field=policies", body: lookupResponse, out: "[root]"},
 		"field as JSON":   {args: "token lookup -field=policies -format=json", body: lookupResponse, out: "[\n  \"root\"\n]\n"},
-		"field missing":   {args: "token lookup -field=none", body: lookupResponse, errOut: "Field \"none\" is not in the answer\n", wantCode: 1},
+		"field missing":   {args: "token lookup -field=none", body: lookupResponse, errOut: "Field \"none\" is not in the response\n", wantCode: 1},
 		"lookup": {args: "token lookup", body: lookupResponse, out: `Key                 Value
 ---                 -----
 accessor            a
@@ -68,7 +68,7 @@ ttl                 1h1m1s
 		"field renewable":            {args: "read a -field=renewable", body: `{"renewable":true,"data":{"k":"v"}}`, out: "true"},
 		"field data":                 {args: "read a -field=data -format=json", body: `{"data":{"k":"v"}}`, out: "{\n  \"k\": \"v\"\n}\n"},
 		"field data of data":         {args: "read a -field=data", body: `{"data":{"data":"v"}}`, out: "v"},
-		"field data of a token":      {args: "token create -field=data", body: `{"data":null,"auth":{"client_token":"x"}}`, errOut: "Field \"data\" is not in the answer\n", wantCode: 1},
+		"field data of a token":      {args: "token create -field=data", body: `{"data":null,"auth":{"client_token":"x"}}`, errOut: "Field \"data\" is not in the response\n", wantCode: 1},
 		"list -detailed":             {args: "list -detailed a", body: `{"data":{"keys":["b","a/"],"key_info":{"b":{"n":1,"of":"x"}}}}`, out: "Keys    n      of\n----    -      --\na/      n/a    n/a\nb       1      x\n"},
 		"list -detailed of names":    {args: "list -detailed a", body: `{"data":{"keys":["b"]}}`, out: "Keys\n----\nb\n"},
 		"nothing as JSON":            {args: "list a -format=json", status: 404, body: `{"errors":[]}`, out: "{}\n", wantCode: 2},
@@ -108,7 +108,7 @@ ttl                 1h1m1s
 		"uninitialized status":     {args: "status", body: `{"type":"shamir","initialized":false,"sealed":true,"t":0,"n":0,"version":"1","storage_type":"raft"}`, out: "Key             Value\n---             -----\nSeal Type       shamir\nInitialized     false\nSealed          true\nTotal Shares    0\nThreshold       0\nVersion         1\nStorage Type    raft\nHA Enabled      true\n", wantCode: 2},
 		"refused": {args: "token lookup x", status: 403, body: `{"errors":["permission denied","really"]}`, wantCode: 2,
 			errOut: "Error looking up token: Error making API request.\n\nURL: POST ADDR/v1/auth/token/lookup\nCode: 403. Errors:\n\n* permission denied\n* really\n"},
-		"not JSON":       {args: "token lookup", body: "<html>", wantCode: 2, errOut: "Error looking up token: GET ADDR/v1/auth/token/lookup-self: the answer is no JSON object: is it a Grove server?\n"},
+		"not JSON":       {args: "token lookup", body: "<html>", wantCode: 2, errOut: "Error looking up token: GET ADDR/v1/auth/token/lookup-self: the response is not a JSON object: is this a Grove server?\n"},
 		"error no JSON":  {args: "token lookup", status: 502, body: "bad gateway", wantCode: 2, errOut: "Error looking up token: Error making API request.\n\nURL: GET ADDR/v1/auth/token/lookup-self\nCode: 502. Errors:\n\n* bad gateway\n"},
 		"nothing there":  {args: "read a", status: 404, body: `{"errors":[]}`, wantCode: 2, errOut: "No value found at a\n"},
 		"no such policy": {args: "policy read a", status: 404, body: `{"errors":[]}`, wantCode: 2, errOut: "No policy named: a\n"},

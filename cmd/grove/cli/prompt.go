@@ -17,7 +17,7 @@ func (s *session) promptIfMissing(fields map[string]any, name, prompt string) er
 		return nil
 	}
 	if s.nonInteractive {
-		return fmt.Errorf("%s=… is needed: -non-interactive asks for nothing", name)
+		return fmt.Errorf("%s=… is needed: -non-interactive disables the prompt", name)
 	}
 	fmt.Fprint(s.env.Stderr, prompt+": ")
 	text, err := s.readSecret()

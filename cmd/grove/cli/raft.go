@@ -26,7 +26,7 @@ func newRaftListPeers(env *process.Env) *cobra.Command {
 		for _, e := range servers {
 			m, ok := e.(map[string]any)
 			if !ok {
-				return errors.New("the answer has a server that is no object")
+				return errors.New("a server entry in the response is not a JSON object")
 			}
 			m["state"] = "follower"
 			if leads, _ := m["leader"].(bool); leads {
@@ -46,14 +46,14 @@ type joinFlags struct {
 
 func newRaftJoin(env *process.Env) *cobra.Command {
 	f := &joinFlags{}
-	c := clientCommand(env, "join LEADER-API-ADDRESS", "Join this node to the cluster of another", cobra.ExactArgs(1), f.run)
+	c := clientCommand(env, "join LEADER-API-ADDRESS", "Join this node to an existing cluster", cobra.ExactArgs(1), f.run)
 	fl := c.Flags()
-	fl.StringVar(&f.token, "join-token", "", "lets this node in, made by `grove operator join-token` on a member; - reads it, @file is a file (default: what the node is configured with)")
+	fl.StringVar(&f.token, "join-token", "", "token from 'grove operator join-token', - for standard input, or @file (default: the node's configured credentials)")
 	fl.StringVar(&f.caCert, "leader-ca-cert", "", "CA of the other node: PEM, or @file")
-	fl.StringVar(&f.clientCert, "leader-client-cert", "", "certificate to show to the other node: PEM, or @file")
-	fl.StringVar(&f.clientKey, "leader-client-key", "", "its key: PEM, or @file")
-	fl.BoolVar(&f.nonVoter, "non-voter", false, "replicate without a vote")
-	fl.BoolVar(&f.retry, "retry", false, "accepted for scripts")
+	fl.StringVar(&f.clientCert, "leader-client-cert", "", "client certificate to present to the other node: PEM, or @file")
+	fl.StringVar(&f.clientKey, "leader-client-key", "", "key of the client certificate: PEM, or @file")
+	fl.BoolVar(&f.nonVoter, "non-voter", false, "join as a non-voter")
+	fl.BoolVar(&f.retry, "retry", false, "ignored, accepted for Vault compatibility")
 	return c
 }
 
@@ -89,7 +89,7 @@ func (f *joinFlags) run(s *session, args []string) error {
 }
 
 func newRaftRemovePeer(env *process.Env) *cobra.Command {
-	return clientCommand(env, "remove-peer NODE-ID", "Take a node out of the cluster", cobra.ExactArgs(1), func(s *session, args []string) error {
+	return clientCommand(env, "remove-peer NODE-ID", "Remove a node from the cluster", cobra.ExactArgs(1), func(s *session, args []string) error {
 		body := map[string]any{"server_id": args[0]}
 		if _, err := s.do(request{action: "removing the peer from raft cluster", method: http.MethodPost, path: "sys/storage/raft/remove-peer", body: body}); err != nil {
 			return err

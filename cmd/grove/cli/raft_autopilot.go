@@ -20,7 +20,7 @@ const (
 )
 
 func newRaftAutopilot(env *process.Env) *cobra.Command {
-	return group("autopilot", "How the leader looks after the members", newAutopilotGet(env), newAutopilotSet(env), newAutopilotState(env))
+	return group("autopilot", "Inspect and configure autopilot", newAutopilotGet(env), newAutopilotSet(env), newAutopilotState(env))
 }
 
 func newAutopilotGet(env *process.Env) *cobra.Command {
@@ -53,14 +53,14 @@ func newAutopilotSet(env *process.Env) *cobra.Command {
 	f := &autopilotFlags{}
 	var c *cobra.Command
 	c = clientCommand(env, "set-config", "Change the configuration of the autopilot", cobra.NoArgs, func(s *session, _ []string) error { return f.run(s, c) })
-	c.Long = "Change the configuration of the autopilot, for all nodes. What is not given stays as it is."
+	c.Long = "Change the configuration of the autopilot, for all nodes. Omitted settings are unchanged."
 	fl := c.Flags()
-	fl.BoolVar(&f.cleanup, "cleanup-dead-servers", false, "take servers out of the cluster that are gone for long; needs -min-quorum of at least 3")
-	fl.DurationVar(&f.lastContact, "last-contact-threshold", 0, "for how long a healthy server may say nothing")
-	fl.DurationVar(&f.dead, "dead-server-last-contact-threshold", 0, "after how long without a word a server is dead; at least 1m")
+	fl.BoolVar(&f.cleanup, "cleanup-dead-servers", false, "remove dead servers from the cluster; needs -min-quorum of at least 3")
+	fl.DurationVar(&f.lastContact, "last-contact-threshold", 0, "time without contact after which a server is unhealthy")
+	fl.DurationVar(&f.dead, "dead-server-last-contact-threshold", 0, "time without contact after which a server is dead; at least 1m")
 	fl.Uint64Var(&f.trailing, "max-trailing-logs", 0, "how many log entries a healthy server may be behind")
-	fl.Uint64Var(&f.quorum, "min-quorum", 0, "how many voters a clean-up leaves at least")
-	fl.DurationVar(&f.stable, "server-stabilization-time", 0, "for how long a server must be healthy before it gets a vote")
+	fl.Uint64Var(&f.quorum, "min-quorum", 0, "minimum number of voters to keep when removing dead servers")
+	fl.DurationVar(&f.stable, "server-stabilization-time", 0, "how long a server must be healthy before it becomes a voter")
 	return c
 }
 
@@ -80,7 +80,7 @@ func (f *autopilotFlags) run(s *session, c *cobra.Command) error {
 }
 
 func newAutopilotState(env *process.Env) *cobra.Command {
-	return clientCommand(env, "state", "Show what the leader makes of the members", cobra.NoArgs, func(s *session, _ []string) error {
+	return clientCommand(env, "state", "Show the health of all members as seen by the leader", cobra.NoArgs, func(s *session, _ []string) error {
 		a, err := s.get("checking the state of the autopilot", autopilotState)
 		if err != nil {
 			return err

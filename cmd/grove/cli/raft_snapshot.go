@@ -21,7 +21,7 @@ import (
 const snapshotPath = "sys/storage/raft/snapshot"
 
 func newRaftSnapshot(env *process.Env) *cobra.Command {
-	return group("snapshot", "Save, restore and look at snapshots", newSnapshotSave(env), newSnapshotRestore(env), newSnapshotInspect(env))
+	return group("snapshot", "Save, restore and inspect snapshots", newSnapshotSave(env), newSnapshotRestore(env), newSnapshotInspect(env))
 }
 
 func newSnapshotSave(env *process.Env) *cobra.Command {
@@ -51,7 +51,7 @@ func (s *session) saveSnapshot(file string) (info snapshot.Info, err error) {
 	info, err = snapshot.Inspect(io.TeeReader(resp.Body, io.MultiWriter(tmp, bar)))
 	finishProgressBar(bar)
 	if err != nil {
-		return info, process.Exit(2, fmt.Errorf("the snapshot did not arrive whole, and %s was not written: %w", file, err))
+		return info, process.Exit(2, fmt.Errorf("the downloaded snapshot is incomplete or corrupt, so %s was not written: %w", file, err))
 	}
 	if err = errors.Join(tmp.Sync(), tmp.Close()); err == nil {
 		if err = os.Rename(tmp.Name(), file); err == nil {
@@ -66,16 +66,16 @@ func (s *session) saveSnapshot(file string) (info snapshot.Info, err error) {
 
 func newSnapshotRestore(env *process.Env) *cobra.Command {
 	var force bool
-	c := clientCommand(env, "restore FILE", "Make a snapshot the state of the cluster", cobra.ExactArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, "restore FILE", "Restore the state of the cluster from a snapshot", cobra.ExactArgs(1), func(s *session, args []string) error {
 		path := snapshotPath
 		if force {
 			path += "-force"
 		}
 		return s.restoreSnapshot(args[0], path)
 	})
-	c.Long = "Make a snapshot the state of the whole cluster, while it serves. Tokens that were revoked or used up since work again; what was made since is gone. " +
-		"The cluster stays itself: its nodes, links, join tokens and automatic snapshots are not touched."
-	c.Flags().BoolVar(&force, "force", false, "take a snapshot of another cluster, too")
+	c.Long = "Replace the state of the running cluster with a snapshot. Tokens that were revoked or used up after the snapshot work again; data created after it is lost. " +
+		"The cluster keeps its identity, members, peer certificates, join tokens and automatic snapshot settings."
+	c.Flags().BoolVar(&force, "force", false, "allow a snapshot of another cluster")
 	return c
 }
 
@@ -87,7 +87,7 @@ func (s *session) restoreSnapshot(file, path string) error {
 	defer f.Close()
 	// Verify locally first, so that a corrupt file is not uploaded.
 	if _, err := snapshot.Inspect(f); err != nil {
-		return fmt.Errorf("%s is not restored: %w", file, err)
+		return fmt.Errorf("cannot restore %s: %w", file, err)
 	}
 	size, err := f.Seek(0, io.SeekCurrent)
 	if err != nil {
@@ -128,13 +128,18 @@ func finishProgressBar(bar io.Writer) {
 }
 
 func newSnapshotInspect(env *process.Env) *cobra.Command {
-	return clientCommand(env, "inspect FILE", "Verify a snapshot and say what is in it", cobra.ExactArgs(1), func(s *session, args []string) error {
+	return clientCommand(env, "inspect FILE", "Verify a snapshot and summarize its content", cobra.ExactArgs(1), func(s *session, args []string) error {
 		return s.inspectSnapshot(args[0])
 	})
 }
 
 // kindNames are the display names of snapshot row kinds. Other kinds are shown by number.
-var kindNames = map[int]string{2: "edge_sessions", 3: "policies", 4: "roles", 5: "mounts", 6: "members", 7: "changes", 8: "tokens", 30: "join_tokens", 31: "trust", 32: "autopilot", 33: "births", 50: "stored", 51: "failed_logins", 60: "audit_devices", 61: "audit_headers", 70: "lineage", 71: "automatic_snapshots", 90: "idempotent_answers"}
+var kindNames = map[int]string{
+	2: "edge_sessions", 3: "policies", 4: "roles", 5: "mounts", 6: "members", 7: "changes",
+	8: "tokens", 30: "join_tokens", 31: "trust", 32: "autopilot", 33: "births", 50: "stored",
+	51: "failed_logins", 60: "audit_devices", 61: "audit_headers", 70: "lineage",
+	71: "automatic_snapshots", 90: "idempotent_answers",
+}
 
 // inspectSnapshot restores the file in memory, which is the only proof that it can be restored.
 func (s *session) inspectSnapshot(file string) error {

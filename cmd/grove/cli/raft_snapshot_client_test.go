@@ -12,9 +12,9 @@ import (
 	"github.com/tokengrove/grove/snapshot"
 )
 
-// TestSnapshotByReferenceClient saves a snapshot with Vault's client. That client and the CLI must
+// TestSnapshotWithVaultClient saves a snapshot with Vault's client. That client and the CLI must
 // restore it, both as an archive and unpacked.
-func TestSnapshotByReferenceClient(t *testing.T) {
+func TestSnapshotWithVaultClient(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0")
 	cl := vaultClient(t, s)

@@ -116,9 +116,9 @@ func postSnapshot(t *testing.T, addr, token string, body []byte) (int, string) {
 	return resp.StatusCode, string(text)
 }
 
-// TestHalfASnapshotIsNotSaved checks that a failed download keeps the old file and leaves no
+// TestPartialSnapshotIsNotSaved checks that a failed download keeps the old file and leaves no
 // temporary file.
-func TestHalfASnapshotIsNotSaved(t *testing.T) {
+func TestPartialSnapshotIsNotSaved(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]func(int, http.ResponseWriter){
 		"cut": func(_ int, w http.ResponseWriter) {

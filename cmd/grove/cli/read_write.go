@@ -62,7 +62,7 @@ func newWrite(env *process.Env) *cobra.Command {
 
 func newList(env *process.Env) *cobra.Command {
 	detailed := false
-	c := clientCommand(env, "list PATH [KEY=VALUE…]", "List what is below any path", cobra.MinimumNArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, "list PATH [KEY=VALUE…]", "List the keys below any path", cobra.MinimumNArgs(1), func(s *session, args []string) error {
 		path := trimPath(args[0])
 		query, err := s.parseQuery(args[1:])
 		if err != nil {
@@ -83,7 +83,7 @@ func newList(env *process.Env) *cobra.Command {
 		}
 		return s.print.List(a.Data()["keys"], "Keys")
 	})
-	c.Flags().BoolVar(&detailed, "detailed", false, "also show what the answer says of each key")
+	c.Flags().BoolVar(&detailed, "detailed", false, "also show the details of each key")
 	return c
 }
 

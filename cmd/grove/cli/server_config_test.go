@@ -241,9 +241,9 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// TestStopAnswersFirst checks that shutdown closes idle connections and completes pending requests,
+// TestGracefulShutdown checks that shutdown closes idle connections and completes pending requests,
 // even on half-closed connections.
-func TestStopAnswersFirst(t *testing.T) {
+func TestGracefulShutdown(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0", "-log-level=error")
 	addr := strings.TrimPrefix(s.addrs[0], "http://")

@@ -44,7 +44,7 @@ func startServer(t *testing.T, vars map[string]string, hangup chan os.Signal, ar
 		t.Fatalf("the server ended with %d:\n%s", code, s.stderr)
 	case <-time.After(cmdtest.Timeout):
 		cancel()
-		t.Fatalf("the server does not come up:\n%s", s.stderr)
+		t.Fatalf("the server did not start:\n%s", s.stderr)
 	}
 	t.Cleanup(cancel)
 	return s

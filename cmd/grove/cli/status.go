@@ -13,7 +13,7 @@ import (
 // newStatus uses Vault's exit codes: 0 for a cluster member, 2 before init or join, 1 on errors.
 func newStatus(env *process.Env) *cobra.Command {
 	var health bool
-	c := clientCommand(env, "status", "Show the node and its cluster", cobra.NoArgs, func(s *session, _ []string) error {
+	c := clientCommand(env, "status", "Show the status of the node and its cluster", cobra.NoArgs, func(s *session, _ []string) error {
 		whole, rows, err := s.status()
 		var exit *process.ExitError
 		if errors.As(err, &exit) {
@@ -33,7 +33,7 @@ func newStatus(env *process.Env) *cobra.Command {
 		}
 		return nil
 	})
-	c.Flags().BoolVar(&health, "health", false, "for health checks: exit code 0 if a leader is known, or the node waits to be let into a cluster; 2 if not")
+	c.Flags().BoolVar(&health, "health", false, "for health checks: exit code 0 if a leader is known, or the node is waiting for init or join; 2 if not")
 	return c
 }
 
@@ -46,7 +46,7 @@ func checkHealth(status map[string]any) error {
 	leader, _ := status["leader_address"].(string)
 	switch {
 	case removed:
-		return process.Exit(2, errors.New("the node was taken out of its cluster"))
+		return process.Exit(2, errors.New("the node was removed from its cluster"))
 	case !sealed && !self && leader == "":
 		return process.Exit(2, errors.New("the node knows no leader"))
 	}

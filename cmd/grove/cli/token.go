@@ -23,7 +23,7 @@ func tokenArg(args []string) string {
 
 func newTokenLookup(env *process.Env) *cobra.Command {
 	var accessor bool
-	c := clientCommand(env, "lookup [TOKEN | ACCESSOR]", "Show a token; without argument one's own", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, "lookup [TOKEN | ACCESSOR]", "Show a token (default: the current token)", cobra.MaximumNArgs(1), func(s *session, args []string) error {
 		r := request{action: "looking up token", method: http.MethodGet, path: "auth/token/lookup-self"}
 		switch id := tokenArg(args); {
 		case accessor && id == "":
@@ -46,7 +46,7 @@ func newTokenLookup(env *process.Env) *cobra.Command {
 func newTokenRenew(env *process.Env) *cobra.Command {
 	var accessor bool
 	var increment string
-	c := clientCommand(env, "renew [TOKEN | ACCESSOR]", "Renew a token; without argument one's own", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, "renew [TOKEN | ACCESSOR]", "Renew a token (default: the current token)", cobra.MaximumNArgs(1), func(s *session, args []string) error {
 		path, body := "auth/token/renew-self", map[string]any{}
 		switch id := tokenArg(args); {
 		case accessor && id == "":
@@ -66,7 +66,7 @@ func newTokenRenew(env *process.Env) *cobra.Command {
 		return s.print.Response(a)
 	})
 	c.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
-	c.Flags().StringVarP(&increment, "increment", "i", "", "TTL to ask for")
+	c.Flags().StringVarP(&increment, "increment", "i", "", "requested TTL")
 	return c
 }
 
@@ -78,7 +78,7 @@ type revokeFlags struct {
 
 func newTokenRevoke(env *process.Env) *cobra.Command {
 	f := &revokeFlags{}
-	c := clientCommand(env, "revoke [TOKEN | ACCESSOR]", "Revoke a token and all below it", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, "revoke [TOKEN | ACCESSOR]", "Revoke a token and its descendants", cobra.MaximumNArgs(1), func(s *session, args []string) error {
 		path, body, err := f.request(args)
 		if err != nil {
 			return err
@@ -92,7 +92,7 @@ func newTokenRevoke(env *process.Env) *cobra.Command {
 	fl := c.Flags()
 	fl.BoolVar(&f.self, "self", false, "revoke the token in use")
 	fl.BoolVar(&f.accessor, "accessor", false, "the argument is an accessor")
-	fl.StringVar(&f.mode, "mode", "", "orphan: children live on; path: every token issued below a path")
+	fl.StringVar(&f.mode, "mode", "", "orphan: keep the token's children; path: revoke every token issued below a path")
 	return c
 }
 
@@ -101,7 +101,7 @@ func (f *revokeFlags) request(args []string) (string, map[string]any, error) {
 	id := tokenArg(args)
 	switch {
 	case f.self && (f.accessor || f.mode != ""):
-		return "", nil, errors.New("-self excludes -accessor and -mode")
+		return "", nil, errors.New("-self cannot be combined with -accessor or -mode")
 	case f.self && len(args) > 0:
 		return "", nil, errors.New("-self takes no argument")
 	case f.self:
@@ -109,7 +109,7 @@ func (f *revokeFlags) request(args []string) (string, map[string]any, error) {
 	case id == "":
 		return "", nil, errors.New("want a token, an accessor with -accessor, a path with -mode=path, or -self alone")
 	case f.accessor && f.mode != "":
-		return "", nil, errors.New("-accessor and -mode exclude each other")
+		return "", nil, errors.New("-accessor and -mode are mutually exclusive")
 	case f.accessor:
 		return "auth/token/revoke-accessor", map[string]any{"accessor": id}, nil
 	case f.mode == "path":
@@ -124,7 +124,7 @@ func (f *revokeFlags) request(args []string) (string, map[string]any, error) {
 
 func newTokenCapabilities(env *process.Env) *cobra.Command {
 	var accessor bool
-	c := clientCommand(env, "capabilities [TOKEN | ACCESSOR] PATH", "Show what a token may do on a path", cobra.RangeArgs(1, 2), func(s *session, args []string) error {
+	c := clientCommand(env, "capabilities [TOKEN | ACCESSOR] PATH", "Show a token's capabilities on a path", cobra.RangeArgs(1, 2), func(s *session, args []string) error {
 		last := len(args) - 1
 		path, body := "sys/capabilities-self", map[string]any{"path": args[last]}
 		switch id := tokenArg(args[:last]); {
@@ -168,25 +168,25 @@ type createFlags struct {
 
 func newTokenCreate(env *process.Env) *cobra.Command {
 	f := &createFlags{texts: map[string]*string{}}
-	c := clientCommand(env, "create", "Make a token", cobra.NoArgs, f.run)
+	c := clientCommand(env, "create", "Create a token", cobra.NoArgs, f.run)
 	fl := c.Flags()
 	for _, t := range []struct{ flag, field, usage string }{
 		{"id", "id", "value of the token (needs sudo)"},
-		{"ttl", "ttl", "first TTL, for example 1h30m"},
-		{"explicit-max-ttl", "explicit_max_ttl", "no renewal reaches past this"},
-		{"period", "period", "every renewal gives this long (needs sudo)"},
+		{"ttl", "ttl", "initial TTL, for example 1h30m"},
+		{"explicit-max-ttl", "explicit_max_ttl", "maximum lifetime, including renewals"},
+		{"period", "period", "create a periodic token: each renewal resets the TTL to this period (needs sudo)"},
 		{"display-name", "display_name", "name for logs"},
 		{"entity-alias", "entity_alias", "alias of an entity, for token roles"},
-		{"type", "type", "service, or batch: stored nowhere, neither renewed nor revoked"},
+		{"type", "type", "service or batch; a batch token is not stored and cannot be renewed or revoked individually"},
 	} {
 		f.texts[t.field] = fl.String(t.flag, "", t.usage)
 	}
-	fl.StringVar(&f.role, "role", "", "make it against this token role")
-	fl.StringArrayVar(&f.policies, "policy", nil, "policy; repeatable")
-	fl.StringArrayVar(&f.metadata, "metadata", nil, "key=value; repeatable")
-	fl.BoolVar(&f.orphan, "orphan", false, "without a parent (needs sudo)")
-	fl.BoolVar(&f.noDefault, "no-default-policy", false, "without the default policy")
-	fl.BoolVar(&f.renewable, "renewable", true, "may be renewed")
+	fl.StringVar(&f.role, "role", "", "token role to create the token with")
+	fl.StringArrayVar(&f.policies, "policy", nil, "policy to attach; repeatable")
+	fl.StringArrayVar(&f.metadata, "metadata", nil, "metadata as key=value; repeatable")
+	fl.BoolVar(&f.orphan, "orphan", false, "create the token without a parent (needs sudo)")
+	fl.BoolVar(&f.noDefault, "no-default-policy", false, "do not attach the default policy")
+	fl.BoolVar(&f.renewable, "renewable", true, "allow renewal of the token")
 	fl.IntVar(&f.uses, "use-limit", 0, "number of uses; 0: unlimited")
 	f.changed = fl.Changed
 	return c

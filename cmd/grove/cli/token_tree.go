@@ -46,12 +46,12 @@ type treeFlags struct {
 
 func newTokenTree(env *process.Env) *cobra.Command {
 	f := &treeFlags{}
-	c := clientCommand(env, "tree [ACCESSOR]", "Show the forest of tokens, or the tree of one", cobra.MaximumNArgs(1), f.run)
-	c.Long = "Show how many tokens are alive in all trees, in that of one token, or (-path) in those that a revocation of a source path would kill, and the largest branches of them."
+	c := clientCommand(env, "tree [ACCESSOR]", "Show all token trees, or the descendants of one token", cobra.MaximumNArgs(1), f.run)
+	c.Long = "Show the number of live tokens and the largest branches. An accessor limits the output to that token's tree. -path limits it to the trees that revoking the path would revoke."
 	fl := c.Flags()
 	fl.StringVar(&f.path, "path", "", "only trees that were issued at this path or below it, such as auth/ci")
-	fl.IntVar(&f.limit, "limit", 50, "how many branches are shown, the largest ones")
-	fl.StringVar(&f.plot, "plot", "", "draw them into this .svg or .png file: as wide as their tokens are many, parents above their children")
+	fl.IntVar(&f.limit, "limit", 50, "number of branches to show; the largest are selected")
+	fl.StringVar(&f.plot, "plot", "", "plot the branches in this .svg or .png file, with widths proportional to their token counts")
 	return c
 }
 
@@ -80,7 +80,7 @@ func (f *treeFlags) run(s *session, args []string) error {
 			return err
 		}
 	}
-	a, err := s.do(request{action: "looking at the forest", method: http.MethodGet, path: "sys/grove/forest", query: query})
+	a, err := s.do(request{action: "reading the token trees", method: http.MethodGet, path: "sys/grove/forest", query: query})
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (f *treeFlags) query(s *session, args []string) (url.Values, error) {
 	query := url.Values{"limit": {strconv.Itoa(f.limit)}}
 	switch {
 	case f.path != "" && tokenArg(args) != "":
-		return nil, errors.New("-path excludes an accessor")
+		return nil, errors.New("-path cannot be combined with an accessor")
 	case f.path != "":
 		query.Set("path", f.path)
 	case tokenArg(args) != "":
@@ -121,7 +121,7 @@ func (f *treeFlags) query(s *session, args []string) (url.Values, error) {
 func parseTreeStats(a *client.Response) (*treeStats, error) {
 	var body struct{ Data treeStats }
 	if err := json.Unmarshal(a.Body, &body); err != nil {
-		return nil, fmt.Errorf("the server's answer: %w", err)
+		return nil, fmt.Errorf("decoding the response: %w", err)
 	}
 	known := map[string]*branch{}
 	for _, b := range body.Data.Branches {

@@ -10,7 +10,7 @@ import (
 )
 
 func newUnwrap(env *process.Env) *cobra.Command {
-	return clientCommand(env, "unwrap [TOKEN | -]", "Take the answer that a wrapping token stands for, which works once", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+	return clientCommand(env, "unwrap [TOKEN | -]", "Retrieve a wrapped response; a wrapping token works only once", cobra.MaximumNArgs(1), func(s *session, args []string) error {
 		s.client.WrapTTL = "" // VAULT_WRAP_TTL must not wrap the response again
 		var body map[string]any
 		if len(args) > 0 {

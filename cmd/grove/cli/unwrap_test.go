@@ -79,7 +79,7 @@ wrapped_accessor:                child
 	if r := runCLI(t.Context(), vars, "", "token", "create", "-wrap-ttl=5m"); r.out != want {
 		t.Errorf("printed\n%s\nwant\n%s", r.out, want)
 	}
-	if r := runCLI(t.Context(), vars, "", "token", "create", "-wrap-ttl=5m", "-field=none"); r.code != 1 || !strings.Contains(r.errOut, `"none" is not in the answer`) {
+	if r := runCLI(t.Context(), vars, "", "token", "create", "-wrap-ttl=5m", "-field=none"); r.code != 1 || !strings.Contains(r.errOut, `"none" is not in the response`) {
 		t.Errorf("an unknown field: code %d %s", r.code, r.errOut)
 	}
 }

@@ -118,7 +118,7 @@ func explainConnectionError(err error) error {
 	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return fmt.Errorf("cannot reach the server: %w\n\nIt speaks plain HTTP: use -address=http://… or VAULT_ADDR=http://…", err)
+		return fmt.Errorf("cannot reach the server: %w\n\nThe server uses plain HTTP: use -address=http://… or VAULT_ADDR=http://…", err)
 	}
 	return fmt.Errorf("cannot reach the server: %w", err)
 }

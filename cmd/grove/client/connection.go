@@ -35,11 +35,11 @@ type ConnectionFlags struct {
 // Register adds the flags to a command.
 func (f *ConnectionFlags) Register(c *cobra.Command) {
 	fl := c.Flags()
-	fl.StringVar(&f.Address, "address", "", "server; also GROVE_ADDR or VAULT_ADDR (default "+DefaultAddress+")")
+	fl.StringVar(&f.Address, "address", "", "server address; also GROVE_ADDR or VAULT_ADDR (default "+DefaultAddress+")")
 	fl.StringVar(&f.caCert, "ca-cert", "", "PEM file of the CA; also GROVE_CACERT or VAULT_CACERT")
-	fl.StringVar(&f.caPath, "ca-path", "", "folder of PEM files of CAs; also GROVE_CAPATH or VAULT_CAPATH")
+	fl.StringVar(&f.caPath, "ca-path", "", "directory of PEM files with CA certificates; also GROVE_CAPATH or VAULT_CAPATH")
 	fl.StringVar(&f.cert, "client-cert", "", "PEM file of the client's certificate; also GROVE_CLIENT_CERT or VAULT_CLIENT_CERT")
-	fl.StringVar(&f.key, "client-key", "", "PEM file of its key; also GROVE_CLIENT_KEY or VAULT_CLIENT_KEY")
+	fl.StringVar(&f.key, "client-key", "", "PEM file of the client's key; also GROVE_CLIENT_KEY or VAULT_CLIENT_KEY")
 	fl.StringVar(&f.serverName, "tls-server-name", "", "name to expect in the server's certificate; also VAULT_TLS_SERVER_NAME")
 	fl.BoolVar(&f.skipVerify, "tls-skip-verify", false, "do not verify the server's certificate; also VAULT_SKIP_VERIFY")
 }

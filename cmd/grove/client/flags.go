@@ -27,10 +27,10 @@ type Flags struct {
 func (f *Flags) Register(c *cobra.Command) {
 	f.connection.Register(c)
 	fl := c.Flags()
-	fl.StringVar(&f.connection.agent, "agent-address", "", "agent or proxy to ask instead of the server; also VAULT_AGENT_ADDR")
-	fl.StringVar(&f.idempotencyKey, "idempotency-key", "", "send this Idempotency-Key with the write, so that the command may be run again within 24 h")
-	fl.StringVar(&f.wrapTTL, "wrap-ttl", "", "have the answer wrapped for that long, and print its wrapping token; also GROVE_WRAP_TTL or VAULT_WRAP_TTL")
-	fl.StringArrayVar(&f.headers, "header", nil, "NAME=VALUE that is sent along; repeatable")
+	fl.StringVar(&f.connection.agent, "agent-address", "", "address of an agent or proxy to use instead of the server; also VAULT_AGENT_ADDR")
+	fl.StringVar(&f.idempotencyKey, "idempotency-key", "", "send this Idempotency-Key with the write, so that the command can be retried safely for 24 h")
+	fl.StringVar(&f.wrapTTL, "wrap-ttl", "", "wrap the response with this TTL and print the wrapping token; also GROVE_WRAP_TTL or VAULT_WRAP_TTL")
+	fl.StringArrayVar(&f.headers, "header", nil, "additional HTTP header as NAME=VALUE; repeatable")
 	fl.BoolVar(&f.noRedirects, "disable-redirects", false, "do not follow a redirect; also VAULT_DISABLE_REDIRECTS")
 	fl.BoolVar(&f.curl, "output-curl-string", false, "print the request as a curl command, and do not send it")
 	f.registerCompatibility(c)
@@ -40,7 +40,7 @@ func (f *Flags) Register(c *cobra.Command) {
 // scripts keep working.
 func (f *Flags) registerCompatibility(c *cobra.Command) {
 	fl := c.Flags()
-	const use = "accepted for scripts"
+	const use = "ignored, accepted for Vault compatibility"
 	fl.StringVar(&f.namespace, "namespace", "", use)
 	fl.StringVar(&f.namespace, "ns", "", use)
 	fl.StringArray("mfa", nil, use)
@@ -83,7 +83,7 @@ func (f *Flags) setHeaders(_ *process.Env, c *Client) error {
 	for _, h := range f.headers {
 		name, value, ok := strings.Cut(h, "=")
 		if !ok || name == "" || strings.HasPrefix(http.CanonicalHeaderKey(name), "X-Vault-") {
-			return fmt.Errorf("-header=%s: want NAME=VALUE, and none of the API's own (X-Vault-…)", h)
+			return fmt.Errorf("-header=%s: want NAME=VALUE, with a name that does not start with X-Vault-", h)
 		}
 		c.header.Add(name, value)
 	}
@@ -95,7 +95,7 @@ func setTimeoutAndRetries(env *process.Env, c *Client) error {
 	if text := env.Setting("", "CLIENT_TIMEOUT"); text != "" {
 		d, err := process.ParseDuration(text)
 		if err != nil || d < 0 {
-			return fmt.Errorf("CLIENT_TIMEOUT=%q: want a time, for example 60s", text)
+			return fmt.Errorf("CLIENT_TIMEOUT=%q: want a duration, for example 60s", text)
 		}
 		c.http.Timeout = cmp.Or(d, DefaultTimeout)
 	}

@@ -37,7 +37,7 @@ func (c *Client) redirectedRequest(rq *http.Request, rs *http.Response) (*http.R
 	known := slices.Contains([]int{http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect}, rs.StatusCode)
 	switch {
 	case err != nil || !known || c.noRedirects:
-		return nil, fmt.Errorf("%s %s: nothing was done, the answer is %s", rq.Method, rq.URL, rs.Status)
+		return nil, fmt.Errorf("%s %s: request not executed: did not follow the redirect %s", rq.Method, rq.URL, rs.Status)
 	case rq.URL.Scheme == "https" && to.Scheme != "https":
 		return nil, fmt.Errorf("%s %s: redirected to %s, without TLS", rq.Method, rq.URL, to)
 	}

@@ -93,14 +93,14 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 	a := &Response{status: resp.StatusCode, retryAfter: retryAfter(resp.Header), Revoked: resp.Header.Get("X-Grove-Revoked")}
 	var err error
 	if a.Body, err = io.ReadAll(io.LimitReader(resp.Body, MaxResponseBytes)); err != nil {
-		return nil, process.Exit(2, fmt.Errorf("reading the answer: %w", err))
+		return nil, process.Exit(2, fmt.Errorf("reading the response: %w", err))
 	}
 	isJSON := a.decode()
 	switch {
 	case a.status >= 400:
 		return a, process.Exit(2, a.apiError(method, target))
 	case !isJSON:
-		return nil, process.Exit(2, fmt.Errorf("%s %s: the answer is no JSON object: is it a Grove server?", method, target))
+		return nil, process.Exit(2, fmt.Errorf("%s %s: the response is not a JSON object: is this a Grove server?", method, target))
 	}
 	return a, nil
 }

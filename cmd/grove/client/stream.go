@@ -71,10 +71,10 @@ func (c *Client) PostForm(ctx context.Context, path string, form url.Values) err
 	}
 	defer rs.Body.Close()
 	if rs.StatusCode >= 400 {
-		return process.Exit(2, fmt.Errorf("the server refuses what the provider posted: %s", rs.Status))
+		return process.Exit(2, fmt.Errorf("the server rejected the provider's form: %s", rs.Status))
 	}
 	if _, err := io.Copy(io.Discard, io.LimitReader(rs.Body, 1<<20)); err != nil {
-		return process.Exit(2, errors.Join(errors.New("reading the answer"), err))
+		return process.Exit(2, errors.Join(errors.New("reading the response"), err))
 	}
 	return nil
 }

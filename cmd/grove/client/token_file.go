@@ -43,12 +43,12 @@ func FindToken(env *process.Env) (string, error) {
 func StoreToken(env *process.Env, t string) error {
 	file := TokenFile(env)
 	if file == "" {
-		return errors.New("HOME is not set: nowhere to keep the token (use -no-store)")
+		return errors.New("HOME is not set: cannot store the token (use -no-store)")
 	}
 	// A new file has mode 0600 regardless of the old file's mode.
 	tmp, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".*")
 	if err != nil {
-		return fmt.Errorf("keeping the token: %w", err)
+		return fmt.Errorf("storing the token: %w", err)
 	}
 	defer os.Remove(tmp.Name())
 	_, err = tmp.WriteString(t)
@@ -56,7 +56,7 @@ func StoreToken(env *process.Env, t string) error {
 		err = os.Rename(tmp.Name(), file)
 	}
 	if err != nil {
-		return fmt.Errorf("keeping the token: %w", err)
+		return fmt.Errorf("storing the token: %w", err)
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func (p *Printer) Warnings(raw map[string]any) error {
 // scripts get the exact value.
 func (p *Printer) FieldValue(v any) error {
 	if v == nil {
-		return fmt.Errorf("field %q is not in the answer", p.Field)
+		return fmt.Errorf("field %q is not in the response", p.Field)
 	}
 	if p.format != "table" {
 		return p.Encode(v)
@@ -143,7 +143,7 @@ func (p *Printer) IndentedJSON(body []byte) error {
 	}
 	var b bytes.Buffer
 	if err := json.Indent(&b, bytes.TrimSpace(body), "", "  "); err != nil {
-		return fmt.Errorf("the answer: %w", err)
+		return fmt.Errorf("formatting the response: %w", err)
 	}
 	b.WriteByte('\n')
 	_, err := p.out.Write(b.Bytes())

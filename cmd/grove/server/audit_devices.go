@@ -19,10 +19,10 @@ const auditSyncInterval = time.Second
 func (in *instance) newAuditBroker(stdout io.Writer, p *audit.Permissions) *audit.Broker {
 	return audit.New(audit.Config{Stdout: stdout, Permissions: p, Report: func(path string, err error) {
 		if err != nil {
-			in.log.Error("an audit device FAILS", "device", path, "error", err)
+			in.log.Error("audit device failed", "device", path, "error", err)
 			return
 		}
-		in.log.Info("the audit device works", "device", path)
+		in.log.Info("audit device is working", "device", path)
 	}})
 }
 

@@ -57,18 +57,18 @@ func (c *shiftedClock) now() time.Time {
 func (c *shiftedClock) load() {
 	b, err := os.ReadFile(c.file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		c.log.Error("the clock's offset stays", "file", c.file, "error", err)
+		c.log.Error("cannot read the clock offset, keeping the previous one", "file", c.file, "error", err)
 		return
 	}
 	var d time.Duration
 	if text := strings.TrimSpace(string(b)); text != "" {
 		if d, err = time.ParseDuration(text); err != nil {
-			c.log.Error("the clock's offset stays: want a duration such as -15s", "file", c.file, "error", err)
+			c.log.Error("invalid clock offset, keeping the previous one: want a duration such as -15s", "file", c.file, "error", err)
 			return
 		}
 	}
 	if d != c.offset {
-		c.log.Warn("the clock jumps", "from", c.offset, "to", d)
+		c.log.Warn("clock offset changed", "from", c.offset, "to", d)
 		c.offset = d
 	}
 }

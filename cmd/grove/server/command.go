@@ -39,13 +39,13 @@ func NewCommand(env *process.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return serve(cmd.Context(), &f, env) },
 	}
 	fl := c.Flags()
-	fl.BoolVar(&f.dev, "dev", false, "run on loopback, initialized, for development")
-	fl.IntVar(&f.devNodes, "dev-nodes", 1, "nodes of a development cluster: 1, 3 or 5")
+	fl.BoolVar(&f.dev, "dev", false, "run an initialized development cluster on loopback")
+	fl.IntVar(&f.devNodes, "dev-nodes", 1, "number of nodes in a development cluster: 1, 3 or 5")
 	fl.StringVar(&f.devRoot, "dev-root-token-id", "", "root token of a development cluster, also VAULT_DEV_ROOT_TOKEN_ID (default a random one)")
-	fl.StringVar(&f.devListen, "dev-listen-address", "", "API of the first node, the next ones are 10 ports further each; also VAULT_DEV_LISTEN_ADDRESS (default 127.0.0.1:8200)")
-	fl.Bool("dev-no-store-token", false, "accepted for scripts: the root token is never stored")
+	fl.StringVar(&f.devListen, "dev-listen-address", "", "API address of the first node; each further node adds 10 to the port; also VAULT_DEV_LISTEN_ADDRESS (default 127.0.0.1:8200)")
+	fl.Bool("dev-no-store-token", false, "ignored, accepted for Vault compatibility: the root token is never stored")
 	fl.StringVar(&f.devData, "dev-data", "", "keep the state of a development cluster in this folder")
-	fl.StringArrayVar(&f.config, "config", nil, "configuration file (HCL or JSON) or folder of such; repeatable")
+	fl.StringArrayVar(&f.config, "config", nil, "configuration file (HCL or JSON) or directory of such files; repeatable")
 	fl.StringVar(&f.logLevel, "log-level", "", "trace, debug, info, warn or error")
 	fl.StringVar(&f.logFormat, "log-format", "", "standard or json")
 	return c
@@ -61,7 +61,7 @@ func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
 	}
 	switch {
 	case f.dev && len(f.config) > 0:
-		return errors.New("-dev and -config exclude each other")
+		return errors.New("-dev and -config are mutually exclusive")
 	case f.dev:
 		return serveDev(ctx, f, env, hangup)
 	case len(f.config) == 0:
@@ -109,20 +109,20 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 func announceReady(env *process.Env, in *instance, storage *storageBlock) {
 	in.log.Info("serving", "api", in.addrs, "cluster", in.node.Addr(), "node", in.node.ID(), "data", storage.Path)
 	if !in.node.Status().Initialized && len(storage.Joins) == 0 {
-		in.log.Info("this node is in no cluster yet: `grove operator init` makes one of it, `grove operator raft join` joins another's")
+		in.log.Info("this node is not in a cluster yet: run `grove operator init` to create one or `grove operator raft join` to join one")
 	}
 	if env.OnReady != nil {
 		env.OnReady(in.addrs, "")
 	}
 	if err := notifySystemd(env, "READY=1"); err != nil {
-		in.log.Warn("the start", "error", err)
+		in.log.Warn("cannot report readiness to systemd", "error", err)
 	}
 }
 
 // limitMemory sets the Go memory limit to 90 % of the container's limit, unless GOMEMLIMIT is set.
 func limitMemory(log hclog.Logger) {
 	if _, err := memlimit.Set(); err != nil {
-		log.Debug("the garbage collector does not know the container's memory limit", "error", err)
+		log.Debug("cannot detect the container's memory limit", "error", err)
 	}
 }
 
@@ -158,16 +158,16 @@ func (f *serverFlags) reload(env *process.Env, in *instance, log hclog.Logger) {
 	in.reload()
 	c, _, err := loadConfig(f.config, env)
 	if err != nil {
-		log.Error("the log level in use stays", "error", err)
+		log.Error("cannot reload the log level, keeping the current one", "error", err)
 		return
 	}
 	level, err := logLevel(cmp.Or(f.logLevel, c.LogLevel))
 	if err != nil {
-		log.Error("the log level in use stays", "error", err)
+		log.Error("cannot reload the log level, keeping the current one", "error", err)
 		return
 	}
 	log.SetLevel(level)
-	log.Info("log level read again", "level", level)
+	log.Info("reloaded log level", "level", level)
 }
 
 // writePID writes the PID file and returns a function that removes it.
@@ -191,7 +191,7 @@ func waitAndStop(ctx context.Context, env *process.Env, hangup <-chan os.Signal,
 		go func() {
 			select {
 			case err := <-in.failed:
-				failed <- fmt.Errorf("node %s FAILED and stops: %w", in.node.ID(), err)
+				failed <- fmt.Errorf("node %s failed and is stopping: %w", in.node.ID(), err)
 			case <-ctx.Done():
 			}
 		}()

@@ -191,7 +191,7 @@ func (c *config) validate() error {
 	case c.Storage == nil:
 		return errors.New(`a storage "raft" block with a path is needed`)
 	case c.Join.Key != "" && c.Join.KeyFile != "":
-		return errors.New("cluster_key and cluster_key_file exclude each other")
+		return errors.New("cluster_key and cluster_key_file are mutually exclusive")
 	case c.Process.Audit.Directory != "" && !filepath.IsAbs(c.Process.Audit.Directory):
 		return fmt.Errorf("audit_directory = %q: want an absolute path", c.Process.Audit.Directory)
 	case c.Limits.StaleAge < 0:

@@ -32,7 +32,7 @@ func (d *decoder) decode(items []item) error {
 		block, isBlock := d.blocks[key]
 		dst, isValue := d.values[key]
 		if isValue && seen[key] {
-			*d.warnings = append(*d.warnings, it.errorf("option %q%s is there twice: only this one has an effect", key, d.location()).Error())
+			*d.warnings = append(*d.warnings, it.errorf("option %q%s is set twice: the last value applies", key, d.location()).Error())
 		}
 		seen[key] = true
 		switch {
@@ -137,7 +137,7 @@ func setText(dst *string, v any) error {
 	case json.Number:
 		*dst = v.String()
 	default:
-		return fmt.Errorf("want text, got %s", describe(v))
+		return fmt.Errorf("want a string, got %s", describe(v))
 	}
 	return nil
 }
@@ -153,12 +153,12 @@ func setTexts(dst *[]string, v any) error {
 	}
 	list, ok := v.([]any)
 	if !ok {
-		return fmt.Errorf("want a list of texts, got %s", describe(v))
+		return fmt.Errorf("want a list of strings, got %s", describe(v))
 	}
 	for _, e := range list {
 		s, ok := e.(string)
 		if !ok {
-			return fmt.Errorf("want a list of texts, one of them is %s", describe(e))
+			return fmt.Errorf("want a list of strings, but one element is %s", describe(e))
 		}
 		*dst = append(*dst, s)
 	}

@@ -47,7 +47,7 @@ var ignoredOptionHints = map[string]string{
 	"seal":         ": keys are stored in the data directory, which has to be on an encrypted disk",
 	"audit":        ": nothing is recorded until `grove audit enable` is run on the cluster",
 	"initialize":   ": run `grove operator init`",
-	"user_lockout": ": the defaults hold, and `grove auth tune -user-lockout-…` changes them for a login method",
+	"user_lockout": ": the defaults apply, and `grove auth tune -user-lockout-…` changes them for a login method",
 }
 
 // topLevelDecoder returns the decoder for the top level of a file.
@@ -132,7 +132,7 @@ func (c *config) decodeStorage(it item, warnings *[]string) error {
 		return it.errorf("storage %q: only storage \"raft\" is supported", it.label())
 	}
 	if c.Storage != nil {
-		return it.errorf("a second storage block")
+		return it.errorf("only one storage block is allowed")
 	}
 	s := &storageBlock{}
 	d := &decoder{where: `storage "raft"`, ignored: ignoredStorage, warnings: warnings, values: map[string]any{

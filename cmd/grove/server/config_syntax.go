@@ -126,7 +126,7 @@ func valueOf(n ast.Node) (any, error) {
 		}
 		return n.Token.Value(), nil
 	}
-	return nil, positionOf(n.Pos()).errorf("a value of an unknown kind")
+	return nil, positionOf(n.Pos()).errorf("unsupported type of value")
 }
 
 // blocksOf returns one item per element, or false if an element is not a block.

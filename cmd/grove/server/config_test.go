@@ -68,7 +68,7 @@ seal "awskms" {
 }
 `
 
-func TestReferenceConfiguration(t *testing.T) {
+func TestVaultConfiguration(t *testing.T) {
 	t.Parallel()
 	dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": vaultConfig})
 	got, warnings, err := loadConfig([]string{dir}, cmdtest.Env(nil))
@@ -131,15 +131,15 @@ func TestBadConfiguration(t *testing.T) {
 		"unknown in a block":  {"storage \"raft\" {\n  pth = \"/data\"\n}", `x.hcl:2:3: unknown option "pth" in storage "raft"`},
 		"unknown in a join":   {"storage \"raft\" {\n  retry_join {\n    leader = \"x\"\n  }\n}", `x.hcl:3:5: unknown option "leader" in retry_join`},
 		"negative threshold":  {cmdtest.PlainListener + "storage \"raft\" {\n  path = \"/d\"\n  snapshot_threshold = -1\n}", "cannot be negative"},
-		"list for text":       {`api_addr = ["x"]`, `x.hcl:1:1: option "api_addr": want text, got a list`},
-		"flag for text":       {`cluster_name = true`, `x.hcl:1:1: option "cluster_name": want text, got true`},
+		"list for text":       {`api_addr = ["x"]`, `x.hcl:1:1: option "api_addr": want a string, got a list`},
+		"flag for text":       {`cluster_name = true`, `x.hcl:1:1: option "cluster_name": want a string, got true`},
 		"text for flag":       {"listener \"tcp\" {\n  tls_disable = \"maybe\"\n}", `x.hcl:2:3: option "tls_disable": want true or false, got "maybe"`},
 		"text for number":     {"storage \"raft\" {\n  performance_multiplier = \"fast\"\n}", `x.hcl:2:3: option "performance_multiplier": want a number, got "fast"`},
 		"text for duration":   {`max_lease_ttl = "long"`, `x.hcl:1:1: option "max_lease_ttl": want a number of seconds or a duration such as "768h", got "long"`},
 		"block for value":     {`log_level "x" { }`, `x.hcl:1:1: option "log_level" is written as a block`},
 		"value for block":     {`listener = 3`, `x.hcl:1:1: listener "": only listener "tcp" is supported`},
 		"other storage":       {`storage "file" { path = "/x" }`, `x.hcl:1:1: storage "file": only storage "raft" is supported`},
-		"two storages":        {cmdtest.RaftStorage + cmdtest.RaftStorage, `x.hcl:4:1: a second storage block`},
+		"two storages":        {cmdtest.RaftStorage + cmdtest.RaftStorage, `x.hcl:4:1: only one storage block is allowed`},
 		"other listener":      {`listener "unix" { address = "/x" }`, `x.hcl:1:1: listener "unix": only listener "tcp" is supported`},
 		"no certificate":      {`listener "tcp" {}`, `tls_cert_file and tls_key_file are needed, or tls_disable = true`},
 		"old TLS":             {`listener "tcp" { tls_cert_file = "a", tls_key_file = "b", tls_min_version = "tls10" }`, `tls_min_version "tls10": tls12 and tls13 are allowed`},
@@ -206,8 +206,8 @@ func TestAddressTemplates(t *testing.T) {
 	}
 }
 
-// TestOptionsWithoutUse checks that ignored Vault options only cause warnings.
-func TestOptionsWithoutUse(t *testing.T) {
+// TestIgnoredOptions checks that ignored Vault options only cause warnings.
+func TestIgnoredOptions(t *testing.T) {
 	t.Parallel()
 	dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.RaftStorage + `
 		unsafe_allow_api_audit_creation = true
@@ -281,9 +281,9 @@ func TestParseDuration(t *testing.T) {
 	}
 }
 
-// TestConfigurationAsItIsWritten covers empty values, duplicate keys, trailing commas and hidden
+// TestLenientConfigSyntax covers empty values, duplicate keys, trailing commas and hidden
 // files.
-func TestConfigurationAsItIsWritten(t *testing.T) {
+func TestLenientConfigSyntax(t *testing.T) {
 	t.Parallel()
 	dir := cmdtest.WriteFiles(t, map[string]string{
 		"a.hcl":   cmdtest.PlainListener + `max_lease_ttl = "" leave_on_terminate = ""`,
@@ -297,7 +297,7 @@ func TestConfigurationAsItIsWritten(t *testing.T) {
 	if err != nil || c.APIAddr != "http://b:1" {
 		t.Fatalf("%v, %+v", err, c)
 	}
-	if len(warnings) != 1 || !strings.Contains(warnings[0], `b.json:1:68: option "api_addr" is there twice`) {
+	if len(warnings) != 1 || !strings.Contains(warnings[0], `b.json:1:68: option "api_addr" is set twice`) {
 		t.Errorf("warnings %q, want one of api_addr", warnings)
 	}
 }

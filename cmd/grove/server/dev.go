@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -93,7 +94,7 @@ func newDevCluster(f *serverFlags, env *process.Env) (*devCluster, error) {
 		return nil, fmt.Errorf("-dev-listen-address=%s: the port must leave room for %d node(s)", f.devListen, f.devNodes)
 	}
 	if port == 0 && f.devData != "" && f.devNodes > 1 {
-		return nil, errors.New("-dev-data keeps a cluster of several nodes only with a fixed port in -dev-listen-address")
+		return nil, errors.New("-dev-data with several nodes requires a fixed port in -dev-listen-address")
 	}
 	level := f.logLevel
 	if level == "" {
@@ -187,7 +188,7 @@ func (d *devCluster) checkRoot(ctx context.Context) error {
 func (d *devCluster) waitForVoters(ctx context.Context, ins []*instance) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(max(1, d.multiplier)*float64(devStartTimeout)))
 	defer cancel()
-	return poll(ctx, "the development cluster came up", func() bool {
+	return poll(ctx, "the development cluster is ready", func() bool {
 		for _, in := range ins {
 			st := in.node.Status()
 			voters := 0
@@ -231,11 +232,8 @@ func aliasCommand(program string, err error) string {
 
 // printBanner prints the addresses, the root token and commands to try.
 func (d *devCluster) printBanner(env *process.Env) {
-	root := d.root
-	if root == "" {
-		root = "(the one of the first start)"
-	}
-	kept := "in a temporary folder, deleted at the end"
+	root := cmp.Or(d.root, "(unchanged since the first start)")
+	kept := "in a temporary directory, deleted on exit"
 	if d.flags.devData != "" {
 		kept = "kept in " + d.flags.devData
 	}
@@ -256,6 +254,6 @@ Try, in another terminal:
   grove token create -policy=default -ttl=1h -use-limit=3
   grove operator raft list-peers
 
-Ctrl-C ends it.
+Press Ctrl-C to stop.
 `, env.Version, d.flags.devNodes, strings.Join(d.apis, "  "), root, kept, export)
 }

@@ -65,7 +65,7 @@ func fitFileLimit(listeners []listenerConfig, files int, log hclog.Logger) {
 		c.Total = max(1, c.Total*room/total)
 		c.PerClient = min(c.PerClient, c.Total)
 	}
-	log.Warn("the system's limit of open files is too low for all connections that are configured: fewer are taken; raise it (ulimit -n, LimitNOFILE) or lower max_connections",
+	log.Warn("the system's limit of open files is too low for the configured connections, so fewer are accepted; raise the limit (ulimit -n, LimitNOFILE) or lower max_connections",
 		"files", files, "configured", total, "needed", total+reservedFiles, "taken", room)
 }
 
@@ -123,7 +123,7 @@ func (l *limitedListener) acquire(client netip.Addr, proxy bool) bool {
 	}
 	if now := time.Now(); now.Sub(l.lastWarning) > 10*time.Second {
 		l.lastWarning = now
-		l.log.Warn("connections are refused: there are too many", "listener", l.Addr(), "open", l.open, "client", client, "of_client", l.clients[client])
+		l.log.Warn("connection limit reached: refusing connections", "listener", l.Addr(), "open", l.open, "client", client, "of_client", l.clients[client])
 	}
 	return false
 }

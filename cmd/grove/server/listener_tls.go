@@ -34,7 +34,7 @@ func (t *tlsBlock) check() error {
 		return fmt.Errorf("tls_max_version %q is below tls_min_version %q", t.MaxVersion, t.MinVersion)
 	}
 	if t.RequireClient && t.NoClient {
-		return errors.New("tls_require_and_verify_client_cert and tls_disable_client_certs exclude each other")
+		return errors.New("tls_require_and_verify_client_cert and tls_disable_client_certs are mutually exclusive")
 	}
 	_, err := cipherSuites(t.CipherSuites)
 	return err
@@ -71,7 +71,7 @@ func (l *listenerTLS) load() error {
 		return fmt.Errorf("certificate %s with key %s: %w", o.CertFile, o.KeyFile, err)
 	}
 	if end := cert.Leaf.NotAfter; l.current.Load() != nil && time.Now().After(end) {
-		return fmt.Errorf("certificate %s has ended at %s", o.CertFile, end.Format(time.RFC3339))
+		return fmt.Errorf("certificate %s expired at %s", o.CertFile, end.Format(time.RFC3339))
 	}
 	suites, err := cipherSuites(o.CipherSuites)
 	if err != nil {
@@ -94,6 +94,7 @@ func (l *listenerTLS) load() error {
 	case o.NoClient:
 		c.ClientAuth = tls.NoClientCert
 	}
+	// crypto/tls checks resumed sessions against ClientCAs too, so a removed CA is locked out.
 	l.current.Store(c)
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-func TestCertificateIsReadAgain(t *testing.T) {
+func TestCertificateIsReloaded(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cert, key := cmdtest.WriteCert(t, dir, 1)
@@ -47,9 +47,9 @@ func TestCertificateIsReadAgain(t *testing.T) {
 	}
 }
 
-// TestClientCAIsReadAgain checks that a reload rejects clients of the old CA and accepts those of
+// TestClientCAIsReloaded checks that a reload rejects clients of the old CA and accepts those of
 // the new one.
-func TestClientCAIsReadAgain(t *testing.T) {
+func TestClientCAIsReloaded(t *testing.T) {
 	t.Parallel()
 	cert, key := cmdtest.WriteCert(t, t.TempDir(), 1)
 	old, next := testservices.NewAuthority(t, "old", time.Now()), testservices.NewAuthority(t, "new", time.Now())

@@ -72,14 +72,7 @@ func startNode(c nodeConfig) (*instance, error) {
 		closeAll()
 		return nil, ExplainStartError(err)
 	}
-	c.api.Now = in.node.Now
-	in.auditBroker = in.newAuditBroker(c.stdout, c.permissions)
-	c.api.Audit = in.auditBroker
-	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
-	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
-	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
-	c.api.Engines.Methods, c.api.Engines.Secrets = registry.Methods(), secrets
-	handler, err := httpapi.New(c.api)
+	handler, err := in.newHandler(&c, secrets)
 	if err != nil {
 		closeAll()
 		return nil, errors.Join(err, in.node.Close())
@@ -91,6 +84,18 @@ func startNode(c nodeConfig) (*instance, error) {
 	in.running.Go(in.syncAuditDevices)
 	in.running.Go(in.recordDeaths)
 	return in, nil
+}
+
+// newHandler connects the HTTP API to the open node, its audit devices and the engines.
+func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEngine) (http.Handler, error) {
+	c.api.Now = in.node.Now
+	in.auditBroker = in.newAuditBroker(c.stdout, c.permissions)
+	c.api.Audit = in.auditBroker
+	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
+	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
+	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
+	c.api.Engines.Methods, c.api.Engines.Secrets = registry.Methods(), secrets
+	return httpapi.New(c.api)
 }
 
 // leaderTasks returns the work that the leader does for lease engines: revoking the credentials of
@@ -160,10 +165,10 @@ func (in *instance) reload() {
 	in.auditBroker.Reopen()
 	for _, l := range in.tlsListeners {
 		if err := l.load(); err != nil {
-			in.log.Error("the certificates in use stay", "error", err)
+			in.log.Error("cannot reload certificates, keeping the current ones", "error", err)
 			continue
 		}
-		in.log.Info("certificate and client CAs read again", "file", l.options.CertFile)
+		in.log.Info("reloaded certificate and client CAs", "file", l.options.CertFile)
 	}
 }
 
@@ -184,7 +189,7 @@ func (in *instance) stop() error {
 	}
 	if in.leave {
 		if e := in.node.Leave(context.Background()); e != nil {
-			in.log.Error("this node stays a member", "error", e)
+			in.log.Error("cannot leave the cluster: this node remains a member", "error", e)
 		}
 	}
 	err = errors.Join(err, in.node.Close())

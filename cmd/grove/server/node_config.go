@@ -117,7 +117,7 @@ func (j *joinSecrets) key(log hclog.Logger) (string, error) {
 		return "", fmt.Errorf("cluster_key_file: %w", err)
 	}
 	if st, err := os.Stat(j.KeyFile); err == nil && st.Mode().Perm()&0o007 != 0 {
-		log.Warn("everybody on this machine may read the cluster key", "file", j.KeyFile, "mode", fmt.Sprintf("%04o", st.Mode().Perm()))
+		log.Warn("the cluster key file is world-readable", "file", j.KeyFile, "mode", fmt.Sprintf("%04o", st.Mode().Perm()))
 	}
 	key := strings.TrimSpace(text)
 	if key == "" {

@@ -14,7 +14,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
-func TestPlanAddresses(t *testing.T) {
+func TestNodeConfigAddresses(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		config           config
@@ -43,7 +43,7 @@ func plainAt(addr string) []listenerBlock {
 	return []listenerBlock{{Address: addr, TLS: tlsBlock{Disable: true}}}
 }
 
-func TestPlanRefuses(t *testing.T) {
+func TestNodeConfigRefuses(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		config config
@@ -79,14 +79,14 @@ func TestClusterKey(t *testing.T) {
 	if err != nil || n.cluster.Join.Key != "k" || n.cluster.Join.Token != "gjt.x" {
 		t.Errorf("key %q and token %q, %v", n.cluster.Join.Key, n.cluster.Join.Token, err)
 	}
-	if _, _, err := loadConfig([]string{filepath.Join(dir, "b.hcl")}, cmdtest.Env(nil)); err == nil || !strings.Contains(err.Error(), "exclude each other") {
+	if _, _, err := loadConfig([]string{filepath.Join(dir, "b.hcl")}, cmdtest.Env(nil)); err == nil || !strings.Contains(err.Error(), "are mutually exclusive") {
 		t.Errorf("a key and a file: %v", err)
 	}
 	if err := os.Chmod(filepath.Join(dir, "key"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	var log strings.Builder
-	if _, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{Output: &log})); err != nil || !strings.Contains(log.String(), "everybody on this machine may read the cluster key") {
+	if _, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{Output: &log})); err != nil || !strings.Contains(log.String(), "the cluster key file is world-readable") {
 		t.Errorf("a key that everybody may read: %v, %q", err, log.String())
 	}
 }

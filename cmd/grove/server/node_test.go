@@ -34,7 +34,7 @@ func TestNodeFailureEndsTheServer(t *testing.T) {
 	}
 	in.failed <- errors.New("diverged")
 	err = waitAndStop(context.Background(), cmdtest.Env(nil), nil, nil, in)
-	if err == nil || !strings.Contains(err.Error(), "node n FAILED and stops: diverged") {
+	if err == nil || !strings.Contains(err.Error(), "node n failed and is stopping: diverged") {
 		t.Errorf("got %v, want the node's failure", err)
 	}
 	if l, err := net.Listen("tcp", in.addrs[0]); err != nil {
@@ -44,7 +44,7 @@ func TestNodeFailureEndsTheServer(t *testing.T) {
 	}
 }
 
-func TestDevShape(t *testing.T) {
+func TestDevLayout(t *testing.T) {
 	t.Parallel()
 	one, moved, three := devLayout{1, "a:1"}, devLayout{1, "a:2"}, devLayout{3, "a:2"}
 	file := filepath.Join(t.TempDir(), "dev.json")

@@ -59,22 +59,26 @@ func (j *joinBlock) tls() (*tls.Config, error) {
 	case j.CAText != "":
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM([]byte(j.CAText)) {
-			return nil, errors.New("leader_ca_cert: no certificate in it")
+			return nil, errors.New("leader_ca_cert: no certificate found")
 		}
 	}
+	return c, j.addClientCertificate(c)
+}
+
+func (j *joinBlock) addClientCertificate(c *tls.Config) error {
 	switch {
 	case j.CertFile != "" || j.KeyFile != "":
 		cert, err := textfile.ReadKeyPair(j.CertFile, j.KeyFile)
 		if err != nil {
-			return nil, fmt.Errorf("leader_client_cert_file: %w", err)
+			return fmt.Errorf("leader_client_cert_file: %w", err)
 		}
 		c.Certificates = []tls.Certificate{cert}
 	case j.CertText != "" || j.KeyText != "":
 		cert, err := tls.X509KeyPair([]byte(j.CertText), []byte(j.KeyText))
 		if err != nil {
-			return nil, fmt.Errorf("leader_client_cert: %w", err)
+			return fmt.Errorf("leader_client_cert: %w", err)
 		}
 		c.Certificates = []tls.Certificate{cert}
 	}
-	return c, nil
+	return nil
 }

@@ -18,11 +18,11 @@ func notifySystemd(env *process.Env, state string) error {
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: name, Net: "unixgram"})
 	if err != nil {
-		return fmt.Errorf("telling systemd %s: %w", state, err)
+		return fmt.Errorf("sending %s to systemd: %w", state, err)
 	}
 	defer conn.Close()
 	if _, err := conn.Write([]byte(state)); err != nil {
-		return fmt.Errorf("telling systemd %s: %w", state, err)
+		return fmt.Errorf("sending %s to systemd: %w", state, err)
 	}
 	return nil
 }

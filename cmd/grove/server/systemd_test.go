@@ -36,12 +36,12 @@ func TestNotify(t *testing.T) {
 		t.Errorf("without systemd: %v", err)
 	}
 	if err := notifySystemd(env(name+"gone"), "READY=1"); err == nil {
-		t.Error("nobody listens, and nobody says so")
+		t.Error("no error for a missing socket")
 	}
 }
 
-// TestUnit verifies the packaged systemd unit and configuration.
-func TestUnit(t *testing.T) {
+// TestSystemdUnit verifies the packaged systemd unit and configuration.
+func TestSystemdUnit(t *testing.T) {
 	t.Parallel()
 	if _, warnings, err := loadConfig([]string{"../../../scripts/debian/etc/grove"}, &process.Env{Getenv: func(string) string { return "" }}); err != nil || len(warnings) > 0 {
 		t.Errorf("the packaged configuration: %v, %v", err, warnings)
