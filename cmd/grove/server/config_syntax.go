@@ -40,10 +40,15 @@ type item struct {
 	value any // string, bool, json.Number, []any or []item
 }
 
+// jsonStart matches a file whose first token, after any comments, is an opening brace.
+var jsonStart = regexp.MustCompile(`^(\s|//.*\n|/\*([^*]|\*+[^*/])*\*+/)*\{`)
+
 // parseItems parses a configuration file. As in Vault, a file that starts with a brace is JSON, and
 // any other file is HCL.
 func parseItems(text string) ([]item, error) {
-	if strings.HasPrefix(strings.TrimSpace(text), "{") {
+	// The parsers end a line only at \n. With \r alone, a comment would hide the rest of the file.
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
+	if jsonStart.MatchString(text) {
 		return parseJSON(text)
 	}
 	return parseHCL(text)
@@ -147,6 +152,9 @@ func blocksOf(it item, list []any) ([]item, bool) {
 func parseJSON(text string) ([]item, error) {
 	if standard, err := hujson.Standardize([]byte(text)); err == nil { // preserves byte offsets
 		text = string(standard)
+	} else if !strings.HasPrefix(strings.TrimSpace(text), "{") {
+		// encoding/json would blame the leading comment; this error names the real position.
+		return nil, position{1, 1}.errorf("%v", err)
 	}
 	r := &jsonReader{d: json.NewDecoder(strings.NewReader(text)), text: []byte(text)}
 	r.d.UseNumber()

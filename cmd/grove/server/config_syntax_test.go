@@ -76,3 +76,19 @@ func FuzzParseItems(f *testing.F) {
 		}
 	})
 }
+
+func TestLeadingComments(t *testing.T) {
+	t.Parallel()
+	want := []item{{position{2, 2}, []string{"a"}, "b"}}
+	for name, text := range map[string]string{
+		"HCL with CR line ends":         "# note\r a = \"b\"\r",
+		"HCL with CRLF":                 "# note\r\n a = \"b\"\r\n",
+		"HCL with a brace in a comment": "/* x */ // {\n a = \"b\"",
+		"JSON with a line comment":      "// note\n{\"a\": \"b\"}",
+		"JSON with a block comment":     "/** note */\n{\"a\": \"b\"}",
+	} {
+		if got, err := parseItems(text); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %v, %v, want %v", name, got, err, want)
+		}
+	}
+}
