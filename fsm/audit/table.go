@@ -1,8 +1,7 @@
-// Package audit holds which audit devices there are and which request headers they record. What a
-// device is, and how one is opened, is not known here.
+// Package audit holds the configuration of the audit devices and the audited request headers.
+// Package engine/audit implements the devices.
 //
-// A Table is never changed: every change makes another one, so that who has the same pointer
-// has the same table.
+// A Table is immutable. Every change creates a new one, so equal pointers mean equal tables.
 package audit
 
 import (
@@ -37,7 +36,7 @@ type Header struct {
 	HMAC bool   `cbor:"2,keyasint,omitempty"`
 }
 
-// Table is all devices, sorted by path, and all headers, sorted by name.
+// Table holds the devices, sorted by path, and the headers, sorted by name.
 type Table struct {
 	Devices []Device
 	Headers []Header
@@ -52,7 +51,7 @@ func (t *Table) Device(path string) (Device, bool) {
 	return t.Devices[i], true
 }
 
-// Header returns the header with a name in lower case.
+// Header returns the header with the given lower-case name.
 func (t *Table) Header(name string) (Header, bool) {
 	i, ok := slices.BinarySearchFunc(t.Headers, name, byName)
 	if !ok {
@@ -64,14 +63,14 @@ func (t *Table) Header(name string) (Header, bool) {
 func byPath(d Device, path string) int { return strings.Compare(d.Path, path) }
 func byName(h Header, name string) int { return strings.Compare(h.Name, name) }
 
-// Overlaps reports whether path is one of a device, lies below one, or has one below it.
+// Overlaps reports whether path is equal to, below or above the path of a device.
 func (t *Table) Overlaps(path string) bool {
 	return slices.ContainsFunc(t.Devices, func(d Device) bool {
 		return strings.HasPrefix(d.Path, path) || strings.HasPrefix(path, d.Path)
 	})
 }
 
-// With returns a table that also has d, instead of the device at its path if there is one.
+// With returns a table with d added or replaced.
 func (t *Table) With(d Device) *Table { return &Table{with(t.Devices, d, d.Path, byPath), t.Headers} }
 
 // Without returns a table without the device at path, and whether there was one.
@@ -80,18 +79,18 @@ func (t *Table) Without(path string) (*Table, bool) {
 	return &Table{devices, t.Headers}, ok
 }
 
-// WithHeader returns a table that also has h, instead of the header of its name if there is one.
+// WithHeader returns a table with h added or replaced.
 func (t *Table) WithHeader(h Header) *Table {
 	return &Table{t.Devices, with(t.Headers, h, h.Name, byName)}
 }
 
-// WithoutHeader returns a table without the header of a name, and whether there was one.
+// WithoutHeader returns a table without the named header, and whether there was one.
 func (t *Table) WithoutHeader(name string) (*Table, bool) {
 	headers, ok := without(t.Headers, name, byName)
 	return &Table{t.Devices, headers}, ok
 }
 
-// with returns a sorted list with v in it, in place of the one of its key; list stays as it is.
+// with returns a copy of the sorted list with v added or replaced.
 func with[T any](list []T, v T, key string, by func(T, string) int) []T {
 	i, ok := slices.BinarySearchFunc(list, key, by)
 	out := slices.Clone(list)
@@ -102,8 +101,7 @@ func with[T any](list []T, v T, key string, by func(T, string) int) []T {
 	return slices.Insert(out, i, v)
 }
 
-// without returns a sorted list without what has the key, and whether it was there; list stays as
-// it is.
+// without returns the sorted list without key, and whether key existed. It does not modify list.
 func without[T any](list []T, key string, by func(T, string) int) ([]T, bool) {
 	i, ok := slices.BinarySearchFunc(list, key, by)
 	if !ok {
@@ -112,8 +110,7 @@ func without[T any](list []T, key string, by func(T, string) int) ([]T, bool) {
 	return slices.Delete(slices.Clone(list), i, i+1), true
 }
 
-// Check verifies that the table is sorted, within its bounds, and that no device is within
-// another.
+// Check verifies that the table is sorted and within its bounds, and that no paths overlap.
 func (t *Table) Check() error {
 	if len(t.Devices) > MaxDevices || len(t.Headers) > MaxHeaders {
 		return fmt.Errorf("%d audit devices and %d headers, at most %d and %d", len(t.Devices), len(t.Headers), MaxDevices, MaxHeaders)

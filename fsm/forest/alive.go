@@ -2,14 +2,12 @@ package forest
 
 import "github.com/tokengrove/grove/fsm/token"
 
-// Alive reports whether the token may be used at now: neither it nor any ancestor was
-// revoked, is past its deadline or was issued at a path that was revoked.
+// Alive reports whether the token is valid at now: neither it nor an ancestor is revoked, expired
+// or issued at a revoked path.
 //
-// The cost does not grow with depth in the normal state. As long as nothing waits to be
-// reclaimed and no deadline has passed without its token being expired, nothing in the
-// forest is dead, and the token's own node is all that is looked at. Otherwise the
-// ancestors are walked, so that the answer is exact at every moment: a tree of a
-// million is dead from the instant in which its root is marked.
+// Normally the cost does not depend on the depth. While nothing waits to be reclaimed and no
+// deadline is overdue, the forest has no dead token, and Alive reads one node. Otherwise it walks
+// the ancestors, so that a tree of any size is dead as soon as its root is marked.
 func (f *Forest) Alive(r Ref, now token.Instant) bool {
 	if r == 0 {
 		return false
@@ -24,7 +22,7 @@ func (f *Forest) Alive(r Ref, now token.Instant) bool {
 	return f.ancestorsAlive(r, now)
 }
 
-// ancestorsAlive walks from r to its root; now = 0 leaves deadlines out of account.
+// ancestorsAlive checks every token from r up to its root. If now is 0, it ignores deadlines.
 func (f *Forest) ancestorsAlive(r Ref, now token.Instant) bool {
 	for n := f.node(r); ; {
 		if n.state != Active || n.expired(now) || f.isDead(n.source.path) {
@@ -40,28 +38,28 @@ func (f *Forest) ancestorsAlive(r Ref, now token.Instant) bool {
 	}
 }
 
-// CountAlive returns the number of tokens that are alive at now. It takes time only for
-// those that are dead and not reclaimed.
+// CountAlive returns the number of live tokens. Its cost grows with the number of dead tokens that
+// are not reclaimed.
 func (f *Forest) CountAlive(now token.Instant) uint64 {
 	n, _ := f.CountAliveWithin(now, f.Len())
 	return n
 }
 
-// CountAliveWithin is CountAlive if at most so many tokens are dead and not reclaimed, and false
-// otherwise, as soon as it knows.
+// CountAliveWithin is CountAlive with a bounded cost. It returns false as soon as it has found more
+// than most dead tokens.
 func (f *Forest) CountAliveWithin(now token.Instant, most int) (uint64, bool) {
 	_, dead := f.deadAt(now, most)
 	return uint64(f.Len() - dead), dead <= most
 }
 
-// WalkAlive is Walk over the tokens that are alive at now. It looks at every token once,
-// however deep the trees are.
+// WalkAlive is Walk for the tokens that are alive at now. Its cost does not depend on the depth of
+// the trees.
 func (f *Forest) WalkAlive(now token.Instant, yield func(Ref) bool) {
 	dead, n := f.deadAt(now, f.Len())
 	f.Walk(func(r Ref) bool { return n > 0 && dead.has(r) || yield(r) })
 }
 
-// deadAt returns the set of the tokens that are dead at now, and its size. Beyond most it gives up.
+// deadAt returns the set of dead tokens and its size. It stops when the size exceeds most.
 func (f *Forest) deadAt(now token.Instant, most int) (refSet, int) {
 	if f.queue.first == 0 && len(f.prefixRevocations) == 0 && !f.deadlines.anyDue(now) {
 		return nil, 0
@@ -94,8 +92,8 @@ func (f *Forest) deadAt(now token.Instant, most int) (refSet, int) {
 	return set, n
 }
 
-// addTree adds the tree of root to set and returns how many were not in it. A tree whose
-// root is in the set is in it as a whole, and is not entered again. Beyond most it gives up.
+// addTree adds the tree of root to set and returns the number of new members. It skips subtrees
+// whose root is in the set, because they are complete. It stops when the number exceeds most.
 func (f *Forest) addTree(set refSet, root Ref, most int) int {
 	added := 0
 	for r := root; ; {

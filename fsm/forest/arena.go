@@ -2,33 +2,32 @@ package forest
 
 import "math/bits"
 
-// pageSize is the number of items in a page. 128 nodes of 144 bytes are exactly one of
-// the Go allocator's size classes (18432). A larger page makes a freeze cheaper and the
-// first write to a page after it dearer, and that is what a request waits for: one must
-// be a few microseconds, the other happens every few minutes.
+// pageSize is the number of items in a page. 128 nodes of 144 bytes fill a size class of the Go
+// allocator (18432). Larger pages would make a freeze cheaper, but the first write to each page
+// after it slower. Requests wait for that write, whereas a freeze happens every few minutes.
 const pageSize = 128
 
-// arena is a growing array of T in pages that can be frozen: after freeze the pages
-// are shared with the image, and the writer clones each before its first write to it.
+// arena is a growing array of T in copy-on-write pages. After freeze, the pages are shared with the
+// frozen copy, and the writer clones each page before it first writes to it.
 //
-// A pointer from at is for reading at once: an edit of the same page may leave it
-// pointing at the frozen copy. A pointer from edit is good until the next freeze.
+// A pointer from at must be read immediately: after an edit of the same page it may point to the
+// frozen copy. A pointer from edit is valid until the next freeze.
 type arena[T any] struct {
 	pages []*[pageSize]T
 	meta  []pageMeta
-	// spare is a stack of the pages that have a free slot, each once. Which slot the
-	// next item gets is nobody's business: nothing observable depends on it.
+	// spare is a stack of the pages with a free slot, without duplicates. No observable behaviour
+	// depends on the slot that an item gets.
 	spare []uint32
-	idle  uint32 // the page that was empty last
-	round uint32 // how many images were taken
+	idle  uint32 // the page that became empty last
+	round uint32 // number of freezes
 	count int
 }
 
-// pageMeta is the writer's knowledge about a page.
+// pageMeta is the allocation state of a page.
 type pageMeta struct {
 	used  [pageSize / 64]uint64
 	count uint16
-	since uint32 // the round in which the page was made: a later image shares it
+	since uint32 // round in which the page was allocated; it is shared in later rounds
 }
 
 // newArena returns an empty arena. Slot 0 stays unused, so that 0 can mean "none".
@@ -80,8 +79,8 @@ func (a *arena[T]) alloc() uint32 {
 	return p*pageSize + uint32(w*64+b)
 }
 
-// free zeroes item i and takes it back. The memory of empty pages is let go, except for
-// that of one, so that a page that is emptied and filled in turn costs nothing.
+// free zeroes and releases item i. Empty pages are freed except for one, so that emptying and
+// refilling a page does not allocate.
 func (a *arena[T]) free(i uint32) {
 	var zero T
 	*a.edit(i) = zero
@@ -101,7 +100,7 @@ func (a *arena[T]) free(i uint32) {
 	}
 }
 
-// has reports whether i is an item.
+// has reports whether slot i is in use.
 func (a *arena[T]) has(i uint32) bool {
 	p := i / pageSize
 	return i != 0 && int(p) < len(a.meta) && a.meta[p].used[i%pageSize/64]&(1<<(i%64)) != 0
@@ -126,8 +125,8 @@ func (a *arena[T]) all(yield func(uint32) bool) {
 	}
 }
 
-// freeze returns an image of the arena in O(pages): it copies the pointers to them, and from
-// the new round on no page counts as the writer's own.
+// freeze returns an immutable copy in O(pages). It copies the page pointers and starts a new round,
+// in which all existing pages count as shared.
 func (a *arena[T]) freeze() frozenArena[T] {
 	a.round++
 	pages := make([]*[pageSize]T, len(a.pages))
@@ -135,7 +134,7 @@ func (a *arena[T]) freeze() frozenArena[T] {
 	return frozenArena[T]{pages: pages}
 }
 
-// frozenArena is what freeze saw. Nobody writes to its pages any more.
+// frozenArena is an immutable copy of an arena.
 type frozenArena[T any] struct{ pages []*[pageSize]T }
 
 func (z *frozenArena[T]) at(i uint32) *T { return &z.pages[i/pageSize][i%pageSize] }

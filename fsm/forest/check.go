@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Check verifies every invariant of the package comment and names the first that does
-// not hold. It reads everything: O(tokens), some seconds for five million.
+// Check verifies the invariants of the package comment and returns the first violation. It reads
+// all tokens, which takes some seconds for five million.
 func (f *Forest) Check() error {
 	for _, check := range f.Checks() {
 		if err := check(); err != nil {
@@ -16,7 +16,7 @@ func (f *Forest) Check() error {
 	return nil
 }
 
-// Checks are the parts of Check, the longest first. They only read, and may run side by side.
+// Checks returns the parts of Check, slowest first. They only read, and may run concurrently.
 func (f *Forest) Checks() []func() error {
 	var checks []func() error
 	for _, c := range []struct {
@@ -45,7 +45,7 @@ func (f *Forest) Checks() []func() error {
 	return checks
 }
 
-// checkHashes: each hash leads to its token and to no other.
+// checkHashes verifies that the hash index finds exactly the existing tokens.
 func (f *Forest) checkHashes() error {
 	for r := range f.Walk {
 		if n := f.node(r); f.Find(n.hash) != r {
@@ -58,7 +58,7 @@ func (f *Forest) checkHashes() error {
 	return f.byHash.checkCounts()
 }
 
-// checkAccessors: each accessor leads to its token and to no other.
+// checkAccessors verifies that the accessor index finds exactly the existing tokens.
 func (f *Forest) checkAccessors() error {
 	for r := range f.Walk {
 		if f.byAccessor.find(f.accessorHash(r), func(i uint32) bool { return f.sameAccessor(Ref(i), r) }) != uint32(r) {
@@ -71,7 +71,7 @@ func (f *Forest) checkAccessors() error {
 	return f.byAccessor.checkCounts()
 }
 
-// checkNumbers: creation numbers are unique, and below that of the next token.
+// checkNumbers verifies that creation numbers are unique and below that of the next token.
 func (f *Forest) checkNumbers() error {
 	seqs := make([]uint64, 0, f.Len())
 	for r := range f.Walk {
@@ -102,7 +102,8 @@ func (f *Forest) sameAccessor(a, b Ref) bool {
 	return m.accessLen == n.accessLen && m.accessor == n.accessor
 }
 
-// checkTrees: every child is in the list of its parent, newest first, and is younger.
+// checkTrees verifies that each parent lists all its children, newest first, and is older than they
+// are.
 func (f *Forest) checkTrees() error {
 	children, listed := 0, 0
 	for r := range f.Walk {
@@ -131,7 +132,7 @@ func (f *Forest) checkTrees() error {
 	return nil
 }
 
-// checkPaths: every token is in the list of its path, newest first.
+// checkPaths verifies that each path lists all its tokens, newest first.
 func (f *Forest) checkPaths() error {
 	tokens := 0
 	for i := range f.paths.all {
@@ -160,7 +161,7 @@ func (f *Forest) checkPaths() error {
 	return nil
 }
 
-// checkOrder: the live paths are in the order, each once, and are found by name.
+// checkOrder verifies that each live path is in the sorted index and in the name index once.
 func (f *Forest) checkOrder() error {
 	live := 0
 	for i := range f.paths.all {
@@ -191,7 +192,7 @@ func (f *Forest) checkOrder() error {
 	return f.paths.byName.check()
 }
 
-// checkProperties: each is stored once and counts its tokens.
+// checkProperties verifies that properties are stored once, with the right reference count.
 func (f *Forest) checkProperties() error {
 	refs := make([]uint32, f.properties.size())
 	for r := range f.Walk {
@@ -218,7 +219,8 @@ func (f *Forest) checkProperties() error {
 	return f.properties.byText.check()
 }
 
-// checkDeadlines: what is active and has a deadline is in the heap, and in heap order.
+// checkDeadlines verifies the heap order, and that the heap holds exactly the active tokens with a
+// deadline.
 func (f *Forest) checkDeadlines() error {
 	d := &f.deadlines
 	for i := range d.heap.len {
@@ -245,7 +247,7 @@ func (f *Forest) checkDeadlines() error {
 	return nil
 }
 
-// checkQueue: it holds the tokens and paths that were revoked themselves, each once.
+// checkQueue verifies that the queue holds each directly revoked token and path once.
 func (f *Forest) checkQueue() error {
 	want := 0
 	for r := range f.Walk {
@@ -276,7 +278,7 @@ func (f *Forest) checkQueue() error {
 	return nil
 }
 
-// checkMemory: the arenas agree with themselves.
+// checkMemory verifies the counters and free lists of the arenas.
 func (f *Forest) checkMemory() error {
 	if err := f.nodes.check(); err != nil {
 		return fmt.Errorf("tokens: %w", err)

@@ -7,13 +7,12 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// deadlines is a 4-ary min-heap of the tokens that have a deadline, ordered by
-// (deadline, hash). An entry is 16 bytes and repeats what the order needs, so that the
-// four children of a place are one cache line and the nodes are left alone.
+// deadlines is a 4-ary min-heap of the tokens with a deadline, ordered by (deadline, hash). An
+// entry has 16 bytes and includes its sort key, so four siblings fill one cache line and
+// comparisons rarely read a node.
 //
-// places is where each Ref stands in the heap, counted from 1. It is kept here and not
-// in the nodes, because moving entries about would otherwise write to a dozen nodes in
-// a dozen pages, and each of these would be cloned after a freeze.
+// places holds the heap position of each Ref, counted from 1. If the nodes held it, each heap
+// operation would write to a dozen pages, all of which would be cloned after a freeze.
 type deadlines struct {
 	heap   chunked[deadlineEntry]
 	places chunked[uint32]
@@ -34,7 +33,7 @@ func (d *deadlines) next() token.Instant {
 	return d.heap.at(0).deadline
 }
 
-// anyDue reports whether some deadline is not after now.
+// anyDue reports whether a deadline is at or before now.
 func (d *deadlines) anyDue(now token.Instant) bool {
 	return d.heap.len > 0 && d.heap.at(0).deadline <= now
 }
@@ -49,7 +48,7 @@ func (d *deadlines) less(a, b *deadlineEntry) bool {
 	return bytes.Compare(d.hashOf(a.ref)[:], d.hashOf(b.ref)[:]) < 0
 }
 
-// set gives r a deadline, 0 for none, whether it has one already or not.
+// set adds or changes the deadline of r. The deadline 0 removes it.
 func (d *deadlines) set(r Ref, deadline token.Instant) {
 	if deadline == 0 {
 		d.remove(r)
@@ -64,7 +63,7 @@ func (d *deadlines) set(r Ref, deadline token.Instant) {
 	d.place(int(*place)-1, deadlineEntry{deadline, binary.BigEndian.Uint32(d.hashOf(r)[:]), r})
 }
 
-// remove takes r out, if it is in.
+// remove deletes the entry of r, if there is one.
 func (d *deadlines) remove(r Ref) {
 	if int(r) >= d.places.len || *d.places.at(int(r)) == 0 {
 		return
@@ -80,7 +79,7 @@ func (d *deadlines) remove(r Ref) {
 	}
 }
 
-// place puts e where it belongs, given that place i is free.
+// place inserts e at the free position i and sifts it up or down.
 func (d *deadlines) place(i int, e deadlineEntry) {
 	for i > 0 {
 		up := (i - 1) / 4
@@ -101,9 +100,7 @@ func (d *deadlines) place(i int, e deadlineEntry) {
 	d.put(i, e)
 }
 
-// leastChild returns the place of the child of i that is due first, 0 if it has none.
-// It must not look at a free place, and does not: in settle a free place never has
-// itself as child, and entries above i have been moved already.
+// leastChild returns the position of the smallest child of i, 0 if there is none.
 func (d *deadlines) leastChild(i int) int {
 	first := 4*i + 1
 	if first >= d.heap.len {
@@ -123,8 +120,8 @@ func (d *deadlines) put(i int, e deadlineEntry) {
 	*d.places.at(int(e.ref)) = uint32(i + 1)
 }
 
-// due calls visit for every token whose deadline is not after now, in no useful order, until it
-// returns false. It looks at these, and at no more than four others for each.
+// due calls visit for every token whose deadline is at or before now, in any order, until visit
+// returns false. It inspects at most four other entries for each.
 func (d *deadlines) due(now token.Instant, visit func(Ref) bool) {
 	if !d.anyDue(now) {
 		return
@@ -143,7 +140,7 @@ func (d *deadlines) due(now token.Instant, visit func(Ref) bool) {
 	}
 }
 
-// chunkItems is the number of items in a chunk of a chunked.
+// chunkItems is the number of items in one chunk.
 const chunkItems = 4096
 
 // chunked is a list that grows without moving its items. A plain slice of five million deadlines
@@ -153,10 +150,11 @@ type chunked[T any] struct {
 	len    int
 }
 
-// at returns item i. The pointer is good as long as the item is there.
+// at returns item i. The pointer is valid as long as the item exists.
 func (c *chunked[T]) at(i int) *T { return &c.chunks[i/chunkItems][i%chunkItems] }
 
-// grow makes the list at least n items long; new items are zero, or what they were before a cut.
+// grow extends the list to at least n items. New items are zero or keep their value from before a
+// cut.
 func (c *chunked[T]) grow(n int) {
 	for len(c.chunks)*chunkItems < n {
 		c.chunks = append(c.chunks, new([chunkItems]T))
@@ -164,8 +162,8 @@ func (c *chunked[T]) grow(n int) {
 	c.len = max(c.len, n)
 }
 
-// cut makes the list n items long. It keeps one chunk more than it needs, so that a list whose
-// length goes up and down allocates nothing.
+// cut truncates the list to n items. It keeps one spare chunk, so that a fluctuating length does
+// not allocate.
 func (c *chunked[T]) cut(n int) {
 	c.len = n
 	if keep := (n+chunkItems-1)/chunkItems + 1; keep < len(c.chunks) {

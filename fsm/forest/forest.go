@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// What Insert may refuse.
+// Errors of Insert. Their texts reach replicated results and must not change.
 var (
 	ErrDuplicateHash     = errors.New("another token has the same hash")
 	ErrDuplicateAccessor = errors.New("another token has the same accessor")
@@ -19,7 +19,7 @@ var (
 	ErrFull              = errors.New("the forest is full")
 )
 
-// maxTokens is what 31 bits can number: the highest bit of a link tells paths from tokens.
+// maxTokens keeps a Ref within 31 bits. The highest bit of a queueItem marks a path.
 const maxTokens = 1<<31 - 2*pageSize
 
 // Forest holds all tokens. New makes an empty one.
@@ -35,7 +35,7 @@ type Forest struct {
 	requests          requests
 	prefixRevocations []PrefixRevocation // oldest first; never changed in place
 	nextSeq           uint64
-	onRemove          func(token.Hash) // told of every token that is removed; nil: nobody
+	onRemove          func(token.Hash) // may be nil
 }
 
 // New returns a forest without tokens.
@@ -49,9 +49,9 @@ func New() *Forest {
 	return f
 }
 
-// Insert adds a token as the newest child of parent, or as an orphan if that is 0;
-// rec.Parent is ignored. A dead token occupies its hash and accessor until it is
-// reclaimed. The parent must be alive at rec.Created. On an error nothing has changed.
+// Insert adds a token as the newest child of parent, or as an orphan if parent is 0. It ignores
+// rec.Parent. The parent must be alive at rec.Created. A dead token occupies its hash and accessor
+// until it is reclaimed. After an error, the forest is unchanged.
 func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	if parent != 0 && !f.Alive(parent, rec.Created) {
 		return 0, ErrDeadParent
@@ -68,7 +68,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	return r, nil
 }
 
-// checkInsert returns why there is no room for rec.
+// checkInsert returns an error if rec cannot be added.
 func (f *Forest) checkInsert(rec *token.Record) error {
 	switch {
 	case rec.Hash.IsZero() || rec.Accessor == "":
@@ -83,7 +83,7 @@ func (f *Forest) checkInsert(rec *token.Record) error {
 	return nil
 }
 
-// addNode makes a node without kin that all indexes know.
+// addNode creates a node without a parent and adds it to all indexes.
 func (f *Forest) addNode(rec *token.Record, seq uint64, state State, path uint32) Ref {
 	r := Ref(f.nodes.alloc())
 	n := f.edit(r)
@@ -98,7 +98,7 @@ func (f *Forest) addNode(rec *token.Record, seq uint64, state State, path uint32
 	return r
 }
 
-// remove is the end of a token that has no children.
+// remove deletes a token that has no children.
 func (f *Forest) remove(r Ref) {
 	n := f.edit(r)
 	if f.onRemove != nil {
@@ -117,12 +117,12 @@ func (f *Forest) remove(r Ref) {
 	f.nodes.free(uint32(r))
 }
 
-// UndoInsert removes a token that was inserted in the same step and has no children: as if it had
-// never been.
+// UndoInsert removes a childless token that the same command has inserted. The token does not pass
+// through the reclaim queue.
 func (f *Forest) UndoInsert(r Ref) { f.remove(r) }
 
-// ReleaseHash gives the dead token r another hash, so that its own can be taken again before r is
-// removed. What hangs from the old hash ends, as with a removal.
+// ReleaseHash gives the dead token r another hash, so that a new token can use the old one before r
+// is removed. It reports the old hash to the OnRemove callback.
 func (f *Forest) ReleaseHash(r Ref) {
 	n := f.edit(r)
 	if f.onRemove != nil {
@@ -137,11 +137,11 @@ func (f *Forest) ReleaseHash(r Ref) {
 	}
 }
 
-// OnRemove has f called with the hash of every token that is removed, once it cannot be found alive
-// any more. f must not use the forest.
+// OnRemove sets a callback that receives the hash of every removed token. The callback must not use
+// the forest.
 func (f *Forest) OnRemove(gone func(token.Hash)) { f.onRemove = gone }
 
-// reserve readies the indexes for n tokens.
+// reserve grows the indexes for n tokens.
 func (f *Forest) reserve(n uint64) {
 	f.byHash.reserve(int(n))
 	f.byAccessor.reserve(int(n))
@@ -171,7 +171,7 @@ func (f *Forest) accessorHash(r Ref) uint64 {
 	return maphash.Bytes(f.seed, n.accessor[:n.accessLen])
 }
 
-// Record returns a copy of the token that shares no memory that can change.
+// Record returns a copy of the token that shares no mutable memory with the forest.
 func (f *Forest) Record(r Ref) token.Record {
 	n := f.node(r)
 	rec := token.Record{Parent: f.Parent(r).hash(f)}
@@ -213,13 +213,13 @@ func (f *Forest) HasPolicy(r Ref, name string) bool {
 	return f.properties.at(f.node(r).properties).hasPolicy(name)
 }
 
-// AnyPolicy reports whether is holds for one of the token's policies.
+// AnyPolicy reports whether one of the token's policies satisfies the predicate.
 func (f *Forest) AnyPolicy(r Ref, is func(name string) bool) bool {
 	return f.properties.at(f.node(r).properties).anyPolicy(is)
 }
 
-// Charge takes one use from a limited token and returns how many are left. It does not
-// markDead a token that has none left: that is the caller's to do.
+// Charge consumes one use of a limited token and returns the remaining uses. The caller must revoke
+// a token that has none left.
 func (f *Forest) Charge(r Ref) (left uint32) {
 	n := f.edit(r)
 	if n.usesLeft > 0 {
@@ -228,10 +228,10 @@ func (f *Forest) Charge(r Ref) (left uint32) {
 	return n.usesLeft
 }
 
-// Refund gives back a use that Charge has taken.
+// Refund undoes a Charge.
 func (f *Forest) Refund(r Ref) { f.edit(r).usesLeft++ }
 
-// Renew gives a token a new deadline, 0 for none. A revoked one stays as it is.
+// Renew sets the deadline of a token, 0 for none. It has no effect on a revoked token.
 func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Duration) {
 	if f.node(r).state != Active {
 		return
@@ -241,15 +241,14 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 	f.deadlines.set(r, deadline)
 }
 
-// NextDeadline returns the earliest deadline of all tokens that were not revoked
-// themselves, 0 if there is none.
+// NextDeadline returns the earliest deadline of all active tokens, 0 if there is none.
 func (f *Forest) NextDeadline() token.Instant { return f.deadlines.next() }
 
-// Len returns the number of tokens, living or not yet reclaimed.
+// Len returns the number of tokens, including dead ones that are not reclaimed.
 func (f *Forest) Len() int { return f.nodes.count }
 
-// Walk yields every token, dead or alive, in the order of memory, which differs between
-// replicas: sort before it can reach a result. The forest must not change meanwhile.
+// Walk yields every token, dead or alive. The order differs between replicas and must not reach a
+// result. The forest must not change during the walk.
 func (f *Forest) Walk(yield func(Ref) bool) {
 	f.nodes.all(func(i uint32) bool { return yield(Ref(i)) })
 }

@@ -7,31 +7,29 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Header is what a snapshot says about the forest before its rows.
-// The CBOR keys are on disk: never renumber or reuse one.
+// Header describes the forest in a snapshot, before its rows. The CBOR keys are on disk: never
+// renumber or reuse one.
 type Header struct {
 	NextSeq uint64 `cbor:"1,keyasint"` // the creation number of the next token
 	Tokens  uint64 `cbor:"2,keyasint"` // how many rows follow
 }
 
-// TokenRow is one token in a snapshot. Rows come in the order of creation, so that a
-// parent is always before its children. Record.Parent is the hash of the parent; that of
-// a dead token may be gone before it.
-// The CBOR keys are on disk: never renumber or reuse one.
+// TokenRow is one token in a snapshot. Rows are in creation order, so a parent precedes its
+// children. The parent of a dead token may be removed already. The CBOR keys are on disk: never
+// renumber or reuse one.
 type TokenRow struct {
 	Seq    uint64       `cbor:"1,keyasint"`
 	Record token.Record `cbor:"2,keyasint"`
 	State  State        `cbor:"3,keyasint"`
-	// QueuePosition is the token's place in the reclaim queue, from 1; 0: not in it.
+	// QueuePosition is the position in the reclaim queue, from 1; 0 if the token is not queued.
 	QueuePosition uint64 `cbor:"4,keyasint,omitempty"`
-	// PathQueuePosition is the place of its source path, if that was revoked.
+	// PathQueuePosition is the position of the token's source path, if the path was revoked.
 	PathQueuePosition uint64 `cbor:"5,keyasint,omitempty"`
-	// FormerParent is the former parent from which an orphan was not yet cut off.
+	// FormerParent is set for an orphan that is still linked to its revoked parent.
 	FormerParent token.Hash `cbor:"6,keyasint,omitzero"`
 }
 
-// Frozen is an image of a forest. It never changes, and may be read on any goroutine
-// while the forest goes on.
+// Frozen is an immutable copy of a forest. Any goroutine may read it while the forest changes.
 type Frozen struct {
 	nodes             frozenArena[node]
 	properties        frozenArena[properties]
@@ -42,8 +40,8 @@ type Frozen struct {
 	header            Header
 }
 
-// Freeze takes an image in O(pages); it runs on the writer. Pages are shared with the
-// image until the writer changes them.
+// Freeze returns an immutable copy in O(pages). It must run on the writer. The copy shares each
+// page until the writer changes it.
 func (f *Forest) Freeze() *Frozen {
 	return &Frozen{
 		nodes:             f.nodes.freeze(),
@@ -71,8 +69,8 @@ func (z *Frozen) Tokens(yield func(TokenRow) error) error {
 	return nil
 }
 
-// rowBuilder makes the rows of an image. Neighbours mostly have the same properties, so the last
-// are kept decoded; rows share their lists.
+// rowBuilder creates the rows of a Frozen. Consecutive tokens usually have the same properties, so
+// it caches the last decoded ones. Such rows share their slices and maps.
 type rowBuilder struct {
 	*Frozen
 	positions  map[queueItem]uint64
@@ -80,7 +78,7 @@ type rowBuilder struct {
 	common     token.Record
 }
 
-// queuePositions numbers what is in the reclaim queue.
+// queuePositions returns the position of each item in the reclaim queue.
 func (z *Frozen) queuePositions() map[queueItem]uint64 {
 	positions := map[queueItem]uint64{}
 	for l := z.first; l != 0; {
@@ -99,8 +97,7 @@ type numbered struct {
 	ref uint32
 }
 
-// oldestFirst sorts the tokens by creation. As long as no memory was used twice they
-// are in that order already.
+// oldestFirst sorts the tokens by creation. They are sorted already unless slots were reused.
 func (z *Frozen) oldestFirst() []numbered {
 	all := make([]numbered, 0, z.header.Tokens)
 	for p, page := range z.nodes.pages {

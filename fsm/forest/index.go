@@ -11,18 +11,19 @@ import "fmt"
 
 const (
 	shardSlots = 1024
-	shardFull  = shardSlots / 8 * 7 // slots that are not empty, at most
-	shardSmall = shardSlots / 8     // two buddies that are both below are merged
+	shardFull  = shardSlots / 8 * 7 // largest number of non-empty slots
+	shardSmall = shardSlots / 8     // two buddy shards below this size are merged
 
-	// reserve leaves so many items to a shard; few get so many more that they split.
+	// shardReserved is the average load that reserve plans for. Few shards exceed it enough to
+	// split.
 	shardReserved = shardFull - shardFull/8
 
 	tagEmpty   = 0
 	tagDeleted = 1
 )
 
-// index finds items by key. The keys stay with the items: hash computes the hash of an
-// item's key again when a shard is rebuilt.
+// index finds items by key. It stores no keys: when a shard is rebuilt, hash recomputes the hash of
+// each item.
 type index struct {
 	dir   []*shard
 	depth uint
@@ -30,7 +31,7 @@ type index struct {
 	hash  func(uint32) uint64
 }
 
-// shard has no pointers, so that the garbage collector does not look into it.
+// shard has no pointers, so that the garbage collector does not scan it.
 type shard struct {
 	depth uint16
 	used  uint16 // slots that are not empty
@@ -45,7 +46,7 @@ func newIndex(hash func(uint32) uint64) index {
 
 func tagOf(h uint64) uint8 { return uint8(h>>10) | 0x80 }
 
-// at returns the place in the directory; a shift by 64 gives 0.
+// at returns the directory position of h. At depth 0, the shift by 64 gives 0.
 func (x *index) at(h uint64) uint64 { return h >> (64 - x.depth) }
 
 // find returns the item with hash h that same accepts, or 0.
@@ -87,7 +88,7 @@ func (s *shard) put(h uint64, item uint32) {
 	s.live++
 }
 
-// remove takes out an item that is in the index.
+// remove deletes an item, which must be in the index.
 func (x *index) remove(h uint64, item uint32) {
 	s := x.dir[x.at(h)]
 	i := h % shardSlots
@@ -97,7 +98,7 @@ func (x *index) remove(h uint64, item uint32) {
 	s.tags[i] = tagDeleted
 	s.live--
 	x.count--
-	if s.tags[(i+1)%shardSlots] == tagEmpty { // nothing behind it: no search needs to pass here
+	if s.tags[(i+1)%shardSlots] == tagEmpty { // no probe continues past this slot
 		for ; s.tags[i] == tagDeleted; i = (i - 1) % shardSlots {
 			s.tags[i] = tagEmpty
 			s.used--
@@ -117,7 +118,7 @@ func (x *index) grow(s *shard, h uint64) {
 	x.split(s, h)
 }
 
-// split puts two shards in the place of s, the shard of h.
+// split replaces s, the shard of h, with two shards.
 func (x *index) split(s *shard, h uint64) {
 	if uint(s.depth) == x.depth {
 		dir := make([]*shard, 2*len(x.dir))
@@ -149,7 +150,7 @@ func (x *index) split(s *shard, h uint64) {
 	}
 }
 
-// reserve splits the shards as n items will need it, while there are few items to move.
+// reserve splits the shards for n items in advance, while there are few items to move.
 func (x *index) reserve(n int) {
 	for h := uint64(0); ; {
 		s := x.dir[x.at(h)]
@@ -173,7 +174,7 @@ func (x *index) merge(s *shard, h uint64) {
 	x.replace(m, h, m)
 }
 
-// rebuilt returns a shard with the live items of others.
+// rebuilt returns a new shard with the live items of the given ones.
 func (x *index) rebuilt(depth uint16, from ...*shard) *shard {
 	n := &shard{depth: depth}
 	for _, s := range from {
@@ -186,7 +187,7 @@ func (x *index) rebuilt(depth uint16, from ...*shard) *shard {
 	return n
 }
 
-// replace puts n wherever the directory has a shard of hash h and the depth of old.
+// replace sets all directory entries for hash h at the depth of old to n.
 func (x *index) replace(old *shard, h uint64, n *shard) {
 	first, span := x.places(old, h)
 	for i := range span {
@@ -200,7 +201,7 @@ func (x *index) places(s *shard, h uint64) (first, span uint64) {
 	return x.at(h) &^ (span - 1), span
 }
 
-// check verifies that the index finds exactly what it holds.
+// check verifies that every stored item can be found.
 func (x *index) check() error {
 	for _, s := range x.dir {
 		for j, item := range s.items {
@@ -216,8 +217,8 @@ func (x *index) check() error {
 	return x.checkCounts()
 }
 
-// checkCounts verifies how many items there are. Who has found as many, each by its key, has found
-// all, and needs no check: that reads every key once more, in the order of the hashes.
+// checkCounts verifies the item counters. A caller that has found that many items by key can skip
+// check, which would read every key again in hash order.
 func (x *index) checkCounts() error {
 	items := 0
 	for i, s := range x.dir {

@@ -7,25 +7,24 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// LiveView looks at an image at one time. It remembers which tokens it has found dead or alive, so
-// that asking for each of them takes a step or two, however deep the trees are. It belongs to one
-// goroutine.
+// LiveView reads the tokens of a Frozen that are alive at one time. It caches its results, so that
+// the amortised cost per token does not depend on the depth. It is not safe for concurrent use.
 type LiveView struct {
 	*Frozen
 	now    token.Instant
-	known  refSet // tokens that were asked for, and their ancestors
-	living refSet // those of them that are alive
+	known  refSet // tokens with a cached result
+	living refSet // subset of known that is alive
 }
 
-// LiveView returns one of the tokens as they are at now.
+// LiveView returns a view of the tokens that are alive at now.
 func (z *Frozen) LiveView(now token.Instant) *LiveView {
 	words := len(z.nodes.pages) * pageSize / 64
 	return &LiveView{Frozen: z, now: now, known: make(refSet, words), living: make(refSet, words)}
 }
 
-// Alive reports of a token of the image what Forest.Alive does.
+// Alive is Forest.Alive for a token of the frozen copy.
 func (c *LiveView) Alive(r Ref) bool {
-	top := r // what decides: an ancestor that is known or dead by itself, or the root
+	top := r // becomes the first ancestor that is cached, dead itself, or the root
 	for !c.known.has(top) && c.aliveItself(top) && c.Parent(top) != 0 {
 		top = c.Parent(top)
 	}
@@ -44,7 +43,7 @@ func (c *LiveView) Alive(r Ref) bool {
 	}
 }
 
-// aliveItself reports whether nothing but an ancestor can have killed the token.
+// aliveItself reports whether the token is alive, ignoring its ancestors.
 func (c *LiveView) aliveItself(r Ref) bool {
 	n := c.nodes.at(uint32(r))
 	return n.state == Active && !n.expired(c.now) && !c.isDead(c.paths.at(n.source.path))
@@ -78,8 +77,8 @@ func (c *LiveView) Tokens(yield func(Ref) bool) {
 	}
 }
 
-// Paths returns the source paths that start with prefix, in no order, and the tokens of each that
-// are alive, newest first.
+// Paths yields the source paths that start with prefix, in any order, each with its live tokens,
+// newest first.
 func (c *LiveView) Paths(prefix string) iter.Seq2[string, iter.Seq[Ref]] {
 	return func(yield func(string, iter.Seq[Ref]) bool) {
 		for _, page := range c.paths.pages {
@@ -96,7 +95,7 @@ func (c *LiveView) Paths(prefix string) iter.Seq2[string, iter.Seq[Ref]] {
 	}
 }
 
-// liveTokensFrom returns the tokens that are alive of those that were issued at one path, from r on.
+// liveTokensFrom yields the live tokens of one source path, starting at r.
 func (c *LiveView) liveTokensFrom(r Ref) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
 		for ; r != 0; r = c.nodes.at(uint32(r)).source.older {

@@ -6,20 +6,20 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Ref names a token of the forest until it is reclaimed; 0 is none. It is good until
-// the forest changes next, and differs between replicas.
+// Ref identifies a token in memory; 0 means none. It differs between replicas, and must not be kept
+// across changes of the forest, which may reclaim the token.
 type Ref uint32
 
-// State is what became of a token itself. The numbers are on disk: never reuse one.
+// State is a token's own revocation state. The numbers are on disk: never reuse one.
 type State uint8
 
 const (
-	// Active tokens were not revoked themselves; whether they live depends on their
-	// deadline, path and ancestors.
+	// Active tokens were not revoked directly. They may still be dead because of their deadline,
+	// path or ancestors.
 	Active State = 1
-	// Revoking tokens are dead with their tree and wait to be reclaimed.
+	// Revoking tokens are dead with all descendants, and wait to be reclaimed.
 	Revoking State = 2
-	// Orphaning tokens are dead alone: what still hangs from them are orphans.
+	// Orphaning tokens are dead, and the children that are still linked to them are orphans.
 	Orphaning State = 3
 )
 
@@ -34,14 +34,14 @@ type node struct {
 	queue      queueLinks // in the reclaim queue, if not active
 	properties uint32
 	usesLeft   uint32
-	accessLen  uint8 // longAccessor: it is in the properties
+	accessLen  uint8 // longAccessor if the accessor is in the properties
 	limited    bool
 	state      State
 }
 
 const longAccessor = 0xff
 
-// terms is what a renewal may change, and the creation time.
+// terms holds the creation time and the values that a renewal changes.
 type terms struct {
 	deadline, created, renewed token.Instant
 	leaseTTL                   time.Duration
@@ -50,7 +50,7 @@ type terms struct {
 // treeLinks are the links of a tree. Siblings are linked newest first.
 type treeLinks struct{ parent, child, newer, older Ref }
 
-// pathLinks is a token's place in the list of its source path, newest first.
+// pathLinks link the tokens of one source path, newest first.
 type pathLinks struct {
 	path         uint32
 	newer, older Ref
@@ -62,10 +62,10 @@ func (n *node) expired(now token.Instant) bool {
 
 func (f *Forest) node(r Ref) *node { return f.nodes.at(uint32(r)) }
 
-// edit returns the node for writing; see arena for how long the pointer is good.
+// edit returns the node for writing. The pointer is valid until the next freeze.
 func (f *Forest) edit(r Ref) *node { return f.nodes.edit(uint32(r)) }
 
-// fill sets what a node copies from rec; links are made by others.
+// fill copies the fields of rec to the node. It sets no links.
 func (n *node) fill(rec *token.Record, seq uint64, state State) {
 	n.hash = rec.Hash
 	n.accessLen = longAccessor
@@ -79,7 +79,7 @@ func (n *node) fill(rec *token.Record, seq uint64, state State) {
 	n.state = state
 }
 
-// copyTo is the inverse of fill: it sets what rec takes from the node and its path.
+// copyTo is the inverse of fill. It also sets the path.
 func (n *node) copyTo(rec *token.Record, p *path) {
 	rec.Hash = n.hash
 	rec.Path = p.name
@@ -104,7 +104,7 @@ func (f *Forest) linkChild(parent, r Ref) {
 	p.links.child = r
 }
 
-// detach makes r, which keeps its children, a root. It has no effect on a root.
+// detach unlinks r from its parent, if it has one. r keeps its children.
 func (f *Forest) detach(r Ref) {
 	k := f.node(r).links
 	if k.parent == 0 {

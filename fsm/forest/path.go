@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// path is a source path that tokens were issued at. Revoking it makes it dead and takes
-// it out of the index: a later token at the same name gets a new path.
+// path is a source path of tokens. A revocation marks it dead and removes it from the indexes, so a
+// later token with the same source path gets a new path.
 type path struct {
 	name   string
 	first  Ref        // newest token
 	tokens uint32     // in the list that starts at first
-	active uint32     // of these, how many were not revoked themselves
+	active uint32     // tokens in the state Active
 	queue  queueLinks // in the reclaim queue, if dead
 	dead   bool
 }
@@ -36,20 +36,20 @@ func (t *pathTable) find(name string) uint32 {
 	return t.byName.find(maphash.String(t.seed, name), func(i uint32) bool { return t.at(i).name == name })
 }
 
-// acquire returns the live path with that name, which may be new.
+// acquire returns the live path with that name, and creates it if necessary.
 func (t *pathTable) acquire(name string) uint32 {
 	if i := t.find(name); i != 0 {
 		return i
 	}
 	i := t.alloc()
-	// The caller's string may be part of something big.
+	// The caller's string may be part of a large log entry.
 	t.edit(i).name = strings.Clone(name)
 	t.byName.add(maphash.String(t.seed, name), i)
 	t.order.add(i)
 	return i
 }
 
-// markDead makes path i dead. It is the caller who takes it out of the order.
+// markDead marks path i as dead. The caller removes it from the sorted index.
 func (t *pathTable) markDead(i uint32) {
 	t.byName.remove(maphash.String(t.seed, t.at(i).name), i)
 	t.edit(i).dead = true
@@ -64,7 +64,7 @@ func (t *pathTable) release(i uint32) {
 	t.free(i)
 }
 
-// addToPath puts token r on path i.
+// addToPath adds token r to the list of path i.
 func (f *Forest) addToPath(i uint32, r Ref) {
 	p := f.paths.edit(i)
 	n := f.edit(r)
@@ -79,7 +79,7 @@ func (f *Forest) addToPath(i uint32, r Ref) {
 	}
 }
 
-// removeFromPath takes token r off its path, which goes when it was the last.
+// removeFromPath removes token r from the list of its path. An empty path is freed.
 func (f *Forest) removeFromPath(r Ref) {
 	n := f.edit(r)
 	s := n.source

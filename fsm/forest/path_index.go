@@ -6,19 +6,18 @@ import (
 	"strings"
 )
 
-// chunkSize is the largest number of items in a chunk of an order.
+// chunkSize is the largest number of items in a chunk of a pathIndex.
 const chunkSize = 512
 
-// pathIndex is a sorted set of items in chunks: a B-tree of two levels. The upper one is a
-// plain slice, which a split shifts by one: 160 kB for five million paths, every few
-// hundred insertions.
+// pathIndex is a sorted set of paths: a B-tree of two levels. The upper level is a plain slice.
+// Each split shifts it, which moves 160 kB for five million paths every few hundred insertions.
 type pathIndex struct {
 	chunks [][]uint32
 	name   func(uint32) string
 }
 
-// seek returns where the first item with a name ≥ key is: chunk and place in it. The
-// chunk is len(chunks) if there is none.
+// seek returns the chunk and offset of the first item whose name is ≥ key. The chunk is len(chunks)
+// if there is none.
 func (o *pathIndex) seek(key string) (c, i int) {
 	c = sort.Search(len(o.chunks), func(c int) bool {
 		chunk := o.chunks[c]
@@ -46,14 +45,14 @@ func (o *pathIndex) add(item uint32) {
 	if len(chunk) > chunkSize {
 		half := len(chunk) / 2
 		if c == len(o.chunks)-1 && i == len(chunk)-1 {
-			half = len(chunk) - 1 // names that come in order leave full chunks
+			half = len(chunk) - 1 // keep chunks full when names arrive in order
 		}
 		o.chunks[c] = slices.Clone(chunk[:half])
 		o.chunks = slices.Insert(o.chunks, c+1, slices.Clone(chunk[half:]))
 	}
 }
 
-// remove takes out an item that is in the set.
+// remove deletes an item, which must be in the set.
 func (o *pathIndex) remove(item uint32) {
 	c, i := o.seek(o.name(item))
 	o.chunks[c] = slices.Delete(o.chunks[c], i, i+1)
@@ -75,7 +74,7 @@ func (o *pathIndex) mergeChunk(c int) {
 // walk yields the items whose name starts with prefix, in order.
 func (o *pathIndex) walk(prefix string, yield func(uint32) bool) { o.walkFrom(prefix, "", yield) }
 
-// walkFrom is walk from behind a name on.
+// walkFrom is walk for the names greater than after.
 func (o *pathIndex) walkFrom(prefix, after string, yield func(uint32) bool) {
 	from := prefix
 	if after != "" {
@@ -90,7 +89,7 @@ func (o *pathIndex) walkFrom(prefix, after string, yield func(uint32) bool) {
 	}
 }
 
-// removePrefix takes out all items whose name starts with prefix and returns them in order.
+// removePrefix deletes all items whose name starts with prefix and returns them in order.
 func (o *pathIndex) removePrefix(prefix string) []uint32 {
 	var items []uint32
 	o.walk(prefix, func(item uint32) bool {

@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// PrefixRevocation is a revocation of so many source paths that marking them takes several steps.
-// From the moment on at which it is there, the trees of all tokens up to number Seq whose path
-// starts with Prefix are dead. ApplyPrefixRevocations marks their paths in the order of names, and
-// goes on behind After. The CBOR keys are on disk: never renumber or reuse one.
+// PrefixRevocation revokes more source paths than one step may mark. It takes effect immediately:
+// all tokens up to number Seq whose path starts with Prefix are dead, with their descendants.
+// ApplyPrefixRevocations marks the paths in name order; After is its cursor. The CBOR keys are on
+// disk: never renumber or reuse one.
 type PrefixRevocation struct {
 	Prefix  string `cbor:"1,keyasint"`
 	Seq     uint64 `cbor:"2,keyasint"`
 	After   string `cbor:"3,keyasint,omitempty"`
-	Request string `cbor:"4,keyasint,omitempty"` // in whose name the tokens die
+	Request string `cbor:"4,keyasint,omitempty"` // ID of the revoking request
 }
 
-// covers reports whether c has killed a path whose newest token has number seq.
+// covers reports whether c revokes a path whose newest token has number seq.
 func (c *PrefixRevocation) covers(name string, seq uint64) bool {
 	return seq <= c.Seq && strings.HasPrefix(name, c.Prefix)
 }
@@ -36,8 +36,8 @@ func (f *Forest) isDead(i uint32) bool {
 	return p.dead || len(f.prefixRevocations) > 0 && anyCovers(f.prefixRevocations, p.name, f.node(p.first).seq)
 }
 
-// RevokeBelowWithin is RevokeBelow in a bounded time: it marks at most limit paths, and leaves more
-// to a Cut. Then it returns how many tokens the marked ones have.
+// RevokeBelowWithin is RevokeBelow with a bounded cost. It marks at most limit paths and leaves the
+// others to a PrefixRevocation. The result counts only the tokens of marked paths.
 func (f *Forest) RevokeBelowWithin(path string, limit int) (named uint64) {
 	prefix, paths := path+"/", 0
 	f.paths.order.walk(prefix, func(uint32) bool {
@@ -53,7 +53,7 @@ func (f *Forest) RevokeBelowWithin(path string, limit int) (named uint64) {
 	}
 	cuts := make([]PrefixRevocation, 0, len(f.prefixRevocations)+1)
 	for _, c := range f.prefixRevocations {
-		if !strings.HasPrefix(c.Prefix, prefix) { // the new one covers it
+		if !strings.HasPrefix(c.Prefix, prefix) { // otherwise the new one covers c
 			cuts = append(cuts, c)
 		}
 	}
@@ -61,15 +61,15 @@ func (f *Forest) RevokeBelowWithin(path string, limit int) (named uint64) {
 	return named + f.ApplyPrefixRevocations(limit)
 }
 
-// markPath kills path i, which is in the order.
+// markPath marks the live path i as dead and queues it for reclaiming.
 func (f *Forest) markPath(i uint32) {
 	f.paths.order.remove(i)
 	f.paths.markDead(i)
 	f.enqueue(pathItem(i))
 }
 
-// ApplyPrefixRevocations goes on with the oldest cuts: it looks at no more than limit paths. It
-// returns how many tokens those have that it marks.
+// ApplyPrefixRevocations continues the pending prefix revocations, oldest first, for at most limit
+// paths. It returns the number of active tokens of the paths that it marks.
 func (f *Forest) ApplyPrefixRevocations(limit int) (named uint64) {
 	for limit > 0 && len(f.prefixRevocations) > 0 {
 		c, more := f.prefixRevocations[0], false
@@ -93,7 +93,7 @@ func (f *Forest) ApplyPrefixRevocations(limit int) (named uint64) {
 			named += uint64(f.paths.at(i).active)
 		}
 		f.requests.current = before
-		// images share the old ones
+		// Frozen copies share the old slice.
 		cuts := append([]PrefixRevocation(nil), f.prefixRevocations[1:]...)
 		if more {
 			cuts = append([]PrefixRevocation{c}, cuts...)
@@ -103,8 +103,8 @@ func (f *Forest) ApplyPrefixRevocations(limit int) (named uint64) {
 	return named
 }
 
-// markDeadPath marks the path with that name if it is dead and not marked yet, so that new tokens
-// get another one.
+// markDeadPath marks the named path now if a pending revocation covers it, so that new tokens get a
+// new path.
 func (f *Forest) markDeadPath(name string) {
 	if len(f.prefixRevocations) == 0 {
 		return
@@ -117,10 +117,10 @@ func (f *Forest) markDeadPath(name string) {
 // PrefixRevocationPending reports whether paths wait to be marked.
 func (f *Forest) PrefixRevocationPending() bool { return len(f.prefixRevocations) > 0 }
 
-// PrefixRevocations returns the cuts of the image, the oldest first.
+// PrefixRevocations returns the pending prefix revocations, oldest first.
 func (z *Frozen) PrefixRevocations() []PrefixRevocation { return z.prefixRevocations }
 
-// AddPrefixRevocation takes a row of Cuts. It comes after those of the tokens.
+// AddPrefixRevocation adds a row of Frozen.PrefixRevocations. It must follow the token rows.
 func (b *Builder) AddPrefixRevocation(c PrefixRevocation) error {
 	if c.Prefix == "" || c.Seq >= b.header.NextSeq {
 		return fmt.Errorf("a cut of %q up to token %d, the next one is %d", c.Prefix, c.Seq, b.header.NextSeq)

@@ -10,43 +10,42 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// properties is what does not change in a token's life, encoded, and shared by all
-// tokens that agree on it:
+// properties are the encoded immutable fields of a token. Tokens with equal fields share them:
 //
 //	renewable byte | type byte | long accessor | policies | display name | role | meta |
 //	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | login
 //
-// A login is its mount, its entity and its data; there is none at the end of most properties.
-// A text is its length as uvarint and its bytes; a list is its length and its elements;
-// meta is a list of key, value, sorted by key. The encoding is never on disk.
+// The login is optional and consists of mount, entity and data. Texts and lists start with their
+// length as a uvarint. meta is a list of keys and values, sorted by key. The encoding is never on
+// disk.
 type properties struct {
 	text   string
-	tokens uint32 // how many refer to it
+	tokens uint32 // reference count
 }
 
-// LargeProperties is from how many bytes on the properties of a token count as large. Those of
-// usual tokens are far below.
+// LargeProperties is the size in bytes above which the properties of a token count as large.
+// Typical tokens are much smaller.
 const LargeProperties = 1024
 
 // propertyTable interns properties.
 type propertyTable struct {
 	arena[properties]
-	excess  int // bytes of all properties beyond LargeProperties each
+	excess  int // see Forest.ExcessBytes
 	byText  index
 	seed    maphash.Seed
 	scratch []byte
 }
 
-// init readies the table. The seed is random, as that of a Go map: it decides in which
-// slots things lie, which nothing observable depends on, and keeps an attacker who
-// chooses the metadata of tokens from choosing their slots.
+// init prepares an empty table. The seed is random, like that of a Go map, so that an attacker
+// cannot cause collisions with chosen metadata. It affects only the slots, which are not
+// observable.
 func (t *propertyTable) init() {
 	t.arena = newArena[properties]()
 	t.seed = maphash.MakeSeed()
 	t.byText = newIndex(func(i uint32) uint64 { return maphash.String(t.seed, t.at(i).text) })
 }
 
-// acquire returns the properties of rec and counts one more token on them.
+// acquire interns the properties of rec and increments their reference count.
 func (t *propertyTable) acquire(rec *token.Record) uint32 {
 	t.scratch = appendProperties(t.scratch[:0], rec)
 	h := maphash.Bytes(t.seed, t.scratch)
@@ -61,7 +60,7 @@ func (t *propertyTable) acquire(rec *token.Record) uint32 {
 	return i
 }
 
-// release takes back what acquire counted.
+// release decrements the reference count and frees unused properties.
 func (t *propertyTable) release(i uint32) {
 	p := t.edit(i)
 	p.tokens--
@@ -74,8 +73,8 @@ func (t *propertyTable) release(i uint32) {
 
 func excess(size int) int { return max(0, size-LargeProperties) }
 
-// ExcessBytes returns how many bytes the properties of all tokens (metadata, policies and other
-// texts, each distinct set once) take beyond LargeProperties each.
+// ExcessBytes returns the total size by which properties (metadata, policies and other texts)
+// exceed LargeProperties. Each distinct set counts once.
 func (f *Forest) ExcessBytes() int { return f.properties.excess }
 
 func appendProperties(b []byte, rec *token.Record) []byte {
@@ -161,7 +160,7 @@ func (p *properties) hasPolicy(name string) bool {
 	return p.anyPolicy(func(own string) bool { return own == name })
 }
 
-// anyPolicy reports whether is holds for one of the policies.
+// anyPolicy reports whether one of the policies satisfies the predicate.
 func (p *properties) anyPolicy(is func(string) bool) bool {
 	d := decoder{p.text[2:]}
 	d.text()
@@ -173,7 +172,7 @@ func (p *properties) anyPolicy(is func(string) bool) bool {
 	return false
 }
 
-// decoder reads what appendProperties wrote; it is never fed anything else.
+// decoder reads the output of appendProperties. It gets no other input and does not validate.
 type decoder struct{ rest string }
 
 func (d *decoder) byte() byte {

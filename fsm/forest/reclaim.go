@@ -1,7 +1,7 @@
 package forest
 
-// queueItem names what is in the reclaim queue: a token, or a source path if the highest bit
-// is set; 0 is none.
+// queueItem is an element of the reclaim queue: a token, or a source path if the highest bit is
+// set. 0 means none.
 type queueItem uint32
 
 const pathBit = 1 << 31
@@ -12,8 +12,8 @@ func (l queueItem) isPath() bool     { return l&pathBit != 0 }
 func (l queueItem) ref() Ref         { return Ref(l) }
 func (l queueItem) path() uint32     { return uint32(l &^ pathBit) }
 
-// queue is what waits to be reclaimed, linked through the tokens and paths themselves,
-// so that anything can leave from the middle and a freeze costs nothing.
+// reclaimQueue holds the revoked tokens and paths until they are reclaimed. Its links are in the
+// tokens and paths, so removal from the middle is O(1) and a freeze need not copy the list.
 type queue struct{ first, last queueItem }
 
 // queueLinks are an element's neighbours in the queue.
@@ -56,7 +56,7 @@ func (f *Forest) enqueueFirst(l queueItem) {
 	f.queue.first = l
 }
 
-// dequeue takes l out, wherever it is.
+// dequeue removes l from any position.
 func (f *Forest) dequeue(l queueItem) {
 	e := f.queueLinksOf(l)
 	if e.prev != 0 {
@@ -76,10 +76,8 @@ func (f *Forest) dequeue(l queueItem) {
 // Pending reports whether dead tokens wait to be reclaimed.
 func (f *Forest) Pending() bool { return f.queue.first != 0 }
 
-// Reclaim takes at most limit steps towards removing the dead tokens and returns how
-// many tokens it removed. Every step is O(1), so that no tree, wide or deep, makes one
-// call longer than another; n tokens never need more than n steps, so that
-// Reclaim(Len()) removes everything that was revoked or expired.
+// Reclaim removes dead tokens in at most limit steps and returns their number. Each step is O(1)
+// for any shape of tree. n tokens need at most n steps, so Reclaim(Len()) empties the queue.
 func (f *Forest) Reclaim(limit int) (done int) {
 	for ; limit > 0 && f.queue.first != 0; limit-- {
 		done += f.reclaimStep()
@@ -87,13 +85,13 @@ func (f *Forest) Reclaim(limit int) (done int) {
 	return done
 }
 
-// reclaimStep works on the first token of the queue (for a path: on its newest token). It cuts
-// off the newest child, which is removed at once if it has no children and is otherwise
-// next in the queue. A token whose last child is gone is removed.
+// reclaimStep works on the first token of the queue, or on the newest token of the first path. It
+// detaches the token's newest child. That child is removed if it has no children, and otherwise
+// moves to the front of the queue. The token itself is removed with its last child.
 //
-// That this takes at most one step a token: every step either cuts the edge above one
-// token, which from then on costs nothing itself, because it is removed at once or in a
-// step that cuts the edge of its last child; or it removes a token that has no edge.
+// Each token costs at most one step. A step either removes a token without edges, or cuts the edge
+// to a child. That child needs no further step of its own: it is removed immediately, or in the
+// step that detaches its last child.
 func (f *Forest) reclaimStep() (removed int) {
 	l := f.queue.first
 	r := l.ref()
@@ -113,8 +111,8 @@ func (f *Forest) reclaimStep() (removed int) {
 	return removed + 1
 }
 
-// removeOrRequeueFirst removes a dead token without children, or puts it first in the queue. Its
-// parent died in the name of request.
+// removeOrRequeueFirst removes a dead token if it has no children, and otherwise moves it to the
+// front of the queue. request is the ID of the request that revoked its parent.
 func (f *Forest) removeOrRequeueFirst(r Ref, request string) int {
 	if f.node(r).links.child == 0 {
 		f.remove(r)

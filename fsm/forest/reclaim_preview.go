@@ -3,12 +3,12 @@ package forest
 // DyingToken is a dead token that is about to be removed.
 type DyingToken struct {
 	Ref     Ref
-	Request string // in whose name it died, "" if no request was named
+	Request string // ID of the revoking request, "" if there was none
 }
 
-// PreviewReclaim returns which tokens the next steps of Reclaim will remove, in their order, and
-// how many steps these are: at most limit. Nothing but Reclaim changes the answer: what dies later
-// waits behind, and the dead get no children.
+// PreviewReclaim returns the tokens that the next steps of Reclaim will remove, in order, and the
+// number of these steps, at most limit. Only Reclaim changes the answer: later deaths join the end
+// of the queue, and dead tokens get no children.
 func (f *Forest) PreviewReclaim(limit int) (dead []DyingToken, steps int) {
 	d := reclaimPreview{Forest: f, gone: map[Ref]bool{}, left: limit}
 	for l := f.queue.first; l != 0 && d.left > 0; l = f.queueLinksOf(l).next {
@@ -23,22 +23,21 @@ func (f *Forest) PreviewReclaim(limit int) (dead []DyingToken, steps int) {
 	return d.dead, limit - d.left
 }
 
-// reclaimPreview goes through the steps of Reclaim without taking them.
+// reclaimPreview simulates Reclaim without changing the forest.
 type reclaimPreview struct {
 	*Forest
 	dead []DyingToken
 	gone map[Ref]bool
-	left int // steps
+	left int // remaining steps
 }
 
-// openToken is a token whose children are cut off, one a step.
+// openToken is a token whose children are being detached, one per step.
 type openToken struct {
 	DyingToken
-	child Ref // the next one
+	child Ref // next child to detach
 }
 
-// previewTree takes the steps for r, whose turn is that of l, and what hangs from it; see
-// Forest.step.
+// previewTree simulates Forest.reclaimStep for the tree of r, which is queued as item l.
 func (d *reclaimPreview) previewTree(r Ref, l queueItem) {
 	if d.gone[r] {
 		return
@@ -76,7 +75,7 @@ func (d *reclaimPreview) markRemoved(dead DyingToken) {
 	d.gone[dead.Ref] = true
 }
 
-// nextRemaining returns the first of r and its older siblings that is not gone.
+// nextRemaining returns the first of r and its older siblings that is not removed.
 func (d *reclaimPreview) nextRemaining(r Ref) Ref {
 	for r != 0 && d.gone[r] {
 		r = d.node(r).links.older

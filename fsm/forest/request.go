@@ -7,17 +7,17 @@ import (
 	"slices"
 )
 
-// requests names what asked for the deaths that wait to be reclaimed.
+// requests records the ID of the request that caused each item of the reclaim queue.
 type requests struct {
-	current string               // in whose name the forest is changed now; not part of the state
-	of      map[queueItem]string // of what is in the queue; nothing for what died without a request
+	current string               // request being applied; not part of the state
+	of      map[queueItem]string // items without a request have no entry
 }
 
-// AttributeTo has everything that dies from now on die in the name of a request, "" for none. The
-// name stays until the token is removed; what hangs from the token inherits it.
+// AttributeTo sets the request ID for all following revocations, "" for none. A revoked token keeps
+// the ID until it is removed, and its descendants inherit it.
 func (f *Forest) AttributeTo(request string) { f.requests.current = request }
 
-// name notes in whose name l is in the queue.
+// name records the request of item l.
 func (q *requests) name(l queueItem, request string) {
 	if request == "" {
 		return
@@ -28,15 +28,15 @@ func (q *requests) name(l queueItem, request string) {
 	q.of[l] = request
 }
 
-// forget is called for everything that leaves the queue.
+// forget deletes the request of an item that leaves the queue.
 func (q *requests) forget(l queueItem) {
 	if len(q.of) > 0 {
 		delete(q.of, l)
 	}
 }
 
-// requestOf returns in whose name r died, whose parent died in that of request: its own if it was
-// revoked or expired itself.
+// requestOf returns the request that caused the death of r. That is the given request of its
+// parent, unless r was revoked or expired directly.
 func (f *Forest) requestOf(r Ref, request string) string {
 	if f.node(r).state != Active {
 		return f.requests.of[tokenItem(r)]
@@ -44,17 +44,17 @@ func (f *Forest) requestOf(r Ref, request string) string {
 	return request
 }
 
-// freeze copies the names: there are few, because whoever records deaths keeps up with them.
+// freeze copies the map. It is small, because auditing keeps up with the deaths.
 func (q *requests) freeze() map[queueItem]string { return maps.Clone(q.of) }
 
-// RequestRow says in whose name something in the reclaim queue died.
-// The CBOR keys are on disk: never renumber or reuse one.
+// RequestRow is the request that caused an item of the reclaim queue. The CBOR keys are on disk:
+// never renumber or reuse one.
 type RequestRow struct {
-	QueuePosition uint64 `cbor:"1,keyasint"` // its place in the queue, as in TokenRow
+	QueuePosition uint64 `cbor:"1,keyasint"` // as in TokenRow
 	Request       string `cbor:"2,keyasint"`
 }
 
-// Requests returns the names of deaths, in the order of the queue.
+// Requests returns the requests of the queued items, in queue order.
 func (z *Frozen) Requests() []RequestRow {
 	if len(z.requests) == 0 {
 		return nil
@@ -69,7 +69,7 @@ func (z *Frozen) Requests() []RequestRow {
 	return rows
 }
 
-// Request takes a row of Requests. It comes after those of the tokens.
+// Request adds a row of Frozen.Requests. It must follow the token rows.
 func (b *Builder) Request(row RequestRow) error {
 	l, ok := b.positions[row.QueuePosition]
 	if !ok || row.Request == "" || b.forest.requests.of[l] != "" {
@@ -79,7 +79,7 @@ func (b *Builder) Request(row RequestRow) error {
 	return nil
 }
 
-// checkRequests: names are those of what is in the queue.
+// checkRequests verifies that only queued items have a request.
 func (f *Forest) checkRequests() error {
 	named := 0
 	for l := f.queue.first; l != 0; l = f.queueLinksOf(l).next {

@@ -6,29 +6,29 @@ import (
 	"strings"
 )
 
-// Builder makes a forest from the rows of a snapshot: one that behaves like the frozen
-// one in every respect. It refuses rows that no forest has; Check finds what is left.
+// Builder restores a forest from the rows of a snapshot. The result behaves exactly like the
+// original. Builder refuses invalid rows; Check verifies the remaining invariants.
 type Builder struct {
 	forest    *Forest
 	header    Header
 	last      uint64               // the creation number of the last row
 	positions map[uint64]queueItem // the reclaim queue
-	dead      map[uint64]uint32    // position of a dead path to the path
+	dead      map[uint64]uint32    // dead paths by queue position
 }
 
-// A snapshot of many tokens saves a fifth of the time if the indexes are large from the
-// start. The header is believed only after so many rows, and only so far: it may lie.
+// Growing the indexes in advance saves a fifth of the time for a large snapshot. The count in the
+// header may be corrupt, so it is used only after reserveAfter rows and up to reserveMost.
 const (
 	reserveAfter = 1 << 16
 	reserveMost  = 1 << 23
 )
 
-// NewBuilder returns a builder of a forest; Header comes first, then Add for each row.
+// NewBuilder returns an empty Builder. Call Header first, then Add for each row.
 func NewBuilder() *Builder {
 	return &Builder{forest: New(), positions: map[uint64]queueItem{}, dead: map[uint64]uint32{}}
 }
 
-// Header takes the header of the snapshot.
+// Header sets the header of the snapshot.
 func (b *Builder) Header(h Header) error {
 	if h.NextSeq == 0 || h.Tokens >= h.NextSeq {
 		return fmt.Errorf("forest header: %d tokens, the next is number %d", h.Tokens, h.NextSeq)
@@ -37,7 +37,7 @@ func (b *Builder) Header(h Header) error {
 	return nil
 }
 
-// Add takes the next row. It keeps no memory of the row that can change.
+// Add adds the next row. It keeps no reference to mutable memory of the row.
 func (b *Builder) Add(row TokenRow) error {
 	if err := b.add(&row); err != nil {
 		return fmt.Errorf("token %d: %w", row.Seq, err)
@@ -82,7 +82,7 @@ func (b *Builder) add(row *TokenRow) error {
 	return nil
 }
 
-// parent returns the token that row hangs from, 0 if none.
+// parent returns the parent or former parent of row, 0 if there is none.
 func (b *Builder) parent(row *TokenRow) (Ref, error) {
 	h, orphan := row.Record.Parent, !row.FormerParent.IsZero()
 	switch {
@@ -129,7 +129,7 @@ func (b *Builder) setQueuePosition(position uint64, l queueItem) error {
 	return nil
 }
 
-// Finish links what is left and returns the forest. The builder must not be used again.
+// Finish links the reclaim queue and returns the forest. The builder must not be used again.
 func (b *Builder) Finish() (*Forest, error) {
 	f := b.forest
 	if b.header.NextSeq == 0 {

@@ -2,8 +2,8 @@ package forest
 
 import "github.com/tokengrove/grove/fsm/token"
 
-// Revoke kills the tree of r. One mark, whatever the size of the tree; all of it is dead
-// at once. A token that was revoked or expired already stays as it is.
+// Revoke revokes r and all its descendants by marking one node. It has no effect unless r is
+// active.
 func (f *Forest) Revoke(r Ref) {
 	if f.node(r).state == Active {
 		f.mark(r, Revoking)
@@ -11,10 +11,9 @@ func (f *Forest) Revoke(r Ref) {
 	}
 }
 
-// RevokeOrphan kills r alone: from now on its children are orphans, which Reclaim cuts
-// off one by one. On a token that is dead, if only through an ancestor, it has no effect,
-// or its children would rise again. The forest does not know the time: that neither r nor
-// an ancestor is past its deadline is for the caller to check, with Alive.
+// RevokeOrphan revokes only r. Its children are orphans immediately, and Reclaim detaches them
+// later. It has no effect if r or an ancestor is revoked, because it would revive the children. The
+// forest has no clock, so the caller must check the deadlines with Alive.
 func (f *Forest) RevokeOrphan(r Ref) {
 	if f.ancestorsAlive(r, 0) {
 		f.mark(r, Orphaning)
@@ -30,12 +29,11 @@ func (f *Forest) mark(r Ref, s State) {
 	f.paths.edit(n.source.path).active--
 }
 
-// RevokePrefix kills the trees of all tokens whose source path is prefix or starts with
-// it. One mark for each such path, whatever the number of tokens.
+// RevokePrefix revokes all tokens whose source path starts with prefix, and their descendants. Its
+// cost depends on the number of paths, not of tokens.
 //
-// It returns how many tokens have such a path and were not revoked or expired before.
-// Among them are those that were dead only through an ancestor, as long as they are not
-// reclaimed: telling them apart would take a look at every token.
+// It returns the number of active tokens at these paths. That includes unreclaimed tokens with a
+// dead ancestor, because excluding them would require visiting every token.
 func (f *Forest) RevokePrefix(prefix string) (named uint64) {
 	for _, i := range f.paths.order.removePrefix(prefix) {
 		f.paths.markDead(i)
@@ -45,8 +43,8 @@ func (f *Forest) RevokePrefix(prefix string) (named uint64) {
 	return named
 }
 
-// RevokeBelow kills the trees of all tokens that were issued at path or below it: "a/b"
-// covers "a/b" and "a/b/c", and not "a/bc". It returns what RevokePrefix does.
+// RevokeBelow is RevokePrefix for whole path segments: "a/b" covers "a/b" and "a/b/c", but not
+// "a/bc".
 func (f *Forest) RevokeBelow(path string) (named uint64) {
 	if i := f.paths.find(path); i != 0 {
 		f.paths.order.remove(i)
@@ -57,8 +55,8 @@ func (f *Forest) RevokeBelow(path string) (named uint64) {
 	return named + f.RevokePrefix(path+"/")
 }
 
-// Expire revokes the tokens whose deadline is not after until, each with its tree: at
-// most limit of them, in the order of (deadline, hash). It returns how many.
+// Expire revokes at most limit tokens whose deadline is at or before until, in the order of
+// (deadline, hash), and returns their number.
 func (f *Forest) Expire(until token.Instant, limit int) int {
 	n := 0
 	for ; n < limit && f.deadlines.anyDue(until); n++ {

@@ -7,23 +7,23 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Branch is a token that is alive, and what hangs from it.
+// Branch describes the subtree of a live token.
 type Branch struct {
 	Record   token.Record
-	Tokens   uint64 // that are alive in its tree, itself included
-	Children uint64 // of them, its own
+	Tokens   uint64 // live tokens of the subtree, including its root
+	Children uint64 // live direct children
 }
 
-// TreeStats says how large trees are.
+// TreeStats describes the sizes of a set of trees.
 type TreeStats struct {
-	Tokens uint64 // that are alive in all of them
-	Trees  uint64 // of which none is part of another
-	// the largest first, so that a token comes after its parent; of equals the oldest first
+	Tokens uint64 // live tokens of all trees
+	Trees  uint64 // disjoint trees
+	// Branches are sorted by descending size, then by age, so a token follows its parent.
 	Branches []Branch
 }
 
-// TreeStats measures the trees of tops, which must be alive and may be parts of each other, and
-// describes at most limit branches. It takes a step for each token that is alive in them.
+// TreeStats measures the trees of tops, which must be alive and may be nested, and describes at
+// most limit branches. Its cost is linear in their live tokens.
 func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
 	m := &treeCounter{LiveView: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.known))}
 	for _, r := range tops {
@@ -48,17 +48,16 @@ func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
 	return s
 }
 
-// treeCounter counts the tokens of trees, and is a heap of the branches that were not described
-// yet, the largest on top.
+// treeCounter counts the tokens of trees. It is also a max-heap of the branches to describe next.
 type treeCounter struct {
 	*LiveView
-	tokens []uint32 // alive in the tree of each token that was measured
+	tokens []uint32 // by Ref: size of the subtree, 0 if not counted
 	inner  refSet   // tops that are part of another tree
 	open   []Ref
 }
 
-// tree counts the tokens of the tree of root, which is alive. What was counted before is not
-// entered again.
+// tree counts the live tokens of the tree of root, which is alive. It skips subtrees that are
+// counted already.
 func (m *treeCounter) tree(root Ref) {
 	for r := root; ; {
 		if m.tokens[r] == 0 {
@@ -86,7 +85,7 @@ func (m *treeCounter) tree(root Ref) {
 
 func (m *treeCounter) links(r Ref) treeLinks { return m.nodes.at(uint32(r)).links }
 
-// next returns the first of r and its older siblings that is alive; their parent is.
+// next returns the first live token among r and its older siblings. Their parent must be alive.
 func (m *treeCounter) next(r Ref) Ref {
 	for r != 0 && !m.aliveItself(r) {
 		r = m.links(r).older
@@ -94,7 +93,7 @@ func (m *treeCounter) next(r Ref) Ref {
 	return r
 }
 
-// branch describes a token, and opens its children.
+// branch describes a token and pushes its children on the heap.
 func (m *treeCounter) branch(r Ref) Branch {
 	maker := rowBuilder{Frozen: m.Frozen}
 	b := Branch{Record: maker.row(uint32(r)).Record, Tokens: uint64(m.tokens[r])}
@@ -105,22 +104,17 @@ func (m *treeCounter) branch(r Ref) Branch {
 	return b
 }
 
-// Len implements heap.Interface.
 func (m *treeCounter) Len() int { return len(m.open) }
 
-// Less implements heap.Interface.
 func (m *treeCounter) Less(i, j int) bool {
 	a, b := m.open[i], m.open[j]
 	return cmp.Or(cmp.Compare(m.tokens[b], m.tokens[a]), cmp.Compare(m.nodes.at(uint32(a)).seq, m.nodes.at(uint32(b)).seq)) < 0
 }
 
-// Swap implements heap.Interface.
 func (m *treeCounter) Swap(i, j int) { m.open[i], m.open[j] = m.open[j], m.open[i] }
 
-// Push implements heap.Interface.
 func (m *treeCounter) Push(r any) { m.open = append(m.open, r.(Ref)) }
 
-// Pop implements heap.Interface.
 func (m *treeCounter) Pop() any {
 	last := m.open[len(m.open)-1]
 	m.open = m.open[:len(m.open)-1]

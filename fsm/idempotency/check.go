@@ -6,7 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Restore takes the next record of a snapshot.
+// Restore adds the next record of a snapshot.
 func (b *Table) Restore(r Record) error {
 	if n := len(b.queue); n > 0 && b.queue[n-1].At > r.At {
 		return fmt.Errorf("a remembered answer of %d after one of %d", r.At, b.queue[n-1].At)

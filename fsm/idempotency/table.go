@@ -1,19 +1,16 @@
-// Package idempotency remembers what requests with an idempotency key were answered, so that a
-// client may send such a request again and be answered the same (P5).
+// Package idempotency stores the answers to requests with an idempotency key, so that a repeated
+// request gets the same answer (P5).
 //
-// Contract: a Book is a value like the rest of the core. A Record never changes once it is in: what
-// happens to a caller replaces its records, so that a frozen list of them may be read while the
-// book goes on. Time is passed in.
+// Contract: a Table has no clock, lock or goroutine. A stored Record is immutable and every change
+// replaces it, so a frozen list of records may be read while the table changes.
 //
-// Invariants, all of them in Check:
-//   - a record is found by (caller, key) for Lifetime from the time at which it was made, never
-//     longer; nobody's key is forgotten before, but when its caller dies;
-//   - records stand in the order of their times, and are swept from the front in bounded steps;
-//   - no caller has more than MaxKeys records, and none is added to a caller or to a book that is
-//     full;
-//   - the sums of bytes, of each caller and of all, are those of the records;
-//   - a caller that has used itself up, or revoked itself, leaves records that say so (Remains),
-//     all of them the same; the index by its accessor has those and no others.
+// Check verifies these invariants:
+//   - A record is found by caller and key for exactly Lifetime, unless its caller dies earlier.
+//   - Records are in time order, and expire from the front in bounded steps.
+//   - A caller has at most MaxKeys records. A full caller or table gets no new record.
+//   - The byte counters of the callers and the table match the records.
+//   - All records of a caller that spent its last use or revoked itself have the same AfterDeath.
+//     The index by accessor holds exactly these callers.
 package idempotency
 
 import (
@@ -27,29 +24,29 @@ import (
 // use.
 type Table struct {
 	callers map[token.Hash]*callerRecords
-	// deadCallers are the dead callers whose records are still found, by accessor.
+	// deadCallers are the dead callers that still have records, by accessor.
 	deadCallers map[token.Accessor]token.Hash
-	// revocable are the shelves of those of them whom a revocation of their source path silences,
-	// by path and hash, with their bytes as weights.
+	// revocable indexes the dead callers that a revocation of their source path affects, by path
+	// and hash. The weights are the sizes of their records.
 	revocable ordered.Map[*callerRecords]
-	// revoked were cut out of revocable. Nobody finds what is on them any more, and Sweep takes
-	// them away in bounded steps.
+	// revoked holds the ranges that were cut out of revocable. Their records are inaccessible, and
+	// DropExpired deletes them in bounded steps.
 	revoked []ordered.Map[*callerRecords]
-	// queue has the records in the order of their times; nil where one was dropped.
+	// queue holds the records in time order. A dropped record leaves nil.
 	queue []*Record
 	first uint64 // number of queue[0], counted from the first record ever
 	count int
 	bytes int
 }
 
-// callerRecords is what one caller has.
+// callerRecords indexes the records of one caller.
 type callerRecords struct {
 	places map[Key]uint64 // number in the queue
 	bytes  int
-	path   string // its key in revocable; "": it is not there
+	path   string // key in revocable, "" if the caller is not revocable
 }
 
-// findCaller returns what a caller has, nil if that is nothing, or was silenced.
+// findCaller returns the records of a caller, nil if there are none or they are revoked.
 func (b *Table) findCaller(caller token.Hash) *callerRecords {
 	s := b.callers[caller]
 	if s == nil || b.isRevoked(s) {
@@ -66,15 +63,15 @@ func (b *Table) isRevoked(s *callerRecords) bool {
 	return found != s
 }
 
-// New returns an empty book.
+// New returns an empty table.
 func New() *Table {
 	return &Table{callers: map[token.Hash]*callerRecords{}, deadCallers: map[token.Accessor]token.Hash{}}
 }
 
-// Len returns the number of records, those that are silenced and not taken away yet among them.
+// Len returns the number of records, including revoked ones that are not deleted yet.
 func (b *Table) Len() int { return b.count }
 
-// Bytes returns about how much memory the records occupy.
+// Bytes returns the approximate memory of the records.
 func (b *Table) Bytes() int { return b.bytes }
 
 func (b *Table) at(place uint64) **Record { return &b.queue[place-b.first] }
@@ -95,31 +92,31 @@ func (b *Table) Find(caller token.Hash, k Key, now token.Instant) *Record {
 	return nil
 }
 
-// CallerFull reports whether a caller may have no further record.
+// CallerFull reports whether a caller has reached MaxKeys or CallerBytes.
 func (b *Table) CallerFull(caller token.Hash) bool {
 	s := b.findCaller(caller)
 	return s != nil && (len(s.places) >= MaxKeys || s.bytes >= CallerBytes)
 }
 
-// OverShare reports whether a caller has more than an eighth of what is left for all: few callers
-// cannot use up the whole book, then, and others still find room.
+// OverShare reports whether a caller uses more than an eighth of the remaining room. This limit
+// keeps a few callers from filling the table.
 func (b *Table) OverShare(caller token.Hash) bool {
 	s := b.findCaller(caller)
 	return s != nil && s.bytes > max(0, TotalBytes-b.bytes)/8
 }
 
-// Pending reports whether something that was silenced waits to be taken away.
+// Pending reports whether revoked records wait to be deleted.
 func (b *Table) Pending() bool { return len(b.revoked) > 0 }
 
-// Full reports whether nobody may have a further record.
+// Full reports whether TotalBytes is reached.
 func (b *Table) Full() bool { return b.bytes >= TotalBytes }
 
-// Add takes a record, which must not be older than the last, and which nobody changes from now on.
-// One of the same caller and key is replaced.
+// Add stores a record and replaces one with the same caller and key. The record must not be older
+// than the last one, and must not be modified afterwards.
 func (b *Table) Add(r Record) {
 	s := b.findCaller(r.Caller)
 	if s == nil {
-		b.Drop(r.Caller) // what was silenced
+		b.Drop(r.Caller) // revoked records may remain
 		s = &callerRecords{places: map[Key]uint64{}}
 		b.callers[r.Caller] = s
 		b.addSize(s, 0, callerOverhead)
@@ -135,7 +132,7 @@ func (b *Table) Add(r Record) {
 	}
 }
 
-// indexRevocable puts the shelf of a dead caller into revocable, if a revocation may silence it.
+// indexRevocable adds a dead caller to revocable, if a revocation affects its records.
 func (b *Table) indexRevocable(s *callerRecords, r *Record) {
 	if r.mayBeRevoked() {
 		s.path = r.AfterDeath.Path + "/" + string(r.Caller[:])
@@ -159,7 +156,7 @@ func (b *Table) addSize(s *callerRecords, count, bytes int) {
 	}
 }
 
-// removeRecord takes one record out of the queue and off its shelf.
+// removeRecord deletes one record from the queue and from the index of its caller.
 func (b *Table) removeRecord(s *callerRecords, place uint64) {
 	r := *b.at(place)
 	*b.at(place) = nil
@@ -168,8 +165,8 @@ func (b *Table) removeRecord(s *callerRecords, place uint64) {
 	b.trim()
 }
 
-// trim lets go of the front of the queue as far as there is nothing, and of all gaps when these are
-// the larger part: callers that come and go would otherwise leave a day of them.
+// trim drops the gaps at the front of the queue, and compacts the queue if gaps are the majority.
+// Short-lived callers would otherwise leave gaps for a whole day.
 func (b *Table) trim() {
 	n := 0
 	for n < len(b.queue) && b.queue[n] == nil {
@@ -189,12 +186,12 @@ func (b *Table) trim() {
 	}
 }
 
-// minGaps is how many gaps are not worth the work.
+// minGaps is the number of gaps below which compacting is not worth its cost.
 const minGaps = 1024
 
-// anyRecord returns one record of a shelf.
+// anyRecord returns an arbitrary record of a caller.
 func (b *Table) anyRecord(s *callerRecords) *Record {
-	for _, place := range s.places { // order: what is asked of it is the same for all
+	for _, place := range s.places { // order: only fields that all records share are used
 		return *b.at(place)
 	}
 	return nil
@@ -207,7 +204,7 @@ func (b *Table) Drop(caller token.Hash) {
 		return
 	}
 	if b.isRevoked(s) {
-		b.bytes += s.bytes // they were taken off when it was silenced
+		b.bytes += s.bytes // the revocation has subtracted them already
 		s.path = ""
 	}
 	b.unindexRevocable(s)
@@ -221,15 +218,14 @@ func (b *Table) Drop(caller token.Hash) {
 	b.trim()
 }
 
-// CallerRemoved tells the book that a token is gone: what it remembered goes with it, unless it
-// left that.
+// CallerRemoved drops the records of a removed token, unless they have an AfterDeath.
 func (b *Table) CallerRemoved(caller token.Hash) {
 	if s := b.callers[caller]; s != nil && b.anyRecord(s).AfterDeath == nil {
 		b.Drop(caller)
 	}
 }
 
-// KeepAfterDeath keeps the records of a caller that has used itself up.
+// KeepAfterDeath keeps the records of a caller that has spent its last use.
 func (b *Table) KeepAfterDeath(caller token.Hash, m AfterDeath) {
 	s := b.findCaller(caller)
 	if s == nil {
@@ -247,8 +243,8 @@ func (b *Table) KeepAfterDeath(caller token.Hash, m AfterDeath) {
 	b.indexRevocable(s, b.anyRecord(s))
 }
 
-// DropDeadCaller drops what a dead caller left, named by hash or by accessor: it was revoked after
-// all.
+// DropDeadCaller drops the records of a used-up caller that is now revoked. The caller is named by
+// hash or by accessor.
 func (b *Table) DropDeadCaller(caller token.Hash, a token.Accessor) {
 	if len(b.deadCallers) == 0 {
 		return
@@ -261,8 +257,8 @@ func (b *Table) DropDeadCaller(caller token.Hash, a token.Accessor) {
 	}
 }
 
-// DropDeadCallersBelow silences what dead callers left that were issued at path or below it,
-// however many there are.
+// DropDeadCallersBelow revokes the records of the used-up callers that were issued at path or below
+// it, in O(log n).
 func (b *Table) DropDeadCallersBelow(path string) {
 	rest, cut := b.revocable.Cut(path + "/")
 	if cut.Len() == 0 {
@@ -273,7 +269,7 @@ func (b *Table) DropDeadCallersBelow(path string) {
 	b.revoked = append(b.revoked, cut)
 }
 
-// removeRevoked takes away about limit records that were silenced.
+// removeRevoked deletes about limit revoked records.
 func (b *Table) removeRevoked(limit int) {
 	for limit > 0 && len(b.revoked) > 0 {
 		cut := b.revoked[0]
@@ -293,14 +289,14 @@ func (b *Table) removeRevoked(limit int) {
 
 func (r *Record) mayBeRevoked() bool { return r.AfterDeath != nil && !r.AfterDeath.Final }
 
-// DropExpired drops at most limit records that are over at now.
+// DropExpired deletes at most limit expired records, and about limit revoked ones.
 func (b *Table) DropExpired(now token.Instant, limit int) {
 	b.removeRevoked(limit)
 	for ; limit > 0 && len(b.queue) > 0 && b.queue[0].Expired(now); limit-- {
 		r := b.queue[0]
 		s := b.callers[r.Caller]
 		if b.isRevoked(s) {
-			limit++ // nobody may see whether it is there yet
+			limit++ // free of charge: a replica restored from a snapshot has no revoked records
 			b.Drop(r.Caller)
 		} else if len(s.places) == 1 {
 			b.Drop(r.Caller)
@@ -313,7 +309,8 @@ func (b *Table) DropExpired(now token.Instant, limit int) {
 	}
 }
 
-// Freeze returns the records in the order of their times. They may be read while the book goes on.
+// Freeze returns the records in time order, with nil for gaps. They may be read while the table
+// changes.
 func (b *Table) Freeze() []*Record {
 	records := slices.Clone(b.queue)
 	for _, cut := range b.revoked {

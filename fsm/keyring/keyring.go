@@ -1,8 +1,7 @@
-// Package keyring holds the data keys of a cluster, by term, each sealed under the seal key that
-// only the nodes have, and when they are rotated. How a key is sealed is not known here.
+// Package keyring holds the data keys of a cluster by term, and their rotation settings. Each key
+// is encrypted with the seal key, which only the nodes have. The package does no cryptography.
 //
-// A Ring is never changed: every change makes another one, so that who has the same pointer has the
-// same keys.
+// A Ring is immutable. Every change creates a new one, so equal pointers mean equal keys.
 package keyring
 
 import (
@@ -13,7 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Bounds of a ring, and of how it is rotated. Those of a rotation are the reference's.
+// Bounds of a ring and of its rotation settings. The latter are those of Vault.
 const (
 	MaxKeys       = 10_000
 	MaxSealed     = 256 // bytes of a sealed data key
@@ -22,7 +21,7 @@ const (
 	MaxOperations = 3_865_470_566
 )
 
-// SealID names the seal key under which a data key is sealed. It tells nothing about that key.
+// SealID identifies the seal key that encrypts a data key, without revealing it.
 type SealID [8]byte
 
 // IsZero reports whether no seal key is named.
@@ -38,16 +37,15 @@ type Key struct {
 	Sealed  []byte `cbor:"5,keyasint"`
 }
 
-// Rotation is when the leader makes a new key by itself. The zero Rotation is: never, until
-// somebody sets an interval.
+// Rotation configures when the leader adds a key automatically. The zero value means never.
 type Rotation struct {
 	Disabled bool          `cbor:"1,keyasint,omitempty"`
-	Interval time.Duration `cbor:"2,keyasint,omitempty"` // 0: no age is too old
-	// Operations is kept and shown: the keys are for random nonces of 192 bits, and need no limit.
+	Interval time.Duration `cbor:"2,keyasint,omitempty"` // 0: no automatic rotation
+	// Operations is only stored and shown. With random 192-bit nonces, a key needs no usage limit.
 	Operations int64 `cbor:"3,keyasint,omitempty"` // 0: MaxOperations
 }
 
-// Limit is the number of operations that is shown.
+// Limit returns the max_operations that the API shows.
 func (r Rotation) Limit() int64 {
 	if r.Operations == 0 {
 		return MaxOperations
@@ -55,7 +53,7 @@ func (r Rotation) Limit() int64 {
 	return r.Operations
 }
 
-// Check says what is wrong with r, in the reference's words.
+// Check validates r, with Vault's error texts.
 func (r Rotation) Check() error {
 	switch {
 	case r.Interval != 0 && r.Interval < MinInterval:
@@ -66,13 +64,13 @@ func (r Rotation) Check() error {
 	return nil
 }
 
-// Ring is the keys of all terms, in their order, and how they are rotated.
+// Ring holds the keys, sorted by term, and the rotation settings.
 type Ring struct {
 	Keys     []Key    `cbor:"1,keyasint,omitempty"`
 	Rotation Rotation `cbor:"2,keyasint,omitzero"`
 }
 
-// IsZero reports whether there is nothing in the ring.
+// IsZero reports whether the ring has neither keys nor settings.
 func (r *Ring) IsZero() bool { return len(r.Keys) == 0 && r.Rotation == Rotation{} }
 
 // Key returns the key of a term.
@@ -92,7 +90,7 @@ func (r *Ring) Last() Key {
 	return r.Keys[len(r.Keys)-1]
 }
 
-// Due reports whether the newest key is too old at a time.
+// Due reports whether an automatic rotation is due at now.
 func (r *Ring) Due(now token.Instant) bool {
 	return !r.Rotation.Disabled && r.Rotation.Interval > 0 && r.Last().Installed.Add(r.Rotation.Interval) <= now
 }
@@ -100,10 +98,10 @@ func (r *Ring) Due(now token.Instant) bool {
 // With returns a ring that also has k, the key of the next term.
 func (r *Ring) With(k Key) *Ring { return &Ring{append(slices.Clone(r.Keys), k), r.Rotation} }
 
-// Rotated returns a ring that is rotated in another way.
+// Rotated returns a ring with other rotation settings.
 func (r *Ring) Rotated(how Rotation) *Ring { return &Ring{r.Keys, how} }
 
-// Check verifies that the terms are 1, 2, 3 …, and that all keys are whole.
+// Check verifies that the terms are consecutive from 1, and that all keys are complete.
 func (r *Ring) Check() error {
 	if len(r.Keys) > MaxKeys {
 		return fmt.Errorf("keyring of %d terms, at most %d", len(r.Keys), MaxKeys)

@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Check verifies every invariant of the package comment and names the first that does not hold. at
-// is the machine's time. It reads everything: O(rows).
+// Check verifies the invariants of the package comment and returns the first violation. at is the
+// machine's time. It reads all rows.
 func (b *Table) Check(at token.Instant) error {
 	fresh := Table{indexes: indexes{removedOwners: b.removedOwners, prefixRevocations: b.prefixRevocations, next: b.next}}
 	for l := range b.all {
@@ -43,7 +43,7 @@ func (b *Table) Owners(yield func(token.Hash) bool) {
 	b.owners.walk("", "", func(h string, _ uint64) bool { return yield(token.Hash([]byte(h))) })
 }
 
-// OwnersAfter is Owners from behind a hash on; the zero hash: from the first on.
+// OwnersAfter is Owners for the hashes greater than h.
 func (b *Table) OwnersAfter(h token.Hash, yield func(token.Hash) bool) {
 	b.owners.walk("", string(h[:]), func(h string, _ uint64) bool { return yield(token.Hash([]byte(h))) })
 }
@@ -72,7 +72,7 @@ func (b *Table) checkPrefixRevocations() error {
 	return nil
 }
 
-// keys lists what all indexes that follow from the rows hold.
+// keys lists the contents of all indexes that are derived from the rows.
 func (b *Table) keys() []string {
 	var all []string
 	list := func(name string, t *tree[string]) {

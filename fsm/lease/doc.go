@@ -1,45 +1,46 @@
-// Package lease stores the leases of outside resources that tokens have received, and the queue of
-// resources that must be removed.
+// Package lease stores the leases of external resources, such as database users, and the queue of
+// resources to revoke.
 //
 // # Contract
 //
-// A Table is a value without clock, lock or goroutine. Everything visible depends only on the
-// operations that it went through.
+// A Table is a value without clock, lock or goroutine. Its visible behaviour depends only on the
+// sequence of operations.
 //
 // # States
 //
-// A row describes one outside resource, from before it is made until it is certainly gone:
+// A row describes one resource, from before its creation until its confirmed removal:
 //
-//	            commit             its token, its path or its time ends
-//	Intended ───────────► Active ───────────────────────► Revoking ──► gone, when the resource is
-//	    └───────────────────────────────────────────────────►┘
-//	          abandoned, or its deadline has passed
+//	            commit              revoked or expired              resource removed
+//	Intended ───────────► Active ──────────────────────► Revoking ──────────────────► deleted
+//	    │                                                    ▲
+//	    └────────────────────────────────────────────────────┘
+//	                    abandoned or timed out
 //
-// There is no other way out, so no resource is forgotten. An intent stays when its token dies,
-// because its resource may just be being made, but it can no longer become a lease.
+// Every row passes through Revoking, so no resource is forgotten. An intent stays when its token
+// dies, because an engine may still be creating its resource, but it can no longer be committed.
 //
 // # Death
 //
-// To every reader, a lease is dead in the step in which its token or an ancestor dies (the caller
-// asks the forest), its prefix is revoked, or its time is over. Rows become revocations later, in
-// bounded steps. The forest reports each token that it removes (OwnerRemoved, O(1)); Reclaim works
-// off prefixes and deadlines. Making 100,000 revocations in the step of the death would stop the
-// cluster for that time, and a scan by the leader could miss some.
+// For readers, a lease is dead as soon as it expires, its prefix is revoked, or its token dies (the
+// caller checks that in the forest). Its row moves to Revoking later: OwnerRemoved records a
+// removed token in O(1), and Reclaim processes tokens, prefixes and deadlines in bounded steps.
+// Moving 100,000 rows in one step would stall the cluster, and a scan by the leader could miss
+// some.
 //
 // # The queue
 //
-// Each mount has its own queue, so that a database that is down does not hide the revocations of
-// others. Revocations are due in the order of their next attempt, then of their turn. Those that
-// share a resource form a line in the order of their turns, and only its head is due. A parked
-// revocation has left its line.
+// Each mount has its own queue, so that an unreachable database does not delay other mounts.
+// Revocations are ordered by their next attempt, then by their turn. Revocations of the same
+// resource run one at a time, in the order of their turns. A parked revocation blocks no others.
 //
 // # Invariants
 //
-// Check verifies all of them by building every index again from the rows:
-//   - A row that is Active, or Intended and not doomed, belongs to one owner: a token that is alive
+// Check verifies them by rebuilding every index from the rows:
+//   - A row that is Active, or Intended without OwnerRemoved, has one owner: a token that is alive
 //     or not yet removed.
-//   - An owner has rows. Its number stands for one life of one token hash, so a later token with
-//     the same hash inherits no leases.
+//   - Every owner has rows and a unique number, so a later token with the same hash inherits no
+//     leases.
 //   - An Intended or Active row is in the deadline index once.
-//   - A Revoking row is in the queue if and only if it is the head of its line and not parked.
+//   - A Revoking row is in the queue of its mount if and only if it is not parked and is the first
+//     for its resource.
 package lease

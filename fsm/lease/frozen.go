@@ -6,19 +6,19 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// RemovedOwnerRow is a token that is removed and has rows left.
+// RemovedOwnerRow is a removed token that still owns rows.
 type RemovedOwnerRow struct {
 	Place  uint64 `cbor:"1,keyasint"`
 	Number uint64 `cbor:"2,keyasint"`
 }
 
-// Frozen is a book at one moment. It may be read on any goroutine while the book goes on.
+// Frozen is an immutable copy of a Table. Any goroutine may read it while the table changes.
 type Frozen struct{ indexes }
 
-// Freeze takes an image in O(1).
+// Freeze returns an immutable copy in O(1).
 func (b *Table) Freeze() *Frozen { return &Frozen{b.indexes} }
 
-// Header returns what there is once; zero in a book that never had a row.
+// Header returns the counters of the table, zero if it never had a row.
 func (z *Frozen) Header() Header { return z.next }
 
 // Leases yields all rows in the order of their IDs.
@@ -30,7 +30,7 @@ func (z *Frozen) Leases(yield func(*Lease) error) (err error) {
 	return err
 }
 
-// RemovedOwners returns who is dying, in the order of their deaths.
+// RemovedOwners returns the removed tokens that still own rows, in the order of their removal.
 func (z *Frozen) RemovedOwners() (rows []RemovedOwnerRow) {
 	z.removedOwners.walk("", "", func(place string, n uint64) bool {
 		rows = append(rows, RemovedOwnerRow{Place: uint64(keyTime(place)), Number: n})
@@ -39,7 +39,7 @@ func (z *Frozen) RemovedOwners() (rows []RemovedOwnerRow) {
 	return rows
 }
 
-// Owners returns a map with a false for each token that has rows and was not removed.
+// Owners returns a map whose keys are the owners that are not removed. All values are false.
 func (z *Frozen) Owners() map[token.Hash]bool {
 	owners := make(map[token.Hash]bool, z.owners.len())
 	z.owners.walk("", "", func(hash string, _ uint64) bool {
@@ -49,10 +49,11 @@ func (z *Frozen) Owners() map[token.Hash]bool {
 	return owners
 }
 
-// PrefixRevocations returns the cuts, oldest first.
+// PrefixRevocations returns the pending prefix revocations, oldest first.
 func (z *Frozen) PrefixRevocations() []PrefixRevocation { return z.prefixRevocations }
 
-// Restore takes the rows of an image in the order header, leases, dying, cuts; Settle ends it.
+// Restore adds a row of a snapshot. The order is header, leases, removed owners, prefix
+// revocations. Call BuildIndexes after the last row.
 func (b *Table) Restore(row any) error {
 	switch row := row.(type) {
 	case Header:
@@ -84,7 +85,7 @@ func (b *Table) isRemovedOwner(place uint64) bool {
 	return ok
 }
 
-// BuildIndexes makes the indexes that need all rows.
+// BuildIndexes builds the indexes that depend on all rows.
 func (b *Table) BuildIndexes() error {
 	dying := map[uint64]bool{}
 	b.removedOwners.walk("", "", func(_ string, n uint64) bool {
@@ -107,9 +108,8 @@ func (b *Table) BuildIndexes() error {
 	return err
 }
 
-// RevokeUnknown takes over what now has lent and b knows nothing of, as revocations: of a state
-// that is replaced by an older one, so that what was handed out meanwhile is taken back. It calls
-// took for the mount of each.
+// RevokeUnknown copies the rows of now that t lacks into t, as revocations, and calls took with the
+// mount of each. A restore uses it to revoke the resources issued after the snapshot.
 func (b *Table) RevokeUnknown(now *Table, at token.Instant, took func(mount string)) {
 	now.rows.walk("", "", func(id string, l *Lease) bool {
 		if b.has(id) {
@@ -124,8 +124,8 @@ func (b *Table) RevokeUnknown(now *Table, at token.Instant, took func(mount stri
 	})
 }
 
-// insertRevocation adds a row that belongs to nobody. One of an intent is tried when that is over,
-// because it may be being made.
+// insertRevocation adds a revocation without an owner. For an intent, the first attempt waits for
+// IntentLife, because an engine may still be creating the resource.
 func (b *Table) insertRevocation(l *Lease, at token.Instant, intent bool) {
 	b.next.Turn++
 	l.State = Revoking

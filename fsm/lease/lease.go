@@ -7,37 +7,37 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// State is where in its life a row is. The numbers are on disk: never reuse one.
+// State is the life-cycle stage of a row. The numbers are on disk: never reuse one.
 type State uint8
 
 // The states, in the order in which a row goes through them.
 const (
-	// Intended: what it stands for may be being made now.
+	// Intended means that an engine may be creating the resource.
 	Intended State = 1
-	// Active: it was handed out.
+	// Active means that the lease was issued to a client.
 	Active State = 2
-	// Revoking: what it stands for must be taken back.
+	// Revoking means that the resource must be removed.
 	Revoking State = 3
 )
 
-// Bounds. At one of them nothing new is lent.
+// Bounds of a Table. Add refuses a row that would exceed one.
 const (
 	MaxData    = 96 << 10 // sealed bytes of one row
-	MaxName    = 4 << 10  // bytes of an ID, of a resource
-	MaxError   = 1 << 10  // bytes of an error that is kept; longer ones are cut
-	MaxIntents = 4096     // that are open at one time
+	MaxName    = 4 << 10  // bytes of an ID or a resource name
+	MaxError   = 1 << 10  // bytes of a stored error; longer ones are truncated
+	MaxIntents = 4096     // uncommitted intents
 	MaxOwned   = 1 << 16  // rows of one token
-	MaxBytes   = 1 << 30  // of all rows, with what a row takes besides
+	MaxBytes   = 1 << 30  // all rows, including the overhead
 )
 
-// overhead is about what a row and its places in the indexes take besides its texts.
+// overhead is the approximate memory of a row and its index entries, without its texts.
 const overhead = 1024
 
-// Lease is one row. A row in a Book is never changed: another one takes its place. The CBOR keys
-// are on disk: never reuse one.
+// Lease is one row. A stored row is immutable: every change replaces it. The CBOR keys are on disk:
+// never reuse one.
 type Lease struct {
 	ID string `cbor:"1,keyasint"` // the request's path and a random name
-	// Owner is the token that asked; Number stands for this life of that hash.
+	// Owner is the requesting token. Number distinguishes tokens that had the same hash.
 	Owner  token.Hash `cbor:"2,keyasint"`
 	Number uint64     `cbor:"3,keyasint"`
 	Mount  string     `cbor:"4,keyasint"` // UUID
@@ -46,46 +46,46 @@ type Lease struct {
 	Lifetime
 	Resource string `cbor:"13,keyasint,omitempty"`
 	Data     []byte `cbor:"14,keyasint,omitempty"` // sealed
-	// Until is when an intent that nobody has committed becomes a revocation; 0 for a lease.
+	// Until is the time at which an uncommitted intent is revoked; 0 in other states.
 	Until token.Instant `cbor:"15,keyasint,omitempty"`
-	// OwnerRemoved intents belong to nobody any more: they can be abandoned, and not committed.
+	// OwnerRemoved marks an intent whose token or prefix was revoked. It cannot be committed.
 	OwnerRemoved bool       `cbor:"16,keyasint,omitempty"`
 	Revocation   Revocation `cbor:"17,keyasint,omitzero"`
 }
 
-// Lifetime are how long a lease lives. They are a part of its row.
+// Lifetime holds the times of a lease. Its CBOR keys continue those of Lease.
 type Lifetime struct {
 	Issued    token.Instant `cbor:"7,keyasint"`
 	Expires   token.Instant `cbor:"8,keyasint"`
 	Renewed   token.Instant `cbor:"9,keyasint,omitempty"`
-	TTL       time.Duration `cbor:"10,keyasint"` // as it was issued
-	MaxTTL    time.Duration `cbor:"11,keyasint"` // from Issued on
+	TTL       time.Duration `cbor:"10,keyasint"` // initial TTL
+	MaxTTL    time.Duration `cbor:"11,keyasint"` // counted from Issued
 	Renewable bool          `cbor:"12,keyasint,omitempty"`
 }
 
-// Revocation is how far taking back is. It is zero unless the state is Revoking.
+// Revocation is the progress of removing a resource. It is zero unless the state is Revoking.
 type Revocation struct {
-	Turn     uint64        `cbor:"1,keyasint"` // order of death, from 1; of this row for ever
+	Turn     uint64        `cbor:"1,keyasint"` // order of revocation, from 1; never changes
 	Since    token.Instant `cbor:"2,keyasint"`
 	Next     token.Instant `cbor:"3,keyasint"` // when the next attempt is due
 	Attempts uint32        `cbor:"4,keyasint,omitempty"`
 	Error    string        `cbor:"5,keyasint,omitempty"` // of the last attempt
-	Parked   bool          `cbor:"6,keyasint,omitempty"` // not tried again by itself
-	Forced   bool          `cbor:"7,keyasint,omitempty"` // given up with the next attempt that fails
+	Parked   bool          `cbor:"6,keyasint,omitempty"` // no automatic retries
+	Forced   bool          `cbor:"7,keyasint,omitempty"` // the next failure deletes the row
 }
 
 // Path returns the path of the request that made the lease.
 func (l *Lease) Path() string { return l.ID[:max(0, strings.LastIndexByte(l.ID, '/'))] }
 
-// bytes is about what the row takes.
+// bytes returns the approximate memory of the row.
 func (l *Lease) bytes() int {
 	return len(l.ID) + len(l.Mount) + len(l.Resource) + len(l.Data) + len(l.Revocation.Error) + overhead
 }
 
-// ownedKey is the row's place among those of its owner.
+// ownedKey returns the row's key in the index by owner.
 func (l *Lease) ownedKey() string { return uintKey(l.Number) + uintKey(l.Seq) }
 
-// dueKey is the row's place in the order of deadlines.
+// dueKey returns the row's key in the index by deadline.
 func (l *Lease) dueKey() string {
 	if l.State == Intended {
 		return timeKey(l.Until, l.Seq)
@@ -93,13 +93,13 @@ func (l *Lease) dueKey() string {
 	return timeKey(l.Expires, l.Seq)
 }
 
-// queueKey is the row's place in the queue of its mount, if it is there.
+// queueKey returns the row's key in the queue of its mount.
 func (l *Lease) queueKey() string {
 	return l.Mount + "\x00" + timeKey(l.Revocation.Next, l.Revocation.Turn)
 }
 
-// resourceKey is what the keys of all rows start with that wait for each other; "": the row waits
-// for none.
+// resourceKey returns the key prefix of all revocations of the row's resource, "" if the row names
+// no resource.
 func (l *Lease) resourceKey() string {
 	if l.Resource == "" {
 		return ""
@@ -107,11 +107,12 @@ func (l *Lease) resourceKey() string {
 	return l.Mount + "\x00" + l.Resource + "\x00"
 }
 
-// resourceQueueKey is the row's place in its line.
+// resourceQueueKey returns the row's key in the queue of its resource.
 func (l *Lease) resourceQueueKey() string { return l.resourceKey() + uintKey(l.Revocation.Turn) }
 
 // owned reports whether the row belongs to a token.
 func (l *Lease) owned() bool { return l.State == Active || (l.State == Intended && !l.OwnerRemoved) }
 
-// IntentLife is how long an intent may stay uncommitted: longer than anybody works on it.
+// IntentLife is the time for which an intent may stay uncommitted. It exceeds the time that an
+// engine may take to create a resource.
 const IntentLife = 2 * time.Minute

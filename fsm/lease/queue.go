@@ -10,8 +10,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Revoke turns an intent or a lease into a revocation that is due at once. One that is a revocation
-// already stays as it is.
+// Revoke turns an intent or a lease into a revocation that is due immediately. It has no effect on
+// a revocation.
 func (b *Table) Revoke(l *Lease, at token.Instant, forced bool) {
 	if l.State == Revoking {
 		return
@@ -23,7 +23,8 @@ func (b *Table) Revoke(l *Lease, at token.Instant, forced bool) {
 	b.requeue(l, &after)
 }
 
-// Finish ends a revocation: what it stood for is gone. A turn that is over is no error.
+// Finish deletes a revocation after its resource was removed. It returns false if there is no
+// revocation with that ID and turn.
 func (b *Table) Finish(id string, turn uint64) bool {
 	l, ok := b.revocation(id, turn)
 	if ok {
@@ -38,8 +39,8 @@ func (b *Table) revocation(id string, turn uint64) (*Lease, bool) {
 	return l, ok && l.State == Revoking && l.Revocation.Turn == turn
 }
 
-// Fail notes that an attempt has failed, and when the next is due. attempt is how many had failed
-// before: a result that comes twice counts once. A forced revocation ends with it.
+// Fail records a failed attempt and the time of the next one. attempt is the number of earlier
+// failures, so that a repeated report counts once. A forced revocation is deleted instead.
 func (b *Table) Fail(id string, turn uint64, attempt uint32, why string, next token.Instant, park bool) bool {
 	l, ok := b.revocation(id, turn)
 	if !ok || l.Revocation.Attempts != attempt {
@@ -66,7 +67,7 @@ func truncateError(s string) string {
 	return s
 }
 
-// RetryNow makes a revocation due at once, also one that is parked.
+// RetryNow makes a revocation due immediately, even if it is parked.
 func (b *Table) RetryNow(l *Lease, at token.Instant, forced bool) {
 	after := *l
 	r := &after.Revocation
@@ -77,8 +78,8 @@ func (b *Table) RetryNow(l *Lease, at token.Instant, forced bool) {
 	b.requeue(l, &after)
 }
 
-// requeue puts a revocation in the place of a row, nil for none, and settles who is due in its
-// line.
+// requeue replaces the row old with the revocation l, or deletes it if l is nil. It keeps the first
+// revocation of the resource in the queue of the mount.
 func (b *Table) requeue(old, l *Lease) {
 	line := old.resourceKey()
 	before := b.queueHead(line)
@@ -104,7 +105,7 @@ func (b *Table) requeue(old, l *Lease) {
 	}
 }
 
-// queueHead returns the row of a line whose turn it is.
+// queueHead returns the first revocation of a resource, nil if there is none.
 func (b *Table) queueHead(line string) (head *Lease) {
 	if line == "" {
 		return nil
@@ -116,9 +117,8 @@ func (b *Table) queueHead(line string) (head *Lease) {
 	return head
 }
 
-// Due yields the revocations that are due at now, mount by mount, those of each in their order.
-// After a false it goes on with the next mount, so that what one has waiting costs nothing to the
-// others.
+// Due yields the due revocations of each mount in their order. If yield returns false, Due
+// continues with the next mount, so that the backlog of one mount does not delay the others.
 func (b *Table) Due(now token.Instant, yield func(*Lease) bool) {
 	for _, mount := range slices.Sorted(maps.Keys(b.mounts)) {
 		b.queue.walk(mount+"\x00", "", func(_, id string) bool {
@@ -128,7 +128,7 @@ func (b *Table) Due(now token.Instant, yield func(*Lease) bool) {
 	}
 }
 
-// Backoff is how long to wait after a number of failures: a second, doubled with each, at most
+// Backoff returns the delay after a number of failures: one second, doubled for each failure, up to
 // most.
 func Backoff(failures uint32, most time.Duration) time.Duration {
 	return min(most, time.Second<<min(failures, 20))
@@ -137,14 +137,14 @@ func Backoff(failures uint32, most time.Duration) time.Duration {
 // RevocationCounts counts revocations.
 type RevocationCounts struct {
 	Pending  int // not tried yet
-	Retrying int // tried, and due again
-	Parked   int // given up until somebody asks for another try
+	Retrying int // failed, and will be retried
+	Parked   int // failed, and retried only on request
 }
 
 // RevocationCounts returns how many revocations there are.
 func (b *Table) RevocationCounts() RevocationCounts { return b.revocationCounts }
 
-// count adds n to where a row stands in the tally.
+// count adds n to the counter that applies to l.
 func (t *RevocationCounts) count(l *Lease, n int) {
 	switch {
 	case l.State != Revoking:

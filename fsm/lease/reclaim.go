@@ -6,12 +6,12 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// keyTime is the time in a key that moment made.
+// keyTime returns the time in a key made by timeKey.
 func keyTime(key string) token.Instant {
 	return token.Instant(binary.BigEndian.Uint64([]byte(key[:8])))
 }
 
-// NextDeadline returns when the next lease or intent is over, 0 if there is none.
+// NextDeadline returns the earliest deadline of all leases and intents, 0 if there is none.
 func (b *Table) NextDeadline() token.Instant {
 	key, _, ok := b.due.first()
 	if !ok {
@@ -20,11 +20,11 @@ func (b *Table) NextDeadline() token.Instant {
 	return keyTime(key)
 }
 
-// Pending reports whether rows of dead tokens or cuts wait to become revocations.
+// Pending reports whether Reclaim has removed owners or prefix revocations to process.
 func (b *Table) Pending() bool { return b.removedOwners.len() > 0 || len(b.prefixRevocations) > 0 }
 
-// Reclaim looks at most at limit rows that are over at time at, and makes revocations of them:
-// those of dead tokens first, in the order of their deaths, then cuts, then what has expired.
+// Reclaim turns dead rows into revocations and inspects at most limit rows. It processes removed
+// owners in the order of their removal, then prefix revocations, then expired rows.
 func (b *Table) Reclaim(at token.Instant, limit int) {
 	for limit > 0 {
 		place, n, ok := b.removedOwners.first()
@@ -50,8 +50,8 @@ func (b *Table) Reclaim(at token.Instant, limit int) {
 	}
 }
 
-// revokeOwnedBy makes revocations of what a dead token had, and dooms its intents. It returns how
-// many rows it looked at.
+// revokeOwnedBy revokes the leases of the removed owner n and invalidates its intents. It returns
+// the number of inspected rows.
 func (b *Table) revokeOwnedBy(n uint64, at token.Instant, limit int) (seen int) {
 	b.owned.walk(uintKey(n), "", func(_, id string) bool {
 		l, _ := b.rows.get(id)
@@ -62,8 +62,8 @@ func (b *Table) revokeOwnedBy(n uint64, at token.Instant, limit int) (seen int) 
 	return seen
 }
 
-// revokeUnlessIntended kills a row, unless it is an intent: what that stands for may be being made
-// now, so that it must not be taken back yet.
+// revokeUnlessIntended revokes a row. An intent is only marked as OwnerRemoved, because an engine
+// may still be creating its resource.
 func (b *Table) revokeUnlessIntended(l *Lease, at token.Instant, forced bool) {
 	switch {
 	case l.State == Intended && !l.OwnerRemoved:
@@ -78,8 +78,8 @@ func (b *Table) revokeUnlessIntended(l *Lease, at token.Instant, forced bool) {
 	}
 }
 
-// continuePrefixRevocation goes on with the oldest cut. It returns how many rows it looked at, and
-// at least one.
+// continuePrefixRevocation advances the oldest prefix revocation. It returns the number of
+// inspected rows, at least one.
 func (b *Table) continuePrefixRevocation(at token.Instant, limit int) (seen int) {
 	c := b.prefixRevocations[0]
 	more := false

@@ -7,7 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// What Add and Commit may refuse.
+// Errors of Add and Commit. Their texts reach replicated results and must not change.
 var (
 	ErrTaken    = errors.New("another lease has this ID")
 	ErrFull     = errors.New("there are as many leases as there may be: revoke some, or try again later")
@@ -16,7 +16,7 @@ var (
 	ErrBadRow   = errors.New("a lease needs an ID with a slash in it, an owner, a mount and a TTL, and has its bounds")
 )
 
-// Table holds all rows. The zero Book is empty and ready.
+// Table holds all rows. The zero Table is empty and ready for use.
 type Table struct {
 	indexes
 	mounts           map[string]int // rows of each mount
@@ -26,12 +26,12 @@ type Table struct {
 	revocationCounts RevocationCounts
 }
 
-// indexes is what a copy is an image of. The indexes can all be made of the rows, but for who is
-// dying.
+// indexes is the part of a Table that a Frozen shares. Copying it takes an immutable snapshot.
+// Everything except removedOwners, prefixRevocations and next is derived from the rows.
 type indexes struct {
 	rows              tree[*Lease]       // by ID
 	owners            tree[uint64]       // token hash → number, of tokens that are not removed
-	removedOwners     tree[uint64]       // place → number, of those that are and have rows left
+	removedOwners     tree[uint64]       // removal order → number, of removed tokens with rows
 	owned             tree[string]       // number, sequence → ID
 	due               tree[string]       // deadline, sequence → ID
 	queue             tree[string]       // mount, next attempt, turn → ID
@@ -40,18 +40,18 @@ type indexes struct {
 	next              Header
 }
 
-// Header is what there is once. The CBOR keys are on disk: never reuse one.
+// Header holds the counters of a Table. The CBOR keys are on disk: never reuse one.
 type Header struct {
 	Seq    uint64 `cbor:"1,keyasint"` // of the last row
 	Number uint64 `cbor:"2,keyasint"` // of the last owner
-	Place  uint64 `cbor:"3,keyasint"` // of the last that died
+	Place  uint64 `cbor:"3,keyasint"` // of the last removed owner
 	Turn   uint64 `cbor:"4,keyasint"` // of the last revocation
 }
 
 // Len returns the number of rows in any state.
 func (b *Table) Len() int { return b.rows.len() }
 
-// Bytes returns about how much all rows take.
+// Bytes returns the approximate memory of all rows.
 func (b *Table) Bytes() int { return b.bytes }
 
 // OfMount returns how many rows a mount has.
@@ -60,14 +60,14 @@ func (b *Table) OfMount(uuid string) int { return b.mounts[uuid] }
 // Row returns a row in any state, dead or alive.
 func (b *Table) Row(id string) (*Lease, bool) { return b.rows.get(id) }
 
-// Walk yields the rows whose IDs start with prefix and come after one, in their order.
+// Walk yields the rows whose IDs start with prefix and are greater than after, sorted by ID.
 func (b *Table) Walk(prefix, after string, yield func(*Lease) bool) {
 	b.rows.walk(prefix, after, func(_ string, l *Lease) bool { return yield(l) })
 }
 
-// Names lists what is directly below a prefix that ends in a slash, or is empty: names, and the
-// next segments that have something below, with a slash. Only what is counts; of a segment it is
-// asked until it says yes.
+// Names lists the names directly below a prefix that is empty or ends in a slash: leases, and, with
+// a trailing slash, path segments with leases below them. Only rows that satisfy the predicate
+// count. Within a segment, the predicate is called until the first match.
 func (z *indexes) Names(prefix string, is func(*Lease) bool) (names []string) {
 	skip := ""
 	z.rows.walk(prefix, "", func(id string, l *Lease) bool {
@@ -85,7 +85,7 @@ func (z *indexes) Names(prefix string, is func(*Lease) bool) (names []string) {
 	return names
 }
 
-// Add takes a new row, Intended or Active. Its sequence and its owner's number are set here.
+// Add stores a new row in the state Intended or Active. It sets Seq and Number.
 func (b *Table) Add(l Lease) error {
 	if !l.valid() {
 		return ErrBadRow
@@ -109,7 +109,7 @@ func (b *Table) Add(l Lease) error {
 	return nil
 }
 
-// valid reports whether l is a row that may be new.
+// valid reports whether l is acceptable as a new row.
 func (l *Lease) valid() bool {
 	intended := l.State == Intended && l.Until > 0
 	return (intended || (l.State == Active && l.Until == 0)) && l.Path() != "" && !strings.HasSuffix(l.ID, "/") && !l.Owner.IsZero() && l.Mount != "" && l.TTL > 0 && l.Expires > 0 &&
@@ -121,7 +121,7 @@ func (b *Table) has(id string) bool {
 	return ok
 }
 
-// insertRow puts a row into the indexes of its state, but for the queue.
+// insertRow adds a row to all indexes for its state, except the queue of its mount.
 func (b *Table) insertRow(l *Lease) {
 	b.rows.put(l.ID, l)
 	b.bytes += l.bytes()
@@ -144,7 +144,7 @@ func (b *Table) insertRow(l *Lease) {
 	}
 }
 
-// removeRow takes a row out of all indexes. The queue is its caller's.
+// removeRow deletes a row from all indexes, except the queue of its mount.
 func (b *Table) removeRow(l *Lease) {
 	b.rows.remove(l.ID)
 	b.bytes -= l.bytes()
@@ -166,7 +166,7 @@ func (b *Table) removeRow(l *Lease) {
 	}
 }
 
-// releaseOwner takes l from its owner, which is forgotten if it was the last.
+// releaseOwner forgets the owner of the removed row l, if l was its last row.
 func (b *Table) releaseOwner(l *Lease) {
 	if b.counts[l.Number]--; b.counts[l.Number] > 0 {
 		return
@@ -177,7 +177,7 @@ func (b *Table) releaseOwner(l *Lease) {
 	}
 }
 
-// replace puts a changed row in the place of an old one of the same ID and owner.
+// replace substitutes l for the row old, which has the same ID and owner.
 func (b *Table) replace(old *Lease, l Lease) *Lease {
 	if old.owned() && l.owned() {
 		b.rows.put(l.ID, &l)
@@ -194,7 +194,7 @@ func (b *Table) replace(old *Lease, l Lease) *Lease {
 	return &l
 }
 
-// Holds reports whether l is a lease that nothing but its token's death can have ended by now.
+// Holds reports whether l is a valid lease at now, provided that its token is alive.
 func (z *indexes) Holds(l *Lease, now token.Instant) bool {
 	if l.State != Active || l.Expires <= now {
 		return false
@@ -210,7 +210,7 @@ func (z *indexes) Holds(l *Lease, now token.Instant) bool {
 	return true
 }
 
-// Commit makes a lease of an intent of a token.
+// Commit turns an intent of owner into a lease.
 func (b *Table) Commit(id string, owner token.Hash) (*Lease, error) {
 	l, ok := b.rows.get(id)
 	if !ok || l.Owner != owner || l.State != Intended {
@@ -224,14 +224,14 @@ func (b *Table) Commit(id string, owner token.Hash) (*Lease, error) {
 	return b.replace(l, after), nil
 }
 
-// Renew gives an active lease another end.
+// Renew sets the deadline of an active lease.
 func (b *Table) Renew(l *Lease, now, expires token.Instant) *Lease {
 	after := *l
 	after.Renewed, after.Expires = now, expires
 	return b.replace(l, after)
 }
 
-// OwnerRemoved says that a token is removed: what it had is nobody's from now on.
+// OwnerRemoved records the removal of a token. Its leases are dead, and Reclaim revokes them.
 func (b *Table) OwnerRemoved(h token.Hash) {
 	n, ok := b.owners.get(string(h[:]))
 	if !ok {
@@ -242,9 +242,9 @@ func (b *Table) OwnerRemoved(h token.Hash) {
 	b.removedOwners.put(uintKey(b.next.Place), n)
 }
 
-// PrefixRevocation kills all rows up to a sequence number whose ID starts with a prefix. It holds
-// from the moment at which it is there; Reclaim turns the rows into revocations and goes on behind
-// After. The CBOR keys are on disk: never reuse one.
+// PrefixRevocation revokes all rows up to Seq whose ID starts with Prefix. It takes effect
+// immediately. Reclaim turns the rows into revocations; After is its cursor. The CBOR keys are on
+// disk: never reuse one.
 type PrefixRevocation struct {
 	Prefix string `cbor:"1,keyasint"`
 	Seq    uint64 `cbor:"2,keyasint"`
@@ -256,18 +256,18 @@ func (c *PrefixRevocation) covers(l *Lease) bool {
 	return l.Seq <= c.Seq && strings.HasPrefix(l.ID, c.Prefix)
 }
 
-// RevokePrefix kills all rows whose ID starts with prefix. Forced ones are tried once more and then
-// given up, those that are in the queue already among them.
+// RevokePrefix revokes all rows whose ID starts with prefix. If forced, each row, including those
+// in the queue, gets one more attempt and is then deleted.
 func (b *Table) RevokePrefix(prefix string, forced bool) {
 	if b.rows.has(prefix) {
 		b.prefixRevocations = append(b.prefixRevocations[:len(b.prefixRevocations):len(b.prefixRevocations)], PrefixRevocation{Prefix: prefix, Seq: b.next.Seq, Forced: forced})
 	}
 }
 
-// RevokePrefixOnce is Cut, but for what waits already: a cut of the same rows is not made twice,
-// and one that the new cut covers goes. Otherwise a client that repeats a revocation until its
-// leases are gone adds work faster than it is done. The cut that is being worked on stays, so that
-// it comes to its end.
+// RevokePrefixOnce is RevokePrefix without redundant work. It does nothing if a pending revocation
+// covers the new one, and drops pending ones that the new one covers. Otherwise a client that
+// repeats its request would add work faster than Reclaim completes it. A revocation in progress
+// always stays, so that it finishes.
 func (b *Table) RevokePrefixOnce(prefix string, forced bool) {
 	covers := func(wide, narrow *PrefixRevocation) bool {
 		return strings.HasPrefix(narrow.Prefix, wide.Prefix) && wide.Seq >= narrow.Seq && (wide.Forced || !narrow.Forced)

@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// tree is an ordered map whose copies are images of it: a write leaves them as they are.
+// tree is a persistent ordered map: a write does not affect earlier copies.
 type tree[T any] struct{ t *iradix.Tree[T] }
 
 func (t *tree[T]) len() int {
@@ -38,7 +38,7 @@ func (t *tree[T]) remove(key string) {
 	}
 }
 
-// first returns the least entry.
+// first returns the entry with the smallest key.
 func (t *tree[T]) first() (key string, v T, ok bool) {
 	if t.t == nil {
 		return "", v, false
@@ -47,7 +47,7 @@ func (t *tree[T]) first() (key string, v T, ok bool) {
 	return string(k), v, ok
 }
 
-// walk yields the entries whose keys start with prefix and come after one, in order.
+// walk yields the entries whose keys start with prefix and are greater than after, in order.
 func (t *tree[T]) walk(prefix, after string, yield func(key string, v T) bool) {
 	if t.t == nil {
 		return
@@ -74,8 +74,8 @@ func (t *tree[T]) has(prefix string) (found bool) {
 	return found
 }
 
-// uintKey is n as a key that sorts as n does.
+// uintKey encodes n as a key that sorts numerically.
 func uintKey(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
 
-// timeKey is a key that sorts by time, and at one time by n.
+// timeKey returns a key that sorts by time, then by n.
 func timeKey(at token.Instant, n uint64) string { return uintKey(uint64(at)) + uintKey(n) }

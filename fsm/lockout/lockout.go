@@ -1,8 +1,7 @@
-// Package lockout counts failed logins, so that guessing a password is refused on every node.
+// Package lockout counts failed logins, so that every node refuses password guessing.
 //
-// Contract: a Table holds a bounded number of users, the one who failed last at its end; when it is
-// full, who has not failed for the longest time makes room, unless MakeRoom was called before.
-// Equal calls give equal tables.
+// Contract: a Table holds at most MaxUsers users. When it is full, Fail evicts the user with the
+// oldest last failure, unless MakeRoom was called before. Equal calls give equal tables.
 package lockout
 
 import (
@@ -12,37 +11,37 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// MaxUsers bounds the users of a Table: names that do not exist are counted, too.
+// MaxUsers bounds the users of a Table, which also counts failures of names that do not exist.
 const MaxUsers = 1 << 16
 
 // MaxAlias bounds the bytes of a user's name.
 const MaxAlias = 512
 
-// User is whom a failed login named: an alias at a mount, by its UUID.
+// User identifies the user of a failed login by the UUID of the mount and the alias.
 type User struct {
 	Mount string `cbor:"1,keyasint"`
 	Alias string `cbor:"2,keyasint"`
 }
 
-// Failures are the failed logins of one user in a row.
+// Failures are the consecutive failed logins of one user.
 type Failures struct {
 	User  User          `cbor:"1,keyasint"`
 	Count uint32        `cbor:"2,keyasint"`
 	Last  token.Instant `cbor:"3,keyasint"`
 }
 
-// Rule says when failures lock.
+// Rule holds the lockout settings; see mount.Lockout.
 type Rule struct {
 	Threshold       uint32
 	Duration, Reset time.Duration
 }
 
-// Table is the failures of all users.
+// Table holds the failed logins of all users.
 type Table struct {
 	users map[User]*list.Element
 	order list.List // of *entry; the last failure is at the end
-	// ranks has the same entries by their numbers of failures, each list in the same order. The
-	// last rank is for all higher numbers.
+	// ranks groups the same entries by failure count, each list in the same order. The last rank
+	// includes all higher counts.
 	ranks [8]list.List
 }
 
@@ -56,9 +55,8 @@ func (t *Table) rank(e *entry) *list.List {
 	return &t.ranks[min(int(e.Count), len(t.ranks))-1]
 }
 
-// MakeRoom forgets one user if the table is full: of those with the fewest failures the one who has
-// not failed for the longest time. So a user who is locked out stays so, however many names fail
-// once.
+// MakeRoom evicts one user if the table is full: the oldest of those with the fewest failures. A
+// flood of names that fail once therefore cannot unlock a locked-out user.
 func (t *Table) MakeRoom() {
 	if len(t.users) < MaxUsers {
 		return
@@ -77,7 +75,7 @@ func New() *Table { return &Table{users: map[User]*list.Element{}} }
 // Len returns how many users have failures.
 func (t *Table) Len() int { return len(t.users) }
 
-// Locked reports whether u may not log in at time at.
+// Locked reports whether u is locked out at the given time.
 func (t *Table) Locked(u User, r Rule, at token.Instant) bool {
 	f, ok := t.find(u)
 	return ok && f.locks(r, at)
@@ -95,8 +93,8 @@ func (t *Table) find(u User) (*Failures, bool) {
 	return &e.Value.(*entry).Failures, true
 }
 
-// Fail counts a failed login, and reports whether it did. One of a user who is locked does not
-// count: it tells the guesser nothing, and must not keep the user out for longer.
+// Fail counts a failed login and reports whether it did. Failures of a locked-out user do not
+// count: they reveal nothing to an attacker and must not extend the lockout.
 func (t *Table) Fail(u User, r Rule, at token.Instant) bool {
 	e, ok := t.users[u]
 	if !ok {
@@ -168,7 +166,7 @@ func (t *Table) All() []Failures {
 	return all
 }
 
-// LockedAt returns those at a mount who may not log in, in the order of their last failures.
+// LockedAt returns the locked-out aliases of a mount, in the order of their last failures.
 func (t *Table) LockedAt(uuid string, r Rule, at token.Instant) []string {
 	var names []string
 	for e := t.order.Front(); e != nil; e = e.Next() {
@@ -179,7 +177,7 @@ func (t *Table) LockedAt(uuid string, r Rule, at token.Instant) []string {
 	return names
 }
 
-// Restore takes the next of what All gave, and reports whether it may stand there.
+// Restore adds the next element of All. It returns false if f is invalid or out of order.
 func (t *Table) Restore(f Failures) bool {
 	if _, ok := t.users[f.User]; ok || f.Count == 0 || len(t.users) >= MaxUsers {
 		return false

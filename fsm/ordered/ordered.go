@@ -1,11 +1,11 @@
-// Package ordered is a sorted map whose copies are images of it.
+// Package ordered implements a persistent sorted map.
 //
-// Contract: a Map is a value that never changes. Writing makes a new one, which shares with the old
-// one all that is equal. Every entry has a weight, and a Map knows the sum of them, so that all
-// keys with a prefix leave in O(log n), however many there are.
+// Contract: a Map is immutable. A write returns a new Map that shares all unchanged nodes with the
+// old one. Every entry has a weight, and every subtree stores its total, so removing all keys with
+// a prefix takes O(log n), including the accounting.
 //
-// It is a weight-balanced tree (Adams 1992, with the parameters of Haskell's Data.Map). Radix
-// trees, as in the lease book, have no sums: to cut a prefix off they visit everything below it.
+// The map is a weight-balanced tree (Adams 1992, with the parameters of Haskell's Data.Map). The
+// radix trees of package lease store no totals, and would visit every removed key.
 package ordered
 
 import "strings"
@@ -27,7 +27,7 @@ func (m Map[V]) Len() int { return m.root.size() }
 // Weight returns the sum of all weights.
 func (m Map[V]) Weight() int { return m.root.total() }
 
-// Same reports whether both are the same Map, and not only equal.
+// Same reports whether both maps share their root, which is stronger than equal contents.
 func (m Map[V]) Same(other Map[V]) bool { return m.root == other.root }
 
 // Get returns the value at key.
@@ -60,7 +60,7 @@ func (m Map[V]) Delete(key string) Map[V] {
 	return Map[V]{merge(before, after)}
 }
 
-// Cut returns a Map without the keys that start with prefix, and one of them.
+// Cut splits the map: cut has the keys that start with prefix, rest has all others.
 func (m Map[V]) Cut(prefix string) (rest, cut Map[V]) {
 	before, from := m.root.split(prefix)
 	end, bounded := successor(prefix)
@@ -74,7 +74,8 @@ func (m Map[V]) Cut(prefix string) (rest, cut Map[V]) {
 	return Map[V]{merge(before, after)}, Map[V]{inside}
 }
 
-// successor returns the least string after all that start with prefix; false if there is none.
+// successor returns the smallest string greater than all strings with the prefix, false if there is
+// none.
 func successor(prefix string) (string, bool) {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {
@@ -84,7 +85,7 @@ func successor(prefix string) (string, bool) {
 	return "", false
 }
 
-// From yields the entries from the first key that is not before key on, in order.
+// From yields the entries whose keys are ≥ key, in order.
 func (m Map[V]) From(key string, yield func(key string, v V) bool) { m.root.from(key, yield) }
 
 func (n *node[V]) from(key string, yield func(string, V) bool) bool {
@@ -111,7 +112,7 @@ func (n *node[V]) total() int {
 	return n.sum
 }
 
-// between returns the entry of n with other trees below it.
+// between returns a copy of n with the given subtrees.
 func (n *node[V]) between(left, right *node[V]) *node[V] {
 	return &node[V]{
 		key: n.key, value: n.value, weight: n.weight, left: left, right: right,
@@ -119,11 +120,11 @@ func (n *node[V]) between(left, right *node[V]) *node[V] {
 	}
 }
 
-// Neighbouring trees differ in size by a factor of delta at most. A rotation is a double one when
-// the inner tree is ratio times as large as the outer one.
+// The sizes of sibling trees differ by a factor of at most delta. A double rotation is needed if
+// the inner tree is at least ratio times as large as the outer one.
 const delta, ratio = 3, 2
 
-// balanced is between for trees of which one has gained or lost a little.
+// balanced is like between, and corrects a small imbalance with one rotation.
 func (n *node[V]) balanced(left, right *node[V]) *node[V] {
 	switch l, r := left.size(), right.size(); {
 	case l+r <= 1:
@@ -155,7 +156,7 @@ func (n *node[V]) put(e *node[V]) *node[V] {
 	return n.balanced(n.left, n.right.put(e))
 }
 
-// split returns what is before key, and the rest.
+// split returns the entries before key, and the rest.
 func (n *node[V]) split(key string) (before, rest *node[V]) {
 	if n == nil {
 		return nil, nil
@@ -168,7 +169,7 @@ func (n *node[V]) split(key string) (before, rest *node[V]) {
 	return before, n.join(rest, n.right)
 }
 
-// join is between for trees of any sizes.
+// join is like between, and balances subtrees of any sizes.
 func (n *node[V]) join(left, right *node[V]) *node[V] {
 	switch l, r := left.size(), right.size(); {
 	case delta*l < r:
@@ -179,7 +180,7 @@ func (n *node[V]) join(left, right *node[V]) *node[V] {
 	return n.between(left, right)
 }
 
-// merge returns all of both trees; left is before right.
+// merge concatenates two trees. All keys of left must be smaller than those of right.
 func merge[V any](left, right *node[V]) *node[V] {
 	if left == nil {
 		return right

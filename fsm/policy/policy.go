@@ -1,18 +1,17 @@
-// Package policy holds named ACL policies as the machine stores them: the text
-// that an operator wrote and the rules that the edge parsed out of it.
+// Package policy defines ACL policies as the machine stores them: the operator's text and the
+// parsed rules.
 //
-// Contract: the machine never parses text. Whoever proposes a policy has parsed
-// it, and the rules travel with the text, so that every replica holds equal bytes.
+// Contract: the machine never parses text. The proposing node parses it and sends the rules along,
+// so that every replica holds equal bytes.
 package policy
 
 import "time"
 
-// Names that are built in.
+// The names of the built-in policies.
 const (
 	Root    = "root"    // allows everything; has no text; cannot be changed
-	Default = "default" // given to tokens unless they ask not to; can be edited, not deleted
-	// Wrapping is that of tokens which stand for a wrapped answer. Nothing else can have it, and it
-	// cannot be changed.
+	Default = "default" // attached unless a request opts out; can be edited, not deleted
+	// Wrapping is reserved for response-wrapping tokens and cannot be changed.
 	Wrapping = "response-wrapping"
 )
 
@@ -20,7 +19,7 @@ const (
 // The numbers are on disk: never renumber or reuse one.
 type Capability uint32
 
-// The capabilities of the reference API.
+// The capabilities of Vault's ACLs.
 const (
 	Deny      Capability = 1
 	Create    Capability = 2
@@ -36,17 +35,18 @@ const (
 
 // Rule is one path stanza of a policy.
 type Rule struct {
-	// Path is the pattern without a leading slash and, for globs, without the trailing "*".
-	// One with "{{" is a template, and matches nothing while nobody has an identity.
+	// Path is the pattern without a leading slash and, for globs, without the trailing "*". A
+	// pattern with "{{" is an identity template, and matches nothing without an identity.
 	Path string `cbor:"1,keyasint"`
 	// Glob says that Path is a prefix.
 	Glob bool `cbor:"2,keyasint,omitempty"`
 	// Segments says that Path has "+" segments.
-	Segments           bool                `cbor:"3,keyasint,omitempty"`
-	Capabilities       Capability          `cbor:"4,keyasint"`
-	MinWrappingTTL     time.Duration       `cbor:"5,keyasint,omitempty"`
-	MaxWrappingTTL     time.Duration       `cbor:"6,keyasint,omitempty"`
-	AllowedParameters  map[string][]string `cbor:"7,keyasint,omitempty"` // values as canonical JSON; empty list: any value
+	Segments       bool          `cbor:"3,keyasint,omitempty"`
+	Capabilities   Capability    `cbor:"4,keyasint"`
+	MinWrappingTTL time.Duration `cbor:"5,keyasint,omitempty"`
+	MaxWrappingTTL time.Duration `cbor:"6,keyasint,omitempty"`
+	// AllowedParameters holds values as canonical JSON. An empty list allows any value.
+	AllowedParameters  map[string][]string `cbor:"7,keyasint,omitempty"`
 	DeniedParameters   map[string][]string `cbor:"8,keyasint,omitempty"`
 	RequiredParameters []string            `cbor:"9,keyasint,omitempty"`
 }

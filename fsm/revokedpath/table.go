@@ -1,11 +1,10 @@
-// Package revokedpath remembers below which source paths everything was revoked, and when: what is
-// stored nowhere, such as a batch token, can only be killed by what it says of itself.
+// Package revokedpath records which source paths were revoked, and when. Batch tokens are not
+// stored, so their revocation is decided from the path and version that they contain.
 //
-// Contract: a token that was issued at a path, on a state before the ban of that path or of one
-// above it, is dead. So is one that was issued in a part of the history that a restore has given up
-// (Gap). A Book is bounded: when there are too many bans, the oldest becomes one of every path, so
-// that nothing that was revoked ever comes back; only what is older than all that are remembered is
-// killed besides.
+// Contract: a token is dead if its path, or a path above it, was revoked after the token was
+// issued. It is also dead if a restore has discarded the state that issued it (LostRange). A Table
+// is bounded: when it overflows, the oldest entry is widened to all paths. That never revives a
+// token, and additionally revokes only tokens that are older than all entries.
 package revokedpath
 
 import (
@@ -20,17 +19,17 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Bounds of a Book. A longer prefix has nothing to ban, because no banned token's path is longer.
+// Bounds of a Table. Longer prefixes are ignored, because no batch token has a longer path.
 const (
 	MaxEntries = 16_384
 	MaxPath    = 1024 // bytes
 )
 
-// Retention is how long a ban is remembered: no token that can be banned lives longer.
+// Retention is the time for which an entry is kept. No batch token lives longer.
 const Retention = 366 * 24 * time.Hour
 
-// Version is a place in the history of a state: the index of an entry, after a number of restores.
-// It only ever grows.
+// Version is a position in the history of the state: the number of restores and a log index. It
+// never decreases.
 type Version struct {
 	Restores uint64 `cbor:"1,keyasint,omitempty"`
 	Index    uint64 `cbor:"2,keyasint"`
@@ -41,33 +40,33 @@ func (p Version) Before(q Version) bool {
 	return p.Restores < q.Restores || (p.Restores == q.Restores && p.Index < q.Index)
 }
 
-// Compare orders points.
+// Compare orders versions.
 func (p Version) Compare(q Version) int {
 	return cmp.Or(cmp.Compare(p.Restores, q.Restores), cmp.Compare(p.Index, q.Index))
 }
 
-// Entry kills what was issued at Prefix or below it before Point; the empty prefix is every path.
-// The CBOR keys are on disk: never reuse one.
+// Entry revokes the tokens that were issued at Prefix or below it before Version. The empty prefix
+// covers all paths. The CBOR keys are on disk: never reuse one.
 type Entry struct {
 	Prefix  string        `cbor:"1,keyasint,omitempty"`
 	Version Version       `cbor:"2,keyasint"`
 	At      token.Instant `cbor:"3,keyasint"`
 }
 
-// Table is the bans of a state. The zero Book has none. A copy of a Book stays what it is when the
-// other is added to.
+// Table holds the revoked paths and lost ranges. The zero Table is empty. Changing a Table does not
+// affect its copies.
 type Table struct {
-	entries    ordered.Map[Entry]  // by number, which is in the order of their points
+	entries    ordered.Map[Entry]  // by number, which follows the order of versions
 	byPrefix   ordered.Map[string] // number by prefix
-	number     uint64              // of the last one
-	last       Version             // of the last one
-	lostRanges []LostRange         // in their order, none touches another
+	number     uint64              // of the newest entry
+	last       Version             // of the newest entry
+	lostRanges []LostRange         // sorted and disjoint
 }
 
-// Len returns the number of bans.
+// Len returns the number of entries.
 func (b *Table) Len() int { return b.entries.Len() }
 
-// All returns the bans, the oldest first.
+// All returns the entries, oldest first.
 func (b *Table) All() []Entry {
 	all := make([]Entry, 0, b.entries.Len())
 	b.entries.From("", func(_ string, x Entry) bool {
@@ -77,8 +76,8 @@ func (b *Table) All() []Entry {
 	return all
 }
 
-// Add bans a prefix, which has no slash at its end. Bans that it covers, and those that are over at
-// the time of this one, are forgotten.
+// Add records the revocation of a prefix without a trailing slash. It drops the entries that n
+// covers, and those older than Retention.
 func (b *Table) Add(n Entry) {
 	if len(n.Prefix) > MaxPath {
 		return
@@ -93,7 +92,7 @@ func (b *Table) Add(n Entry) {
 	}
 }
 
-// put adds a ban behind all others.
+// put appends an entry.
 func (b *Table) put(n Entry) {
 	b.number++
 	b.set(string(binary.BigEndian.AppendUint64(nil, b.number)), n)
@@ -108,7 +107,7 @@ func (b *Table) remove(number, prefix string) {
 	b.entries, b.byPrefix = b.entries.Delete(number), b.byPrefix.Delete(prefix)
 }
 
-// oldest returns the first ban and its number; false if there is none.
+// oldest returns the first entry and its number, false if there is none.
 func (b *Table) oldest() (number string, first Entry, ok bool) {
 	b.entries.From("", func(n string, x Entry) bool {
 		number, first, ok = n, x, true
@@ -117,7 +116,7 @@ func (b *Table) oldest() (number string, first Entry, ok bool) {
 	return number, first, ok
 }
 
-// removeBelow takes out the bans of a path and of all below it, and returns the newest of them.
+// removeBelow deletes the entries at path and below it, and returns the newest of them.
 func (b *Table) removeBelow(path string) (number string, newest Entry) {
 	below := path + "/"
 	if path == "" {
@@ -139,8 +138,7 @@ func (b *Table) removeBelow(path string) (number string, newest Entry) {
 	return number, newest
 }
 
-// mergeOldest makes room for one: the second oldest ban becomes one of every path, and so covers
-// the oldest.
+// mergeOldest drops the oldest entry and widens the next one to all paths, which covers it.
 func (b *Table) mergeOldest() {
 	number, first, _ := b.oldest()
 	b.remove(number, first.Prefix)
@@ -150,9 +148,8 @@ func (b *Table) mergeOldest() {
 	b.set(number, first)
 }
 
-// MergeLargestMount merges bans before another is added to a full Book: those below the mount that
-// has most become one of the mount, so that many revocations below one mount kill nothing at
-// others.
+// MergeLargestMount makes room in a full table. It merges the entries of the mount with the most
+// entries into one, so that many revocations at one mount do not affect other mounts.
 func (b *Table) MergeLargestMount() {
 	if b.entries.Len() < MaxEntries {
 		return
@@ -182,7 +179,7 @@ func mountOf(path string) string {
 	return first + "/" + second
 }
 
-// Revokes reports whether something that was issued at path, on the state at p, is banned.
+// Revokes reports whether a token that was issued at path and version p is revoked.
 func (b *Table) Revokes(path string, p Version) bool {
 	for _, g := range b.lostRanges {
 		if g.contains(p) {
@@ -190,7 +187,7 @@ func (b *Table) Revokes(path string, p Version) bool {
 		}
 	}
 	if b.entries.Len() == 0 || !p.Before(b.last) {
-		return false // it is younger than all
+		return false // issued after all revocations
 	}
 	if b.revokesPrefix("", p) || b.revokesPrefix(path, p) {
 		return true
@@ -212,26 +209,26 @@ func (b *Table) revokesPrefix(prefix string, p Version) bool {
 	return p.Before(x.Version)
 }
 
-// LostRange is a part of the history that is none any more: a snapshot of From was made the state,
-// and went on at To. What was issued in between is dead, on every path. The CBOR keys are on disk:
-// never reuse one.
+// LostRange is a part of the history that a restore has discarded: the snapshot was taken at From
+// and restored at To. All tokens issued in between are dead. The CBOR keys are on disk: never reuse
+// one.
 type LostRange struct {
 	From Version       `cbor:"1,keyasint"`
 	To   Version       `cbor:"2,keyasint"`
 	At   token.Instant `cbor:"3,keyasint"`
 }
 
-// MaxLostRanges bounds the gaps of a Book: each is looked at for every batch token.
+// MaxLostRanges is small because each check of a batch token inspects all ranges.
 const MaxLostRanges = 64
 
 func (g LostRange) contains(p Version) bool { return g.From.Before(p) && p.Before(g.To) }
 
-// LostRanges returns them, the oldest first. They must not be changed.
+// LostRanges returns the ranges, oldest first. The caller must not modify them.
 func (b *Table) LostRanges() []LostRange { return b.lostRanges }
 
-// AddLostRange adds a gap, which ends after all others. Those that it covers, and those that are
-// over, are forgotten; when there are too many, the two oldest become one, with what lies between
-// them: it kills more, never less.
+// AddLostRange adds a range that ends after all others. It drops the ranges that n covers, and
+// those older than Retention. On overflow it merges the two oldest, which may revoke more tokens
+// but never fewer.
 func (b *Table) AddLostRange(n LostRange) {
 	gaps := slices.DeleteFunc(slices.Clone(b.lostRanges), func(g LostRange) bool { return g.At.Add(Retention) <= n.At || !g.From.Before(n.From) })
 	gaps = append(gaps, n)
@@ -242,7 +239,7 @@ func (b *Table) AddLostRange(n LostRange) {
 	b.lostRanges = gaps
 }
 
-// Restore takes the next ban.
+// Restore adds the next entry of a snapshot.
 func (b *Table) Restore(n Entry) error {
 	if n.Version.Compare(b.last) < 0 {
 		return fmt.Errorf("ban of %q out of order", n.Prefix)
@@ -254,14 +251,13 @@ func (b *Table) Restore(n Entry) error {
 	return nil
 }
 
-// RestoreLostRange takes the next gap.
+// RestoreLostRange adds the next range of a snapshot.
 func (b *Table) RestoreLostRange(n LostRange) error {
 	b.lostRanges = append(b.lostRanges, n)
-	return nil // Check finds what is out of order
+	return nil // Check verifies the order
 }
 
-// Check verifies that bans and gaps are in order, within bounds, not covered by one that came
-// later, and not after last.
+// Check verifies that entries and ranges are sorted, within their bounds, and not later than last.
 func (b *Table) Check(last Version) error {
 	if err := b.checkLostRanges(last); err != nil {
 		return err

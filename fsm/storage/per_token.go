@@ -6,8 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// PerToken is a Store for each of many tokens. Like a Store it is a value that never changes; the
-// zero Owned is empty. No Store in it is.
+// PerToken maps tokens to non-empty Stores. Like a Store, it is immutable. The zero value is empty.
 type PerToken struct {
 	tree    *iradix.Tree[Store]
 	entries int
@@ -25,10 +24,10 @@ func (o PerToken) Len() int {
 // Entries returns the number of entries of all owners.
 func (o PerToken) Entries() int { return o.entries }
 
-// Bytes returns how much the keys and values of all owners take.
+// Bytes returns the size of the keys and values of all owners.
 func (o PerToken) Bytes() int { return o.bytes }
 
-// Of returns what one token has.
+// Of returns the Store of one token.
 func (o PerToken) Of(owner token.Hash) Store {
 	if o.tree == nil {
 		return Store{}
@@ -37,7 +36,7 @@ func (o PerToken) Of(owner token.Hash) Store {
 	return s
 }
 
-// With returns an Owned in which owner has s.
+// With returns a copy in which owner has the Store s.
 func (o PerToken) With(owner token.Hash, s Store) PerToken {
 	old := o.Of(owner)
 	if old.Len() == 0 && s.Len() == 0 {
@@ -55,7 +54,7 @@ func (o PerToken) With(owner token.Hash, s Store) PerToken {
 	return PerToken{tree: tree, entries: o.entries + s.Len() - old.Len(), bytes: o.bytes + s.Bytes() - old.Bytes()}
 }
 
-// CapVersions returns an Owned in which no version is above the given one.
+// CapVersions returns a copy in which no version is above the given one.
 func (o PerToken) CapVersions(version uint64) PerToken {
 	after := o
 	o.Walk(func(owner token.Hash, s Store) bool {
@@ -67,7 +66,7 @@ func (o PerToken) CapVersions(version uint64) PerToken {
 	return after
 }
 
-// Walk yields what every owner has, in the order of their hashes.
+// Walk yields the Store of each owner, sorted by hash.
 func (o PerToken) Walk(yield func(owner token.Hash, s Store) bool) {
 	if o.tree == nil {
 		return

@@ -1,8 +1,8 @@
-// Package storage holds what engines keep: for each mount an ordered map of paths to bytes.
+// Package storage holds the data of engines: for each mount, an ordered map from paths to bytes.
 //
-// Contract: a Store is a value that never changes. Writing makes a new one, which shares with the
-// old one all that is equal, so that a snapshot, or a reader who goes on without the machine's
-// lock, keeps what it has seen for the price of a pointer.
+// Contract: a Store is immutable. A write returns a new Store that shares all unchanged entries
+// with the old one. A snapshot, or a reader without the machine's lock, therefore gets a consistent
+// view by copying one pointer.
 package storage
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
-// Bounds of what an engine can keep.
+// Bounds of the storage of a mount.
 const (
 	MaxKey   = 1024      // bytes of a key
 	MaxValue = 1 << 20   // bytes of a value
@@ -22,14 +22,14 @@ const (
 	MaxListed = 1 << 16
 )
 
-// Entry is one value. Version is the log index at which it was written, or came with a snapshot of
-// a longer log; 0 stands for no entry.
+// Entry is one value. Version is the log index at which it was written, or restored from a snapshot
+// of a longer log. Version 0 means that the entry does not exist.
 type Entry struct {
 	Value   []byte
 	Version uint64
 }
 
-// Store is what one mount keeps. The zero Store is empty.
+// Store is the storage of one mount. The zero Store is empty.
 type Store struct{ entries ordered.Map[Entry] }
 
 // Sum is a digest of the names of a listing.
@@ -38,11 +38,10 @@ type Sum [sha256.Size]byte
 // Len returns the number of entries.
 func (s Store) Len() int { return s.entries.Len() }
 
-// Bytes returns how much keys and values take.
+// Bytes returns the size of all keys and values.
 func (s Store) Bytes() int { return s.entries.Weight() }
 
-// Find returns the entry at key, and one of version 0 when there is none. Its bytes belong to
-// the Store.
+// Find returns the entry at key, or the zero Entry. The caller must not modify the value.
 func (s Store) Find(key string) Entry {
 	e, _ := s.entries.Get(key)
 	return e
@@ -56,7 +55,7 @@ func (s Store) Put(key string, e Entry) Store {
 // Delete returns a Store without key.
 func (s Store) Delete(key string) Store { return Store{s.entries.Delete(key)} }
 
-// DeletePrefix returns a Store without the keys that start with prefix, however many there are.
+// DeletePrefix returns a Store without the keys that start with prefix, in O(log n).
 func (s Store) DeletePrefix(prefix string) Store {
 	rest, _ := s.entries.Cut(prefix)
 	return Store{rest}
@@ -74,13 +73,13 @@ func (s Store) CapVersions(version uint64) Store {
 	return after
 }
 
-// Walk yields the entries whose keys start with prefix, in the order of their bytes.
+// Walk yields the entries whose keys start with prefix, sorted by key.
 func (s Store) Walk(prefix string, yield func(key string, e Entry) bool) {
 	s.entries.From(prefix, func(key string, e Entry) bool { return strings.HasPrefix(key, prefix) && yield(key, e) })
 }
 
-// List returns at most limit names directly below prefix that come after the name after: of keys,
-// and, with a slash at their end, of the next segments that have keys below. Sorted.
+// List returns at most limit sorted names directly below prefix that are greater than after: keys,
+// and, with a trailing slash, path segments with keys below them.
 func (s Store) List(prefix, after string, limit int) []string {
 	var names []string
 	for from, more := prefix+after, true; more && len(names) < limit; {
@@ -97,7 +96,7 @@ func (s Store) List(prefix, after string, limit int) []string {
 			if name > after && name != "" {
 				names = append(names, name)
 			}
-			if deeper { // the next name is after all that is below this one
+			if deeper { // skip the other keys below this segment
 				from, more = prefix+strings.TrimSuffix(name, "/")+"0", true // '0' follows '/'
 			}
 			return !deeper && len(names) < limit
@@ -106,10 +105,10 @@ func (s Store) List(prefix, after string, limit int) []string {
 	return names
 }
 
-// SumOf is the digest of what List gives without bounds but MaxListed.
+// SumOf returns the digest of the first MaxListed names that List returns for prefix.
 func (s Store) SumOf(prefix string) Sum { return SumNames(s.List(prefix, "", MaxListed)) }
 
-// SumNames is the digest of some names.
+// SumNames returns the digest of a list of names.
 func SumNames(names []string) Sum {
 	h := sha256.New()
 	for _, n := range names {
@@ -120,8 +119,8 @@ func SumNames(names []string) Sum {
 	return sum
 }
 
-// CheckKey refuses what is no key: a path of segments that are not empty, without a slash at
-// either end.
+// CheckKey validates a key: a path of non-empty segments without a slash at either end. Its error
+// texts reach replicated results and must not change.
 func CheckKey(key string) error {
 	switch {
 	case key == "" || len(key) > MaxKey:

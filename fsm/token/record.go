@@ -2,11 +2,11 @@ package token
 
 import "time"
 
-// Record is one token in full. All fields but UsesLeft, Deadline, Renewed,
-// LeaseTTL and (through revoke-orphan only) Parent are fixed at creation.
+// Record holds all fields of a token. Only UsesLeft, Deadline, Renewed, LeaseTTL and, through
+// revoke-orphan, Parent change after the creation.
 //
-// A Record is a value: what a reader gets shares no memory with the state.
-// The CBOR keys are on disk and on the wire: never renumber or reuse one.
+// A Record is a value: a reader's copy shares no mutable memory with the state. The CBOR keys are
+// on disk and on the wire: never renumber or reuse one.
 type Record struct {
 	Hash        Hash              `cbor:"1,keyasint"`
 	Accessor    Accessor          `cbor:"2,keyasint"`
@@ -15,11 +15,11 @@ type Record struct {
 	DisplayName string            `cbor:"5,keyasint,omitempty"`
 	Meta        map[string]string `cbor:"6,keyasint,omitempty"`
 	Policies    []string          `cbor:"7,keyasint,omitempty"` // sorted, no duplicates
-	Path        string            `cbor:"8,keyasint,omitempty"` // where it was issued: auth/token/create
+	Path        string            `cbor:"8,keyasint,omitempty"` // source, e.g. auth/token/create
 	Role        string            `cbor:"9,keyasint,omitempty"` // token role, "" if none
 	BoundCIDRs  []string          `cbor:"10,keyasint,omitempty"`
 	Created     Instant           `cbor:"11,keyasint"`
-	TTL         time.Duration     `cbor:"12,keyasint,omitempty"` // at creation; 0 only for never-expiring root tokens
+	TTL         time.Duration     `cbor:"12,keyasint,omitempty"` // initial; 0: non-expiring root
 	ExplicitMax time.Duration     `cbor:"13,keyasint,omitempty"`
 	Period      time.Duration     `cbor:"14,keyasint,omitempty"`
 	NumUses     uint32            `cbor:"15,keyasint,omitempty"` // as created; 0: unlimited
@@ -27,17 +27,17 @@ type Record struct {
 	UsesLeft    uint32            `cbor:"17,keyasint,omitempty"`
 	Deadline    Instant           `cbor:"18,keyasint,omitempty"` // 0: never
 	Renewed     Instant           `cbor:"19,keyasint,omitempty"` // last renewal, 0: never
-	LeaseTTL    time.Duration     `cbor:"20,keyasint,omitempty"` // granted last; what a renewal without increment repeats
-	Login       Login             `cbor:"21,keyasint,omitzero"`  // zero unless a login made the token
+	LeaseTTL    time.Duration     `cbor:"20,keyasint,omitempty"` // last granted; default increment
+	Login       Login             `cbor:"21,keyasint,omitzero"`  // zero unless created by a login
 }
 
-// Login is what a token remembers of the login that made it.
+// Login describes the login that created a token.
 type Login struct {
-	// Mount is the UUID of the mount: another one at the same path is another one.
+	// Mount is the UUID of the mount, which distinguishes it from later mounts at the same path.
 	Mount string `cbor:"1,keyasint,omitempty"`
-	// Entity names who logged in: the same alias of the same mount is the same entity.
+	// Entity identifies the user. It is derived from the mount and the alias.
 	Entity string `cbor:"2,keyasint,omitempty"`
-	// Data is what the login method wants to see again when the token is renewed.
+	// Data is passed back to the login method when the token is renewed.
 	Data string `cbor:"3,keyasint,omitempty"`
 }
 
@@ -53,7 +53,7 @@ func (r *Record) Limited() bool { return r.NumUses > 0 }
 // Expired reports whether the token's own deadline has passed at now.
 func (r *Record) Expired(now Instant) bool { return r.Deadline != 0 && r.Deadline <= now }
 
-// Size returns how many bytes the texts of the token have.
+// Size returns the total length of the token's texts.
 func (r *Record) Size() int {
 	n := len(r.Accessor) + len(r.DisplayName) + len(r.Path) + len(r.Role) + len(r.Login.Mount) + len(r.Login.Entity) + len(r.Login.Data)
 	for _, p := range r.Policies {

@@ -1,10 +1,8 @@
-// Package token holds the identity types of a token and its Record, the value
-// that every layer passes around.
+// Package token holds the identity types of a token and its Record, which all layers share.
 //
-// Contract: the secret (ID) exists only at the edge; everything below the HTTP
-// layer knows a token by its Hash. IDs, hashes and accessors are distinct types,
-// so that swapping them does not compile. The package has no state and is safe
-// for concurrent use.
+// Contract: only the HTTP layer sees the secret ID; all lower layers identify a token by its Hash.
+// IDs, hashes and accessors are distinct types, so that swapping them does not compile. The package
+// has no state and is safe for concurrent use.
 package token
 
 import (
@@ -40,8 +38,8 @@ type ID string
 // Accessor names a token without giving the right to use it. It is no secret.
 type Accessor string
 
-// Hash is HMAC-SHA256(cluster salt, ID): the only form in which log, snapshot
-// and memory know a token. The zero Hash means "no token".
+// Hash is HMAC-SHA256(cluster salt, ID). The log, snapshots and the state hold it instead of the
+// ID. The zero Hash means "no token".
 type Hash [32]byte
 
 // Salt is the key of the hash, made once when the cluster is initialized.
@@ -62,13 +60,13 @@ func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
 // Sub returns the time from j to i.
 func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
 
-// Type says how a token is kept. The numbers are on disk: never reuse one.
+// Type is the type of a token. The numbers are on disk: never reuse one.
 type Type uint8
 
 const (
 	// Service tokens are stored, renewable and can have children.
 	Service Type = 1
-	// Batch tokens are stored nowhere: they say themselves what they are.
+	// Batch tokens are not stored: the ID contains their encrypted properties.
 	Batch Type = 2
 )
 
@@ -83,8 +81,8 @@ func (t Type) String() string {
 	return fmt.Sprintf("type-%d", uint8(t))
 }
 
-// Keyed returns a new HMAC-SHA256 under s: the sum over an ID is its Hash. To reset one takes less
-// time than to make one.
+// Keyed returns a new HMAC-SHA256 with the key s, which computes the Hash of an ID. Hot paths reuse
+// it, because a reset is cheaper than a new one.
 func (s Salt) Keyed() hash.Hash { return hmac.New(sha256.New, s[:]) }
 
 // Hash returns the stored form of id under s.
@@ -102,7 +100,7 @@ func (h Hash) IsZero() bool { return h == Hash{} }
 // String returns h in hex.
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
-// ParseHash reads what String wrote.
+// ParseHash is the inverse of Hash.String.
 func ParseHash(s string) (Hash, error) {
 	var h Hash
 	b, err := hex.DecodeString(s)
@@ -134,8 +132,8 @@ func NewAccessor(r io.Reader) (Accessor, error) {
 	return Accessor(s), nil
 }
 
-// randomBase62 returns n uniformly distributed characters: bytes of 248 and more
-// are thrown away, because 248 is the largest multiple of 62 in a byte.
+// randomBase62 returns n uniformly distributed characters. It discards bytes of 248 and more,
+// because 248 is the largest multiple of 62 in a byte.
 func randomBase62(r io.Reader, n int) (string, error) {
 	out := make([]byte, 0, n)
 	buf := make([]byte, n+n/4)
