@@ -179,7 +179,7 @@ func (c *IssueBatch) apply(m *Machine, x *applyContext) Result {
 	switch {
 	case x.caller == 0:
 		return refuse(Invalid, "a batch token has a creator")
-	case m.forest.Limited(x.caller):
+	case m.forest.Token(x.caller).Limited():
 		return refuse(Invalid, "restricted use token cannot generate child tokens")
 	}
 	return Result{}

@@ -385,7 +385,7 @@ func (c *Unwrap) apply(m *Machine, x *applyContext) Result {
 	}
 	m.cubbyholes.removeToken(c.Token) // the dead token itself may stay until its death is audited
 	if ref != x.caller {
-		m.forest.Charge(ref) // recorded as the cause of its death
+		m.forest.Token(ref).Charge() // recorded as the cause of its death
 		m.forest.Revoke(ref)
 	}
 	return Result{Count: 1}

@@ -21,7 +21,7 @@ func (c *IssueLease) caller() Caller            { return c.Step.Caller }
 func (c *IssueLease) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
 
 func (c *IssueLease) apply(m *Machine, x *applyContext) Result {
-	if x.caller != 0 && m.forest.Limited(x.caller) && m.forest.UsesLeft(x.caller) == 0 {
+	if x.caller != 0 && m.forest.Token(x.caller).Limited() && m.forest.Token(x.caller).UsesLeft() == 0 {
 		return refuse(Invalid, lastUse)
 	}
 	return m.addLease(&c.Step, &c.Draft, lease.Active, x)
@@ -40,7 +40,7 @@ func (c *BeginLease) caller() Caller            { return c.Step.Caller }
 func (c *BeginLease) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
 
 func (c *BeginLease) apply(m *Machine, x *applyContext) Result {
-	if x.caller != 0 && m.forest.Limited(x.caller) && m.forest.UsesLeft(x.caller) <= 1 {
+	if x.caller != 0 && m.forest.Token(x.caller).Limited() && m.forest.Token(x.caller).UsesLeft() <= 1 {
 		return refuse(Invalid, lastUse)
 	}
 	return m.addLease(&c.Step, &c.Draft, lease.Intended, x)
@@ -61,7 +61,7 @@ func (c *CommitLease) apply(m *Machine, x *applyContext) Result {
 	if x.caller == 0 {
 		return refuse(Invalid, "a lease is that of a token")
 	}
-	if m.forest.Limited(x.caller) && m.forest.UsesLeft(x.caller) == 0 {
+	if m.forest.Token(x.caller).Limited() && m.forest.Token(x.caller).UsesLeft() == 0 {
 		return c.abort(m, lastUse)
 	}
 	l, err := m.leases.Commit(c.ID, c.Caller.Token)

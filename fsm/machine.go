@@ -261,7 +261,7 @@ func (m *Machine) refund(caller forest.Ref, r *Result) bool {
 	if m.version < 1 || r.Code != Unavailable {
 		return false
 	}
-	m.forest.Refund(caller)
+	m.forest.Token(caller).Refund()
 	return true
 }
 
@@ -290,17 +290,17 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 	if ref == 0 || !m.forest.Alive(ref, m.at) {
 		return nil, &Result{Code: Forbidden, Message: "permission denied"}
 	}
-	if m.decisionStale(c, caller.Epoch, func(changed func(string) bool) bool { return m.forest.AnyPolicy(ref, changed) }) && !ignoresEpoch(c) {
+	if m.decisionStale(c, caller.Epoch, func(changed func(string) bool) bool { return m.forest.Token(ref).AnyPolicy(changed) }) && !ignoresEpoch(c) {
 		return nil, &Result{Stale: true}
 	}
 	if m.readsChanged(c) {
 		return nil, &Result{Stale: true}
 	}
 	x.caller = ref
-	if !m.forest.Limited(ref) || isUncharged(c) {
+	if !m.forest.Token(ref).Limited() || isUncharged(c) {
 		return nil, nil
 	}
-	m.forest.Charge(ref)
+	m.forest.Token(ref).Charge()
 	rec := m.forest.Record(ref)
 	return &rec, nil
 }

@@ -360,7 +360,7 @@ func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
 func (m *Machine) countMissingFrom(other *Machine, at token.Instant) (all, missing uint64) {
 	m.forest.WalkAlive(at, func(ref forest.Ref) bool {
 		all++
-		if there := other.forest.Find(m.forest.Hash(ref)); there == 0 || !other.forest.Alive(there, at) {
+		if there := other.forest.Find(m.forest.Token(ref).Hash()); there == 0 || !other.forest.Alive(there, at) {
 			missing++
 		}
 		return true

@@ -51,7 +51,7 @@ func TestDeathsWait(t *testing.T) {
 	limited := b.token(b.root, func(r *token.Record) { r.NumUses = 3 })       // H
 	b.ok(b.forRequest("r1", &RevokeToken{Caller: b.as(limited), Target: Target{Token: parent}}))
 	b.want(false, parent, child)
-	if n := b.m.forest.UsesLeft(b.m.forest.Find(limited)); n != 2 {
+	if n := b.m.forest.Token(b.m.forest.Find(limited)).UsesLeft(); n != 2 {
 		t.Errorf("%d uses left: a revocation that names its request is not charged", n)
 	}
 	b.ok(&UseToken{Caller: b.as(used)})

@@ -39,7 +39,7 @@ func (m *Machine) Lookup(h token.Hash, now token.Instant) (token.Record, bool) {
 // Limited reports whether the token with hash h was created with a limited number of uses.
 func (m *Machine) Limited(h token.Hash) bool {
 	ref := m.forest.Find(h)
-	return ref != 0 && m.forest.Limited(ref)
+	return ref != 0 && m.forest.Token(ref).Limited()
 }
 
 // LookupAccessor returns the live token with accessor a.

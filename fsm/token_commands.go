@@ -151,9 +151,9 @@ func (m *Machine) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok
 		return r, true
 	case !c.Token.Orphan() && c.Token.Parent != c.Caller.Token:
 		r = refuse(Invalid, "the parent of a token is its creator")
-	case m.forest.Limited(x.caller):
+	case m.forest.Token(x.caller).Limited():
 		r = refuse(Invalid, "restricted use token cannot generate child tokens")
-	case m.forest.HasPolicy(x.caller, policy.Root):
+	case m.forest.Token(x.caller).HasPolicy(policy.Root):
 		if !root || c.Token.TTL > 0 || m.forest.Record(x.caller).TTL == 0 {
 			return r, true
 		}
@@ -164,7 +164,7 @@ func (m *Machine) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok
 		return r, true
 	default:
 		for _, p := range c.Token.Policies {
-			if !m.forest.HasPolicy(x.caller, p) {
+			if !m.forest.Token(x.caller).HasPolicy(p) {
 				return refuse(Invalid, "child policies must be subset of parent"), false
 			}
 		}

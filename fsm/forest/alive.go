@@ -12,11 +12,11 @@ func (f *Forest) Alive(r Ref, now token.Instant) bool {
 	if r == 0 {
 		return false
 	}
-	n := f.node(r)
+	n := f.nodes.get(r)
 	if n.state != Active || n.expired(now) {
 		return false
 	}
-	if f.queue.first == 0 && len(f.prefixRevocations) == 0 && !f.deadlines.anyDue(now) {
+	if f.queue.first == 0 && len(f.paths.revocations) == 0 && !f.deadlines.anyDue(now) {
 		return true
 	}
 	return f.ancestorsAlive(r, now)
@@ -24,14 +24,14 @@ func (f *Forest) Alive(r Ref, now token.Instant) bool {
 
 // ancestorsAlive checks every token from r up to its root. If now is 0, it ignores deadlines.
 func (f *Forest) ancestorsAlive(r Ref, now token.Instant) bool {
-	for n := f.node(r); ; {
-		if n.state != Active || n.expired(now) || f.isDead(n.source.path) {
+	for n := f.nodes.get(r); ; {
+		if n.state != Active || n.expired(now) || f.paths.isDead(n.source.path) {
 			return false
 		}
 		if n.links.parent == 0 {
 			return true
 		}
-		n = f.node(n.links.parent)
+		n = f.nodes.get(n.links.parent)
 		if n.state == Orphaning {
 			return true
 		}
@@ -48,73 +48,48 @@ func (f *Forest) CountAlive(now token.Instant) uint64 {
 // CountAliveWithin is CountAlive with a bounded cost. It returns false as soon as it has found more
 // than most dead tokens.
 func (f *Forest) CountAliveWithin(now token.Instant, most int) (uint64, bool) {
-	_, dead := f.deadAt(now, most)
+	_, dead := deadTokens(f, now, most)
 	return uint64(f.Len() - dead), dead <= most
 }
 
 // WalkAlive is Walk for the tokens that are alive at now. Its cost does not depend on the depth of
 // the trees.
 func (f *Forest) WalkAlive(now token.Instant, yield func(Ref) bool) {
-	dead, n := f.deadAt(now, f.Len())
+	dead, n := deadTokens(f, now, f.Len())
 	f.Walk(func(r Ref) bool { return n > 0 && dead.has(r) || yield(r) })
 }
 
-// deadAt returns the set of dead tokens and its size. It stops when the size exceeds most.
-func (f *Forest) deadAt(now token.Instant, most int) (refSet, int) {
-	if f.queue.first == 0 && len(f.prefixRevocations) == 0 && !f.deadlines.anyDue(now) {
+// deadTokens returns the set of dead tokens and its size. It stops when the size exceeds most.
+func deadTokens(f *Forest, now token.Instant, most int) (refSet, int) {
+	if f.queue.first == 0 && len(f.paths.revocations) == 0 && !f.deadlines.anyDue(now) {
 		return nil, 0
 	}
 	set := make(refSet, f.nodes.size()/64)
 	n := 0
-	for l := f.queue.first; l != 0 && n <= most; l = f.queueLinksOf(l).next {
+	for l := f.queue.first; l != 0 && n <= most; l = f.queue.links(l).next {
 		if !l.isPath() {
-			n += f.addTree(set, l.ref(), most-n)
+			n += set.addTree(&f.nodes, l.ref(), most-n)
 			continue
 		}
-		for r := f.paths.at(l.path()).first; r != 0 && n <= most; r = f.node(r).source.older {
-			n += f.addTree(set, r, most-n)
+		for r := f.paths.at(l.path()).first; r != 0 && n <= most; r = f.nodes.get(r).source.older {
+			n += set.addTree(&f.nodes, r, most-n)
 		}
 	}
-	for i := range f.prefixRevocations {
-		f.paths.order.walkFrom(f.prefixRevocations[i].Prefix, f.prefixRevocations[i].After, func(path uint32) bool {
-			if f.isDead(path) {
-				for r := f.paths.at(path).first; r != 0 && n <= most; r = f.node(r).source.older {
-					n += f.addTree(set, r, most-n)
+	for i := range f.paths.revocations {
+		f.paths.order.walkFrom(f.paths.revocations[i].Prefix, f.paths.revocations[i].After, func(path uint32) bool {
+			if f.paths.isDead(path) {
+				for r := f.paths.at(path).first; r != 0 && n <= most; r = f.nodes.get(r).source.older {
+					n += set.addTree(&f.nodes, r, most-n)
 				}
 			}
 			return n <= most
 		})
 	}
 	f.deadlines.due(now, func(r Ref) bool {
-		n += f.addTree(set, r, most-n)
+		n += set.addTree(&f.nodes, r, most-n)
 		return n <= most
 	})
 	return set, n
-}
-
-// addTree adds the tree of root to set and returns the number of new members. It skips subtrees
-// whose root is in the set, because they are complete. It stops when the number exceeds most.
-func (f *Forest) addTree(set refSet, root Ref, most int) int {
-	added := 0
-	for r := root; ; {
-		if !set.has(r) {
-			set.add(r)
-			if added++; added > most {
-				return added
-			}
-			if n := f.node(r); n.links.child != 0 && n.state != Orphaning {
-				r = n.links.child
-				continue
-			}
-		}
-		for r != root && f.node(r).links.older == 0 {
-			r = f.node(r).links.parent
-		}
-		if r == root {
-			return added
-		}
-		r = f.node(r).links.older
-	}
 }
 
 // refSet is a bitmap over the Refs of a forest.
@@ -123,3 +98,28 @@ type refSet []uint64
 func (s refSet) has(r Ref) bool { return s[r/64]&(1<<(r%64)) != 0 }
 
 func (s refSet) add(r Ref) { s[r/64] |= 1 << (r % 64) }
+
+// addTree adds the tree of root to s and returns the number of new members. It skips subtrees
+// whose root is in the set, because they are complete. It stops when the number exceeds most.
+func (s refSet) addTree(nodes *nodeTable, root Ref, most int) int {
+	added := 0
+	for r := root; ; {
+		if !s.has(r) {
+			s.add(r)
+			if added++; added > most {
+				return added
+			}
+			if n := nodes.get(r); n.links.child != 0 && n.state != Orphaning {
+				r = n.links.child
+				continue
+			}
+		}
+		for r != root && nodes.get(r).links.older == 0 {
+			r = nodes.get(r).links.parent
+		}
+		if r == root {
+			return added
+		}
+		r = nodes.get(r).links.older
+	}
+}

@@ -176,7 +176,7 @@ func BenchmarkAfterFreeze(b *testing.B) {
 	r := Ref(1)
 	f.Freeze()
 	for b.Loop() {
-		f.Charge(r)
+		f.Token(r).Charge()
 		if r += pageSize; r >= benchTokens {
 			r = 1
 			f.Freeze()

@@ -20,24 +20,24 @@ func (f *Forest) Check() error {
 func (f *Forest) Checks() []func() error {
 	var checks []func() error
 	for _, c := range []struct {
-		what string
+		part string
 		run  func() error
 	}{
-		{"hashes", f.checkHashes},
-		{"accessors", f.checkAccessors},
-		{"trees", f.checkTrees},
-		{"paths", f.checkPaths},
-		{"deadlines", f.checkDeadlines},
-		{"creation numbers", f.checkNumbers},
-		{"properties", f.checkProperties},
-		{"order of paths", f.checkOrder},
-		{"reclaim queue", f.checkQueue},
-		{"requests", f.checkRequests},
-		{"memory", f.checkMemory},
+		{"hashes", func() error { return checkHashes(f) }},
+		{"accessors", func() error { return checkAccessors(f) }},
+		{"trees", func() error { return checkTrees(f) }},
+		{"paths", func() error { return f.paths.checkLists(f.nextSeq) }},
+		{"deadlines", func() error { return checkDeadlines(f) }},
+		{"creation numbers", func() error { return checkNumbers(f) }},
+		{"properties", func() error { return checkProperties(f) }},
+		{"order of paths", f.paths.checkOrder},
+		{"reclaim queue", f.queue.check},
+		{"requests", f.queue.checkRequests},
+		{"memory", func() error { return checkMemory(f) }},
 	} {
 		checks = append(checks, func() error {
 			if err := c.run(); err != nil {
-				return fmt.Errorf("%s: %w", c.what, err)
+				return fmt.Errorf("%s: %w", c.part, err)
 			}
 			return nil
 		})
@@ -46,36 +46,36 @@ func (f *Forest) Checks() []func() error {
 }
 
 // checkHashes verifies that the hash index finds exactly the existing tokens.
-func (f *Forest) checkHashes() error {
+func checkHashes(f *Forest) error {
 	for r := range f.Walk {
-		if n := f.node(r); f.Find(n.hash) != r {
+		if n := f.nodes.get(r); f.Find(n.hash) != r {
 			return fmt.Errorf("token %s is not found by its hash", n.hash)
 		}
 	}
-	if f.byHash.count != f.Len() {
-		return fmt.Errorf("%d tokens, %d hashes", f.Len(), f.byHash.count)
+	if f.index.byHash.count != f.Len() {
+		return fmt.Errorf("%d tokens, %d hashes", f.Len(), f.index.byHash.count)
 	}
-	return f.byHash.checkCounts()
+	return f.index.byHash.checkCounts()
 }
 
 // checkAccessors verifies that the accessor index finds exactly the existing tokens.
-func (f *Forest) checkAccessors() error {
+func checkAccessors(f *Forest) error {
 	for r := range f.Walk {
-		if f.byAccessor.find(f.accessorHash(r), func(i uint32) bool { return f.sameAccessor(Ref(i), r) }) != uint32(r) {
-			return fmt.Errorf("token %s is not found by its accessor", f.node(r).hash)
+		if f.index.byAccessor.find(f.index.accessorHash(r), func(i uint32) bool { return f.index.sameAccessor(Ref(i), r) }) != uint32(r) {
+			return fmt.Errorf("token %s is not found by its accessor", f.nodes.get(r).hash)
 		}
 	}
-	if f.byAccessor.count != f.Len() {
-		return fmt.Errorf("%d tokens, %d accessors", f.Len(), f.byAccessor.count)
+	if f.index.byAccessor.count != f.Len() {
+		return fmt.Errorf("%d tokens, %d accessors", f.Len(), f.index.byAccessor.count)
 	}
-	return f.byAccessor.checkCounts()
+	return f.index.byAccessor.checkCounts()
 }
 
 // checkNumbers verifies that creation numbers are unique and below that of the next token.
-func (f *Forest) checkNumbers() error {
+func checkNumbers(f *Forest) error {
 	seqs := make([]uint64, 0, f.Len())
 	for r := range f.Walk {
-		n := f.node(r)
+		n := f.nodes.get(r)
 		if n.seq == 0 || n.seq >= f.nextSeq {
 			return fmt.Errorf("token %s has number %d, the next is %d", n.hash, n.seq, f.nextSeq)
 		}
@@ -93,32 +93,23 @@ func (f *Forest) checkNumbers() error {
 	return nil
 }
 
-// sameAccessor reports whether two tokens have the same accessor.
-func (f *Forest) sameAccessor(a, b Ref) bool {
-	m, n := f.node(a), f.node(b)
-	if m.accessLen == longAccessor && n.accessLen == longAccessor {
-		return f.properties.at(m.properties).longAccessor() == f.properties.at(n.properties).longAccessor()
-	}
-	return m.accessLen == n.accessLen && m.accessor == n.accessor
-}
-
 // checkTrees verifies that each parent lists all its children, newest first, and is older than they
 // are.
-func (f *Forest) checkTrees() error {
+func checkTrees(f *Forest) error {
 	children, listed := 0, 0
 	for r := range f.Walk {
-		n := f.node(r)
+		n := f.nodes.get(r)
 		if n.links.parent != 0 {
 			children++
 		} else if n.links.newer != 0 || n.links.older != 0 {
 			return fmt.Errorf("token %s has siblings and no parent", n.hash)
 		}
 		newer, bound := Ref(0), f.nextSeq
-		for c := n.links.child; c != 0; newer, c = c, f.node(c).links.older {
+		for c := n.links.child; c != 0; newer, c = c, f.nodes.get(c).links.older {
 			if !f.nodes.has(uint32(c)) {
-				return fmt.Errorf("token %s has a child that is not there", n.hash)
+				return fmt.Errorf("token %s has a child that does not exist", n.hash)
 			}
-			k := f.node(c)
+			k := f.nodes.get(c)
 			if k.links.parent != r || k.links.newer != newer || k.seq >= bound || k.seq <= n.seq {
 				return fmt.Errorf("token %s: child %s is out of place", n.hash, k.hash)
 			}
@@ -132,16 +123,16 @@ func (f *Forest) checkTrees() error {
 	return nil
 }
 
-// checkPaths verifies that each path lists all its tokens, newest first.
-func (f *Forest) checkPaths() error {
+// checkLists verifies that each path lists all its tokens, newest first.
+func (t *pathTable) checkLists(nextSeq uint64) error {
 	tokens := 0
-	for i := range f.paths.all {
-		p := f.paths.at(i)
+	for i := range t.all {
+		p := t.at(i)
 		listed, active := 0, 0
-		newer, bound := Ref(0), f.nextSeq
-		for r := p.first; r != 0; newer, r = r, f.node(r).source.older {
-			n := f.node(r)
-			if !f.nodes.has(uint32(r)) || n.source.path != i || n.source.newer != newer || n.seq >= bound {
+		newer, bound := Ref(0), nextSeq
+		for r := p.first; r != 0; newer, r = r, t.nodes.get(r).source.older {
+			n := t.nodes.get(r)
+			if !t.nodes.has(uint32(r)) || n.source.path != i || n.source.newer != newer || n.seq >= bound {
 				return fmt.Errorf("path %q: token %s is out of place", p.name, n.hash)
 			}
 			bound = n.seq
@@ -155,51 +146,51 @@ func (f *Forest) checkPaths() error {
 		}
 		tokens += listed
 	}
-	if tokens != f.Len() {
-		return fmt.Errorf("%d tokens on paths, %d in all", tokens, f.Len())
+	if tokens != t.nodes.count {
+		return fmt.Errorf("%d tokens on paths, %d in all", tokens, t.nodes.count)
 	}
 	return nil
 }
 
 // checkOrder verifies that each live path is in the sorted index and in the name index once.
-func (f *Forest) checkOrder() error {
+func (t *pathTable) checkOrder() error {
 	live := 0
-	for i := range f.paths.all {
-		if f.paths.at(i).dead {
+	for i := range t.all {
+		if t.at(i).dead {
 			continue
 		}
 		live++
-		if f.paths.find(f.paths.at(i).name) != i {
-			return fmt.Errorf("path %q is not found by its name", f.paths.at(i).name)
+		if t.find(t.at(i).name) != i {
+			return fmt.Errorf("path %q is not found by its name", t.at(i).name)
 		}
 	}
 	ordered, last := 0, uint32(0)
-	for _, chunk := range f.paths.order.chunks {
+	for _, chunk := range t.order.chunks {
 		if len(chunk) == 0 || len(chunk) > chunkSize {
 			return fmt.Errorf("a chunk of %d paths", len(chunk))
 		}
 		for _, i := range chunk {
-			if !f.paths.has(i) || f.paths.at(i).dead || (last != 0 && f.paths.at(last).name >= f.paths.at(i).name) {
-				return fmt.Errorf("path %q is out of place", f.paths.at(i).name)
+			if !t.has(i) || t.at(i).dead || (last != 0 && t.at(last).name >= t.at(i).name) {
+				return fmt.Errorf("path %q is out of place", t.at(i).name)
 			}
 			last = i
 			ordered++
 		}
 	}
-	if ordered != live || f.paths.byName.count != live {
-		return fmt.Errorf("%d live paths, %d in order, %d by name", live, ordered, f.paths.byName.count)
+	if ordered != live || t.byName.count != live {
+		return fmt.Errorf("%d live paths, %d in order, %d by name", live, ordered, t.byName.count)
 	}
-	return f.paths.byName.check()
+	return t.byName.check()
 }
 
 // checkProperties verifies that properties are stored once, with the right reference count.
-func (f *Forest) checkProperties() error {
+func checkProperties(f *Forest) error {
 	refs := make([]uint32, f.properties.size())
 	for r := range f.Walk {
-		if p := f.node(r).properties; !f.properties.has(p) {
-			return fmt.Errorf("token %s has none", f.node(r).hash)
+		if p := f.nodes.get(r).properties; !f.properties.has(p) {
+			return fmt.Errorf("token %s has no properties", f.nodes.get(r).hash)
 		}
-		refs[f.node(r).properties]++
+		refs[f.nodes.get(r).properties]++
 	}
 	texts, large := make(map[string]bool, f.properties.count), 0
 	for i := range f.properties.all {
@@ -214,21 +205,21 @@ func (f *Forest) checkProperties() error {
 		return fmt.Errorf("%d bytes of large ones, counted %d", large, f.properties.excess)
 	}
 	if f.properties.byText.count != len(texts) {
-		return fmt.Errorf("%d, and %d by text", len(texts), f.properties.byText.count)
+		return fmt.Errorf("%d distinct sets, but %d in the index", len(texts), f.properties.byText.count)
 	}
 	return f.properties.byText.check()
 }
 
 // checkDeadlines verifies the heap order, and that the heap holds exactly the active tokens with a
 // deadline.
-func (f *Forest) checkDeadlines() error {
+func checkDeadlines(f *Forest) error {
 	d := &f.deadlines
 	for i := range d.heap.len {
 		e := d.heap.at(i)
-		n := f.node(e.ref)
+		n := f.nodes.get(e.ref)
 		switch {
 		case !f.nodes.has(uint32(e.ref)) || *d.places.at(int(e.ref)) != uint32(i+1):
-			return fmt.Errorf("place %d holds a token that is elsewhere", i)
+			return fmt.Errorf("heap position %d does not match the position of its token", i)
 		case n.state != Active || n.terms.deadline != e.deadline || e.deadline == 0:
 			return fmt.Errorf("token %s has state %d and deadline %d, its entry %d", n.hash, n.state, n.terms.deadline, e.deadline)
 		case i > 0 && !d.less(d.heap.at((i-1)/4), e):
@@ -237,49 +228,49 @@ func (f *Forest) checkDeadlines() error {
 	}
 	due := 0
 	for r := range f.Walk {
-		if n := f.node(r); n.state == Active && n.terms.deadline != 0 {
+		if n := f.nodes.get(r); n.state == Active && n.terms.deadline != 0 {
 			due++
 		}
 	}
 	if due != d.heap.len {
-		return fmt.Errorf("%d tokens are due some day, %d in the heap", due, d.heap.len)
+		return fmt.Errorf("%d tokens have a deadline, %d in the heap", due, d.heap.len)
 	}
 	return nil
 }
 
-// checkQueue verifies that the queue holds each directly revoked token and path once.
-func (f *Forest) checkQueue() error {
+// check verifies that the queue holds each directly revoked token and path once.
+func (q *reclaimQueue) check() error {
 	want := 0
-	for r := range f.Walk {
-		if f.node(r).state != Active {
+	for r := range q.nodes.refs {
+		if q.nodes.get(r).state != Active {
 			want++
-		} else if f.node(r).queue != (queueLinks{}) {
-			return fmt.Errorf("token %s is active and in the queue", f.node(r).hash)
+		} else if q.nodes.get(r).queue != (queueLinks{}) {
+			return fmt.Errorf("token %s is active and in the queue", q.nodes.get(r).hash)
 		}
 	}
-	for i := range f.paths.all {
-		if f.paths.at(i).dead {
+	for i := range q.paths.all {
+		if q.paths.at(i).dead {
 			want++
 		}
 	}
 	got, prev := 0, queueItem(0)
-	for l := f.queue.first; l != 0; prev, l = l, f.queueLinksOf(l).next {
-		if f.queueLinksOf(l).prev != prev || got > want {
+	for l := q.first; l != 0; prev, l = l, q.links(l).next {
+		if q.links(l).prev != prev || got > want {
 			return fmt.Errorf("element %d is out of place", got)
 		}
-		if l.isPath() && !f.paths.at(l.path()).dead || !l.isPath() && f.node(l.ref()).state == Active {
+		if l.isPath() && !q.paths.at(l.path()).dead || !l.isPath() && q.nodes.get(l.ref()).state == Active {
 			return fmt.Errorf("element %d was not revoked", got)
 		}
 		got++
 	}
-	if got != want || f.queue.last != prev {
+	if got != want || q.last != prev {
 		return fmt.Errorf("%d elements, of %d that were revoked", got, want)
 	}
 	return nil
 }
 
 // checkMemory verifies the counters and free lists of the arenas.
-func (f *Forest) checkMemory() error {
+func checkMemory(f *Forest) error {
 	if err := f.nodes.check(); err != nil {
 		return fmt.Errorf("tokens: %w", err)
 	}
@@ -306,7 +297,7 @@ func (a *arena[T]) check() error {
 		m := &a.meta[p]
 		counted += int(m.count)
 		if m.count < pageSize && !spare[uint32(p)] || m.count > 0 && a.pages[p] == nil {
-			return fmt.Errorf("page %d has %d items and is not as it should be", p, m.count)
+			return fmt.Errorf("page %d has %d items but is unallocated or missing from the free list", p, m.count)
 		}
 	}
 	if items != a.count || counted != a.count {

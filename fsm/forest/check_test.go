@@ -12,32 +12,32 @@ func TestCheckFinds(t *testing.T) {
 	for name, damage := range map[string]func(g *testForest){
 		"hashes: token ": func(g *testForest) { // one is not in the index
 			r := g.ref("c")
-			g.byHash.remove(maphash.Bytes(g.seed, g.node(r).hash[:]), uint32(r))
+			g.index.byHash.remove(maphash.Bytes(g.index.seed, g.nodes.get(r).hash[:]), uint32(r))
 		},
 		"hashes: 6 tokens, 7 hashes": func(g *testForest) { // one is there twice
 			r := g.ref("c")
-			g.byHash.add(maphash.Bytes(g.seed, g.node(r).hash[:]), uint32(r))
+			g.index.byHash.add(maphash.Bytes(g.index.seed, g.nodes.get(r).hash[:]), uint32(r))
 		},
 		"hashes: 7 items, counted 6": func(g *testForest) { // and is not counted
 			r := g.ref("c")
-			g.byHash.add(maphash.Bytes(g.seed, g.node(r).hash[:]), uint32(r))
-			g.byHash.count--
+			g.index.byHash.add(maphash.Bytes(g.index.seed, g.nodes.get(r).hash[:]), uint32(r))
+			g.index.byHash.count--
 		},
 		"accessors: token ": func(g *testForest) { // two have the same
-			c, d := g.edit(g.ref("c")), g.node(g.ref("d"))
+			c, d := g.nodes.mutable(g.ref("c")), g.nodes.get(g.ref("d"))
 			c.accessor, c.accessLen = d.accessor, d.accessLen
 		},
 		"accessors: 7 items, counted 6": func(g *testForest) {
 			r := g.ref("c")
-			g.byAccessor.add(g.accessorHash(r), uint32(r))
-			g.byAccessor.count--
+			g.index.byAccessor.add(g.index.accessorHash(r), uint32(r))
+			g.index.byAccessor.count--
 		},
-		"trees: token ":                          func(g *testForest) { g.edit(g.ref("c")).links.parent = g.ref("a") },
-		"paths: path ":                           func(g *testForest) { g.paths.at(g.node(g.ref("x")).source.path).active++ },
-		"deadlines: 1 tokens are due":            func(g *testForest) { g.edit(g.ref("x")).terms.deadline = 7 },
-		"creation numbers: two tokens have":      func(g *testForest) { g.edit(g.ref("x")).seq = g.node(g.ref("a")).seq },
-		"properties: ":                           func(g *testForest) { g.properties.at(g.node(g.ref("x")).properties).tokens++ },
-		"reclaim queue: 0 elements, of 1 that w": func(g *testForest) { g.edit(g.ref("d")).state = Revoking },
+		"trees: token ":                          func(g *testForest) { g.nodes.mutable(g.ref("c")).links.parent = g.ref("a") },
+		"paths: path ":                           func(g *testForest) { g.paths.at(g.nodes.get(g.ref("x")).source.path).active++ },
+		"deadlines: 1 tokens have a deadline":    func(g *testForest) { g.nodes.mutable(g.ref("x")).terms.deadline = 7 },
+		"creation numbers: two tokens have":      func(g *testForest) { g.nodes.mutable(g.ref("x")).seq = g.nodes.get(g.ref("a")).seq },
+		"properties: ":                           func(g *testForest) { g.properties.at(g.nodes.get(g.ref("x")).properties).tokens++ },
+		"reclaim queue: 0 elements, of 1 that w": func(g *testForest) { g.nodes.mutable(g.ref("d")).state = Revoking },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -180,8 +180,8 @@ func (p *pair) charge() {
 		return
 	}
 	t.rec.UsesLeft--
-	left := both(p, "Charge", func(f *Forest) uint32 { return f.Charge(f.Find(t.rec.Hash)) })
-	if r := p.f.Find(t.rec.Hash); left != t.rec.UsesLeft || p.f.UsesLeft(r) != left || !p.f.Limited(r) {
+	left := both(p, "Charge", func(f *Forest) uint32 { return f.Token(f.Find(t.rec.Hash)).Charge() })
+	if r := p.f.Find(t.rec.Hash); left != t.rec.UsesLeft || p.f.Token(r).UsesLeft() != left || !p.f.Token(r).Limited() {
 		p.Fatalf("Charge left %d uses, want %d", left, t.rec.UsesLeft)
 	}
 }
@@ -212,7 +212,7 @@ func (p *pair) expire() {
 		p.Fatalf("Expire of %d, at most %d: %d", len(due), limit, n)
 	}
 	for i, t := range due {
-		if marked := p.f.node(p.f.Find(t.rec.Hash)).state != Active; settled && marked != (i < n) {
+		if marked := p.f.nodes.get(p.f.Find(t.rec.Hash)).state != Active; settled && marked != (i < n) {
 			p.Fatalf("Expire took %d of %d; number %d: %v", n, len(due), i, marked)
 		}
 	}
@@ -239,7 +239,7 @@ func (p *pair) foretold(f *Forest, limit int) int {
 	dead, steps := f.PreviewReclaim(limit)
 	var want, got []string
 	for _, d := range dead {
-		want = append(want, f.Hash(d.Ref).String())
+		want = append(want, f.Token(d.Ref).Hash().String())
 	}
 	f.OnRemove(func(h token.Hash) { got = append(got, h.String()) })
 	defer f.OnRemove(nil)
@@ -277,7 +277,7 @@ func (p *pair) freeze() {
 	}
 	sameRows(p, "the twin", rows(p, z), p.rows)
 	if p.rnd.IntN(2) == 0 {
-		asks := p.twin.requests.current
+		asks := p.twin.queue.requests.current
 		p.twin = restored(p, p.image)
 		p.twin.AttributeTo(asks)
 		sameRows(p, "the restored forest", rows(p, p.twin.Freeze()), p.rows)

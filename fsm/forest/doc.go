@@ -11,14 +11,14 @@
 // # Death
 //
 // A token is dead when it or its source path was revoked, when its deadline has passed, or when its
-// parent is dead. Killing a tree of any size marks one node or one path and adds it to the reclaim
-// queue: O(1), and visible at once. A PrefixRevocation makes more paths dead than one step may
-// mark, until they are marked. Reclaim unlinks the trees in bounded steps, which no reader can
-// notice. If every death must be recorded, PreviewReclaim returns the tokens that the next steps
-// will remove.
+// parent is dead. Revoking a tree of any size marks one node or one path and adds it to the reclaim
+// queue: O(1), and visible at once. If a prefix covers too many paths for one step, a
+// PrefixRevocation stands in for the marks until they are set. Reclaim unlinks the trees in bounded
+// steps, which readers cannot observe. For auditing, PreviewReclaim returns the tokens that the
+// next steps will remove.
 //
 // Alive is cheap because of this: while the queue is empty and no deadline has passed, the forest
-// has no dead token, and no ancestor needs a look. Only otherwise it walks up to the root.
+// has no dead token, and Alive reads one node. Otherwise it walks up to the root.
 //
 // # Memory
 //
@@ -37,7 +37,7 @@
 //     Each live path is in the ordered index once.
 //   - A token is in the deadline heap if and only if it is active and has a deadline.
 //   - A token or path is in the reclaim queue if and only if it was revoked itself.
-//   - Names of requests belong to entries of the reclaim queue.
+//   - Request IDs belong to entries of the reclaim queue.
 //   - A dead token gets no children.
 //   - Properties and paths exist as long as something refers to them.
 package forest

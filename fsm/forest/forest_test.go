@@ -328,7 +328,7 @@ func TestHasPolicy(t *testing.T) {
 	t.Parallel()
 	g := plant(t, tokenRecord{name: "a"})
 	for name, want := range map[string]bool{"default": true, "dev": true, "de": false, "": false, "root": false} {
-		if got := g.HasPolicy(g.ref("a"), name); got != want {
+		if got := g.Token(g.ref("a")).HasPolicy(name); got != want {
 			t.Errorf("HasPolicy(%q) = %v, want %v", name, got, want)
 		}
 	}
@@ -341,11 +341,11 @@ func TestChargeStopsAtZero(t *testing.T) {
 	rec.NumUses, rec.UsesLeft = 2, 2
 	r, _ := f.Insert(rec, 0)
 	for _, want := range []uint32{1, 0, 0} {
-		if got := f.Charge(r); got != want || f.UsesLeft(r) != want {
+		if got := f.Token(r).Charge(); got != want || f.Token(r).UsesLeft() != want {
 			t.Fatalf("Charge left %d, want %d", got, want)
 		}
 	}
-	if !f.Limited(r) {
+	if !f.Token(r).Limited() {
 		t.Error("a limited token is not Limited when it is used up")
 	}
 }
@@ -427,7 +427,7 @@ func TestExpireOrderOfNearHashes(t *testing.T) {
 	}
 	for want := byte(1); want <= 9; want++ {
 		r := f.Find(token.Hash{0: 1, 31: want})
-		if n := f.Expire(10, 1); n != 1 || f.node(r).state != Revoking {
+		if n := f.Expire(10, 1); n != 1 || f.nodes.get(r).state != Revoking {
 			t.Fatalf("the hash that ends in %d was not expired in its turn", want)
 		}
 	}

@@ -48,8 +48,8 @@ func (f *Forest) Freeze() *Frozen {
 		properties:        f.properties.freeze(),
 		paths:             f.paths.freeze(),
 		first:             f.queue.first,
-		requests:          f.requests.freeze(),
-		prefixRevocations: f.prefixRevocations,
+		requests:          f.queue.requests.freeze(),
+		prefixRevocations: f.paths.revocations,
 		header:            Header{NextSeq: f.nextSeq, Tokens: uint64(f.Len())},
 	}
 }
@@ -60,9 +60,9 @@ func (z *Frozen) Header() Header { return z.header }
 // Tokens yields the rows of all tokens in the order of creation. Equal forests yield
 // equal rows on every replica. It stops at the first error of yield and returns it.
 func (z *Frozen) Tokens(yield func(TokenRow) error) error {
-	maker := rowBuilder{Frozen: z, positions: z.queuePositions()}
+	rows := rowBuilder{Frozen: z, positions: z.queuePositions()}
 	for _, o := range z.oldestFirst() {
-		if err := yield(maker.row(o.ref)); err != nil {
+		if err := yield(rows.row(o.ref)); err != nil {
 			return err
 		}
 	}

@@ -136,7 +136,7 @@ func TestMemoryComesBack(t *testing.T) {
 		t.Errorf("%d pages for 1000 tokens, want at most %d", pages, want)
 	}
 	shards := map[*shard]bool{}
-	for _, s := range f.byHash.dir {
+	for _, s := range f.index.byHash.dir {
 		shards[s] = true
 	}
 	if len(shards) > 32 {
@@ -160,9 +160,9 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 		"Find":         func() { f.Find(h) },
 		"FindAccessor": func() { f.FindAccessor(a) },
 		"Alive":        func() { f.Alive(r, now) },
-		"Charge":       func() { f.Charge(r) },
+		"Charge":       func() { f.Token(r).Charge() },
 		"Renew":        func() { now++; f.Renew(r, now+1000, now, 1000) },
-		"HasPolicy":    func() { f.HasPolicy(r, "nobody") },
+		"HasPolicy":    func() { f.Token(r).HasPolicy("nobody") },
 	} {
 		if n := testing.AllocsPerRun(200, op); n != 0 {
 			t.Errorf("%s allocates %v times", name, n)

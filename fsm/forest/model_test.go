@@ -108,7 +108,7 @@ func (m *model) compareWalks(tb testing.TB, f *Forest, living []*modelToken) {
 		want = append(want, t.rec.Path+" "+t.rec.Hash.String())
 	}
 	f.WalkAlive(m.now, func(r Ref) bool {
-		got = append(got, f.Record(r).Path+" "+f.Hash(r).String())
+		got = append(got, f.Record(r).Path+" "+f.Token(r).Hash().String())
 		return true
 	})
 	c := f.Freeze().LiveView(m.now)

@@ -60,10 +60,19 @@ func (n *node) expired(now token.Instant) bool {
 	return n.terms.deadline != 0 && n.terms.deadline <= now
 }
 
-func (f *Forest) node(r Ref) *node { return f.nodes.at(uint32(r)) }
+// nodeTable stores the tokens and links them into trees.
+type nodeTable struct{ arena[node] }
 
-// edit returns the node for writing. The pointer is valid until the next freeze.
-func (f *Forest) edit(r Ref) *node { return f.nodes.edit(uint32(r)) }
+// refs yields all tokens in memory order.
+func (t *nodeTable) refs(yield func(Ref) bool) {
+	t.all(func(i uint32) bool { return yield(Ref(i)) })
+}
+
+// get returns the node for reading.
+func (t *nodeTable) get(r Ref) *node { return t.at(uint32(r)) }
+
+// mutable returns the node for writing. The pointer is valid until the next freeze.
+func (t *nodeTable) mutable(r Ref) *node { return t.edit(uint32(r)) }
 
 // fill copies the fields of rec to the node. It sets no links.
 func (n *node) fill(rec *token.Record, seq uint64, state State) {
@@ -94,29 +103,29 @@ func (n *node) copyTo(rec *token.Record, p *path) {
 }
 
 // linkChild makes r the newest child of parent.
-func (f *Forest) linkChild(parent, r Ref) {
-	n, p := f.edit(r), f.edit(parent)
+func (t *nodeTable) linkChild(parent, r Ref) {
+	n, p := t.mutable(r), t.mutable(parent)
 	n.links.parent = parent
 	n.links.older = p.links.child
 	if p.links.child != 0 {
-		f.edit(p.links.child).links.newer = r
+		t.mutable(p.links.child).links.newer = r
 	}
 	p.links.child = r
 }
 
 // detach unlinks r from its parent, if it has one. r keeps its children.
-func (f *Forest) detach(r Ref) {
-	k := f.node(r).links
+func (t *nodeTable) detach(r Ref) {
+	k := t.get(r).links
 	if k.parent == 0 {
 		return
 	}
 	if k.newer != 0 {
-		f.edit(k.newer).links.older = k.older
+		t.mutable(k.newer).links.older = k.older
 	} else {
-		f.edit(k.parent).links.child = k.older
+		t.mutable(k.parent).links.child = k.older
 	}
 	if k.older != 0 {
-		f.edit(k.older).links.newer = k.newer
+		t.mutable(k.older).links.newer = k.newer
 	}
-	f.edit(r).links = treeLinks{child: k.child}
+	t.mutable(r).links = treeLinks{child: k.child}
 }

@@ -16,15 +16,19 @@ type path struct {
 	dead   bool
 }
 
-// pathTable finds the live paths by name and in order.
+// pathTable stores the source paths with their lists of tokens, and finds the live paths by name
+// and in sorted order.
 type pathTable struct {
 	arena[path]
-	byName index
-	order  pathIndex
-	seed   maphash.Seed
+	byName      index
+	order       pathIndex
+	seed        maphash.Seed
+	revocations []PrefixRevocation // pending, oldest first; never changed in place
+	nodes       *nodeTable
 }
 
-func (t *pathTable) init() {
+func (t *pathTable) init(nodes *nodeTable) {
+	t.nodes = nodes
 	t.arena = newArena[path]()
 	t.seed = maphash.MakeSeed()
 	t.byName = newIndex(func(i uint32) uint64 { return maphash.String(t.seed, t.at(i).name) })
@@ -64,13 +68,13 @@ func (t *pathTable) release(i uint32) {
 	t.free(i)
 }
 
-// addToPath adds token r to the list of path i.
-func (f *Forest) addToPath(i uint32, r Ref) {
-	p := f.paths.edit(i)
-	n := f.edit(r)
+// addToken adds token r to the list of path i.
+func (t *pathTable) addToken(i uint32, r Ref) {
+	p := t.edit(i)
+	n := t.nodes.mutable(r)
 	n.source = pathLinks{path: i, older: p.first}
 	if p.first != 0 {
-		f.edit(p.first).source.newer = r
+		t.nodes.mutable(p.first).source.newer = r
 	}
 	p.first = r
 	p.tokens++
@@ -79,28 +83,22 @@ func (f *Forest) addToPath(i uint32, r Ref) {
 	}
 }
 
-// removeFromPath removes token r from the list of its path. An empty path is freed.
-func (f *Forest) removeFromPath(r Ref) {
-	n := f.edit(r)
+// removeToken removes token r from the list of its path and reports whether the list is empty.
+func (t *pathTable) removeToken(r Ref) (empty bool) {
+	n := t.nodes.mutable(r)
 	s := n.source
-	p := f.paths.edit(s.path)
+	p := t.edit(s.path)
 	if s.newer != 0 {
-		f.edit(s.newer).source.older = s.older
+		t.nodes.mutable(s.newer).source.older = s.older
 	} else {
 		p.first = s.older
 	}
 	if s.older != 0 {
-		f.edit(s.older).source.newer = s.newer
+		t.nodes.mutable(s.older).source.newer = s.newer
 	}
 	p.tokens--
 	if n.state == Active {
 		p.active--
 	}
-	if p.tokens > 0 {
-		return
-	}
-	if p.dead {
-		f.dequeue(pathItem(s.path))
-	}
-	f.paths.release(s.path)
+	return p.tokens == 0
 }

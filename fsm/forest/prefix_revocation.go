@@ -21,9 +21,9 @@ func (c *PrefixRevocation) covers(name string, seq uint64) bool {
 	return seq <= c.Seq && strings.HasPrefix(name, c.Prefix)
 }
 
-func anyCovers(cuts []PrefixRevocation, name string, seq uint64) bool {
-	for i := range cuts {
-		if cuts[i].covers(name, seq) {
+func anyCovers(pending []PrefixRevocation, name string, seq uint64) bool {
+	for i := range pending {
+		if pending[i].covers(name, seq) {
 			return true
 		}
 	}
@@ -31,14 +31,14 @@ func anyCovers(cuts []PrefixRevocation, name string, seq uint64) bool {
 }
 
 // isDead reports whether path i was revoked.
-func (f *Forest) isDead(i uint32) bool {
-	p := f.paths.at(i)
-	return p.dead || len(f.prefixRevocations) > 0 && anyCovers(f.prefixRevocations, p.name, f.node(p.first).seq)
+func (t *pathTable) isDead(i uint32) bool {
+	p := t.at(i)
+	return p.dead || len(t.revocations) > 0 && anyCovers(t.revocations, p.name, t.nodes.get(p.first).seq)
 }
 
 // RevokeBelowWithin is RevokeBelow with a bounded cost. It marks at most limit paths and leaves the
 // others to a PrefixRevocation. The result counts only the tokens of marked paths.
-func (f *Forest) RevokeBelowWithin(path string, limit int) (named uint64) {
+func (f *Forest) RevokeBelowWithin(path string, limit int) (count uint64) {
 	prefix, paths := path+"/", 0
 	f.paths.order.walk(prefix, func(uint32) bool {
 		paths++
@@ -48,31 +48,24 @@ func (f *Forest) RevokeBelowWithin(path string, limit int) (named uint64) {
 		return f.RevokeBelow(path)
 	}
 	if i := f.paths.find(path); i != 0 {
-		f.markPath(i)
-		named = uint64(f.paths.at(i).active)
+		f.queue.revokePath(i)
+		count = uint64(f.paths.at(i).active)
 	}
-	cuts := make([]PrefixRevocation, 0, len(f.prefixRevocations)+1)
-	for _, c := range f.prefixRevocations {
+	pending := make([]PrefixRevocation, 0, len(f.paths.revocations)+1)
+	for _, c := range f.paths.revocations {
 		if !strings.HasPrefix(c.Prefix, prefix) { // otherwise the new one covers c
-			cuts = append(cuts, c)
+			pending = append(pending, c)
 		}
 	}
-	f.prefixRevocations = append(cuts, PrefixRevocation{Prefix: prefix, Seq: f.nextSeq - 1, Request: f.requests.current})
-	return named + f.ApplyPrefixRevocations(limit)
-}
-
-// markPath marks the live path i as dead and queues it for reclaiming.
-func (f *Forest) markPath(i uint32) {
-	f.paths.order.remove(i)
-	f.paths.markDead(i)
-	f.enqueue(pathItem(i))
+	f.paths.revocations = append(pending, PrefixRevocation{Prefix: prefix, Seq: f.nextSeq - 1, Request: f.queue.requests.current})
+	return count + f.ApplyPrefixRevocations(limit)
 }
 
 // ApplyPrefixRevocations continues the pending prefix revocations, oldest first, for at most limit
 // paths. It returns the number of active tokens of the paths that it marks.
-func (f *Forest) ApplyPrefixRevocations(limit int) (named uint64) {
-	for limit > 0 && len(f.prefixRevocations) > 0 {
-		c, more := f.prefixRevocations[0], false
+func (f *Forest) ApplyPrefixRevocations(limit int) (count uint64) {
+	for limit > 0 && len(f.paths.revocations) > 0 {
+		c, more := f.paths.revocations[0], false
 		var found []uint32
 		f.paths.order.walkFrom(c.Prefix, c.After, func(i uint32) bool {
 			if more = limit == 0; more {
@@ -81,41 +74,30 @@ func (f *Forest) ApplyPrefixRevocations(limit int) (named uint64) {
 			limit--
 			p := f.paths.at(i)
 			c.After = p.name
-			if c.covers(p.name, f.node(p.first).seq) {
+			if c.covers(p.name, f.nodes.get(p.first).seq) {
 				found = append(found, i)
 			}
 			return true
 		})
-		before := f.requests.current
-		f.requests.current = c.Request
+		before := f.queue.requests.current
+		f.queue.requests.current = c.Request
 		for _, i := range found {
-			f.markPath(i)
-			named += uint64(f.paths.at(i).active)
+			f.queue.revokePath(i)
+			count += uint64(f.paths.at(i).active)
 		}
-		f.requests.current = before
+		f.queue.requests.current = before
 		// Frozen copies share the old slice.
-		cuts := append([]PrefixRevocation(nil), f.prefixRevocations[1:]...)
+		pending := append([]PrefixRevocation(nil), f.paths.revocations[1:]...)
 		if more {
-			cuts = append([]PrefixRevocation{c}, cuts...)
+			pending = append([]PrefixRevocation{c}, pending...)
 		}
-		f.prefixRevocations = cuts
+		f.paths.revocations = pending
 	}
-	return named
-}
-
-// markDeadPath marks the named path now if a pending revocation covers it, so that new tokens get a
-// new path.
-func (f *Forest) markDeadPath(name string) {
-	if len(f.prefixRevocations) == 0 {
-		return
-	}
-	if i := f.paths.find(name); i != 0 && f.isDead(i) {
-		f.markPath(i)
-	}
+	return count
 }
 
 // PrefixRevocationPending reports whether paths wait to be marked.
-func (f *Forest) PrefixRevocationPending() bool { return len(f.prefixRevocations) > 0 }
+func (f *Forest) PrefixRevocationPending() bool { return len(f.paths.revocations) > 0 }
 
 // PrefixRevocations returns the pending prefix revocations, oldest first.
 func (z *Frozen) PrefixRevocations() []PrefixRevocation { return z.prefixRevocations }
@@ -123,8 +105,8 @@ func (z *Frozen) PrefixRevocations() []PrefixRevocation { return z.prefixRevocat
 // AddPrefixRevocation adds a row of Frozen.PrefixRevocations. It must follow the token rows.
 func (b *Builder) AddPrefixRevocation(c PrefixRevocation) error {
 	if c.Prefix == "" || c.Seq >= b.header.NextSeq {
-		return fmt.Errorf("a cut of %q up to token %d, the next one is %d", c.Prefix, c.Seq, b.header.NextSeq)
+		return fmt.Errorf("prefix revocation of %q up to token %d, the next one is %d", c.Prefix, c.Seq, b.header.NextSeq)
 	}
-	b.forest.prefixRevocations = append(b.forest.prefixRevocations, c)
+	b.forest.paths.revocations = append(b.forest.paths.revocations, c)
 	return nil
 }

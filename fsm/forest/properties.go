@@ -161,11 +161,11 @@ func (p *properties) hasPolicy(name string) bool {
 }
 
 // anyPolicy reports whether one of the policies satisfies the predicate.
-func (p *properties) anyPolicy(is func(string) bool) bool {
+func (p *properties) anyPolicy(match func(string) bool) bool {
 	d := decoder{p.text[2:]}
 	d.text()
 	for range d.uvarint() {
-		if is(d.text()) {
+		if match(d.text()) {
 			return true
 		}
 	}

@@ -1,78 +1,5 @@
 package forest
 
-// queueItem is an element of the reclaim queue: a token, or a source path if the highest bit is
-// set. 0 means none.
-type queueItem uint32
-
-const pathBit = 1 << 31
-
-func tokenItem(r Ref) queueItem      { return queueItem(r) }
-func pathItem(path uint32) queueItem { return queueItem(path | pathBit) }
-func (l queueItem) isPath() bool     { return l&pathBit != 0 }
-func (l queueItem) ref() Ref         { return Ref(l) }
-func (l queueItem) path() uint32     { return uint32(l &^ pathBit) }
-
-// reclaimQueue holds the revoked tokens and paths until they are reclaimed. Its links are in the
-// tokens and paths, so removal from the middle is O(1) and a freeze need not copy the list.
-type queue struct{ first, last queueItem }
-
-// queueLinks are an element's neighbours in the queue.
-type queueLinks struct{ prev, next queueItem }
-
-func (f *Forest) queueLinksOf(l queueItem) queueLinks {
-	if l.isPath() {
-		return f.paths.at(l.path()).queue
-	}
-	return f.node(l.ref()).queue
-}
-
-func (f *Forest) editQueueLinks(l queueItem) *queueLinks {
-	if l.isPath() {
-		return &f.paths.edit(l.path()).queue
-	}
-	return &f.edit(l.ref()).queue
-}
-
-// enqueue puts l at the end of the queue.
-func (f *Forest) enqueue(l queueItem) {
-	*f.editQueueLinks(l) = queueLinks{prev: f.queue.last}
-	if f.queue.last != 0 {
-		f.editQueueLinks(f.queue.last).next = l
-	} else {
-		f.queue.first = l
-	}
-	f.queue.last = l
-	f.requests.name(l, f.requests.current)
-}
-
-// enqueueFirst puts l at the front of the queue.
-func (f *Forest) enqueueFirst(l queueItem) {
-	*f.editQueueLinks(l) = queueLinks{next: f.queue.first}
-	if f.queue.first != 0 {
-		f.editQueueLinks(f.queue.first).prev = l
-	} else {
-		f.queue.last = l
-	}
-	f.queue.first = l
-}
-
-// dequeue removes l from any position.
-func (f *Forest) dequeue(l queueItem) {
-	e := f.queueLinksOf(l)
-	if e.prev != 0 {
-		f.editQueueLinks(e.prev).next = e.next
-	} else {
-		f.queue.first = e.next
-	}
-	if e.next != 0 {
-		f.editQueueLinks(e.next).prev = e.prev
-	} else {
-		f.queue.last = e.prev
-	}
-	*f.editQueueLinks(l) = queueLinks{}
-	f.requests.forget(l)
-}
-
 // Pending reports whether dead tokens wait to be reclaimed.
 func (f *Forest) Pending() bool { return f.queue.first != 0 }
 
@@ -98,12 +25,12 @@ func (f *Forest) reclaimStep() (removed int) {
 	if l.isPath() {
 		r = f.paths.at(l.path()).first
 	}
-	if child := f.node(r).links.child; child != 0 {
-		f.detach(child)
-		if f.node(r).state != Orphaning {
-			removed += f.removeOrRequeueFirst(child, f.requestOf(r, f.requests.of[l]))
+	if child := f.nodes.get(r).links.child; child != 0 {
+		f.nodes.detach(child)
+		if f.nodes.get(r).state != Orphaning {
+			removed += f.removeOrRequeueFirst(child, f.queue.requestOf(r, f.queue.requests.of[l]))
 		}
-		if f.node(r).links.child != 0 {
+		if f.nodes.get(r).links.child != 0 {
 			return removed
 		}
 	}
@@ -114,17 +41,100 @@ func (f *Forest) reclaimStep() (removed int) {
 // removeOrRequeueFirst removes a dead token if it has no children, and otherwise moves it to the
 // front of the queue. request is the ID of the request that revoked its parent.
 func (f *Forest) removeOrRequeueFirst(r Ref, request string) int {
-	if f.node(r).links.child == 0 {
+	if f.nodes.get(r).links.child == 0 {
 		f.remove(r)
 		return 1
 	}
-	request = f.requestOf(r, request)
-	if f.node(r).state == Active {
+	request = f.queue.requestOf(r, request)
+	if f.nodes.get(r).state == Active {
 		f.mark(r, Revoking)
 	} else {
-		f.dequeue(tokenItem(r))
+		f.queue.remove(tokenItem(r))
 	}
-	f.enqueueFirst(tokenItem(r))
-	f.requests.name(tokenItem(r), request)
+	f.queue.pushFront(tokenItem(r))
+	f.queue.requests.set(tokenItem(r), request)
 	return 0
+}
+
+// DyingToken is a dead token that is about to be removed.
+type DyingToken struct {
+	Ref     Ref
+	Request string // ID of the revoking request, "" if there was none
+}
+
+// PreviewReclaim returns the tokens that the next steps of Reclaim will remove, in order, and the
+// number of these steps, at most limit. Only Reclaim changes the answer: later deaths join the end
+// of the queue, and dead tokens get no children.
+func (f *Forest) PreviewReclaim(limit int) (dead []DyingToken, steps int) {
+	d := reclaimPreview{forest: f, gone: map[Ref]bool{}, left: limit}
+	for l := f.queue.first; l != 0 && d.left > 0; l = f.queue.links(l).next {
+		if !l.isPath() {
+			d.previewTree(l.ref(), l)
+			continue
+		}
+		for r := f.paths.at(l.path()).first; r != 0 && d.left > 0; r = f.nodes.get(r).source.older {
+			d.previewTree(r, l)
+		}
+	}
+	return d.dead, limit - d.left
+}
+
+// reclaimPreview simulates Reclaim without changing the forest.
+type reclaimPreview struct {
+	forest *Forest
+	dead   []DyingToken
+	gone   map[Ref]bool
+	left   int // remaining steps
+}
+
+// openToken is a token whose children are being detached, one per step.
+type openToken struct {
+	DyingToken
+	child Ref // next child to detach
+}
+
+// previewTree simulates Forest.reclaimStep for the tree of r, which is queued as item l.
+func (d *reclaimPreview) previewTree(r Ref, l queueItem) {
+	if d.gone[r] {
+		return
+	}
+	for stack := []openToken{d.open(r, d.forest.queue.requestOf(r, d.forest.queue.requests.of[l]))}; len(stack) > 0 && d.left > 0; d.left-- {
+		top := &stack[len(stack)-1]
+		next := Ref(0) // a child that has children itself
+		if child := top.child; child != 0 {
+			top.child = d.nextRemaining(d.forest.nodes.get(child).links.older)
+			switch {
+			case d.forest.nodes.get(top.Ref).state == Orphaning:
+			case d.nextRemaining(d.forest.nodes.get(child).links.child) != 0:
+				next = child
+			default:
+				d.markRemoved(DyingToken{child, d.forest.queue.requestOf(child, top.Request)})
+			}
+		}
+		inherited := top.Request
+		if top.child == 0 {
+			d.markRemoved(top.DyingToken)
+			stack = stack[:len(stack)-1]
+		}
+		if next != 0 {
+			stack = append(stack, d.open(next, d.forest.queue.requestOf(next, inherited)))
+		}
+	}
+}
+
+func (d *reclaimPreview) open(r Ref, request string) openToken {
+	return openToken{DyingToken{r, request}, d.nextRemaining(d.forest.nodes.get(r).links.child)}
+}
+
+func (d *reclaimPreview) markRemoved(dead DyingToken) {
+	d.dead = append(d.dead, dead)
+	d.gone[dead.Ref] = true
+}
+
+// nextRemaining returns the first of r and its older siblings that is not removed.
+func (d *reclaimPreview) nextRemaining(r Ref) Ref {
+	for r != 0 && d.gone[r] {
+		r = d.forest.nodes.get(r).links.older
+	}
+	return r
 }

@@ -15,10 +15,10 @@ type requests struct {
 
 // AttributeTo sets the request ID for all following revocations, "" for none. A revoked token keeps
 // the ID until it is removed, and its descendants inherit it.
-func (f *Forest) AttributeTo(request string) { f.requests.current = request }
+func (f *Forest) AttributeTo(request string) { f.queue.requests.current = request }
 
-// name records the request of item l.
-func (q *requests) name(l queueItem, request string) {
+// set records the request of item l.
+func (q *requests) set(l queueItem, request string) {
 	if request == "" {
 		return
 	}
@@ -37,9 +37,9 @@ func (q *requests) forget(l queueItem) {
 
 // requestOf returns the request that caused the death of r. That is the given request of its
 // parent, unless r was revoked or expired directly.
-func (f *Forest) requestOf(r Ref, request string) string {
-	if f.node(r).state != Active {
-		return f.requests.of[tokenItem(r)]
+func (q *reclaimQueue) requestOf(r Ref, request string) string {
+	if q.nodes.get(r).state != Active {
+		return q.requests.of[tokenItem(r)]
 	}
 	return request
 }
@@ -72,23 +72,23 @@ func (z *Frozen) Requests() []RequestRow {
 // Request adds a row of Frozen.Requests. It must follow the token rows.
 func (b *Builder) Request(row RequestRow) error {
 	l, ok := b.positions[row.QueuePosition]
-	if !ok || row.Request == "" || b.forest.requests.of[l] != "" {
-		return fmt.Errorf("request %q for place %d of the reclaim queue, where nothing is, or another request", row.Request, row.QueuePosition)
+	if !ok || row.Request == "" || b.forest.queue.requests.of[l] != "" {
+		return fmt.Errorf("request %q for place %d of the reclaim queue, which is empty or has a request already", row.Request, row.QueuePosition)
 	}
-	b.forest.requests.name(l, row.Request)
+	b.forest.queue.requests.set(l, row.Request)
 	return nil
 }
 
 // checkRequests verifies that only queued items have a request.
-func (f *Forest) checkRequests() error {
+func (q *reclaimQueue) checkRequests() error {
 	named := 0
-	for l := f.queue.first; l != 0; l = f.queueLinksOf(l).next {
-		if f.requests.of[l] != "" {
+	for l := q.first; l != 0; l = q.links(l).next {
+		if q.requests.of[l] != "" {
 			named++
 		}
 	}
-	if named != len(f.requests.of) {
-		return fmt.Errorf("%d deaths have the name of a request, %d names", named, len(f.requests.of))
+	if named != len(q.requests.of) {
+		return fmt.Errorf("%d queued items have a request, but %d requests are stored", named, len(q.requests.of))
 	}
 	return nil
 }

@@ -70,11 +70,11 @@ func (b *Builder) add(row *TokenRow) error {
 	}
 	r := b.forest.addNode(rec, row.Seq, row.State, path)
 	if parent != 0 {
-		b.forest.linkChild(parent, r)
+		b.forest.nodes.linkChild(parent, r)
 	}
 	b.last = row.Seq
 	if b.forest.Len() == reserveAfter {
-		b.forest.reserve(min(b.header.Tokens, reserveMost))
+		b.forest.index.reserve(min(b.header.Tokens, reserveMost))
 	}
 	if row.QueuePosition != 0 {
 		return b.setQueuePosition(row.QueuePosition, tokenItem(r))
@@ -97,8 +97,8 @@ func (b *Builder) parent(row *TokenRow) (Ref, error) {
 	if p == 0 {
 		return 0, fmt.Errorf("its parent %s is not among those before it", h)
 	}
-	if (b.forest.node(p).state == Orphaning) != orphan {
-		return 0, fmt.Errorf("its parent %s is in state %d", h, b.forest.node(p).state)
+	if (b.forest.nodes.get(p).state == Orphaning) != orphan {
+		return 0, fmt.Errorf("its parent %s is in state %d", h, b.forest.nodes.get(p).state)
 	}
 	return p, nil
 }
@@ -143,7 +143,7 @@ func (b *Builder) Finish() (*Forest, error) {
 		if !ok {
 			return nil, fmt.Errorf("nothing at place %d of the reclaim queue", position)
 		}
-		f.enqueue(l)
+		f.queue.pushBack(l)
 	}
 	f.nextSeq = b.header.NextSeq
 	b.forest = nil

@@ -166,7 +166,7 @@ func TestImageIsReadWhileTheForestGoesOn(t *testing.T) {
 	for n := range 5000 {
 		if r := f.Find(hashOf(n)); f.Alive(r, 1) {
 			f.Renew(r, token.Instant(9000-n), 1, 1)
-			f.Charge(r)
+			f.Token(r).Charge()
 		}
 		if n%100 == 0 {
 			f.RevokeOrphan(f.Find(hashOf(n + 1)))

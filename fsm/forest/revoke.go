@@ -5,9 +5,9 @@ import "github.com/tokengrove/grove/fsm/token"
 // Revoke revokes r and all its descendants by marking one node. It has no effect unless r is
 // active.
 func (f *Forest) Revoke(r Ref) {
-	if f.node(r).state == Active {
+	if f.nodes.get(r).state == Active {
 		f.mark(r, Revoking)
-		f.enqueue(tokenItem(r))
+		f.queue.pushBack(tokenItem(r))
 	}
 }
 
@@ -17,14 +17,14 @@ func (f *Forest) Revoke(r Ref) {
 func (f *Forest) RevokeOrphan(r Ref) {
 	if f.ancestorsAlive(r, 0) {
 		f.mark(r, Orphaning)
-		f.enqueue(tokenItem(r))
+		f.queue.pushBack(tokenItem(r))
 	}
 }
 
 // mark gives the active token r another state.
 func (f *Forest) mark(r Ref, s State) {
 	f.deadlines.remove(r)
-	n := f.edit(r)
+	n := f.nodes.mutable(r)
 	n.state = s
 	f.paths.edit(n.source.path).active--
 }
@@ -34,25 +34,23 @@ func (f *Forest) mark(r Ref, s State) {
 //
 // It returns the number of active tokens at these paths. That includes unreclaimed tokens with a
 // dead ancestor, because excluding them would require visiting every token.
-func (f *Forest) RevokePrefix(prefix string) (named uint64) {
+func (f *Forest) RevokePrefix(prefix string) (count uint64) {
 	for _, i := range f.paths.order.removePrefix(prefix) {
 		f.paths.markDead(i)
-		f.enqueue(pathItem(i))
-		named += uint64(f.paths.at(i).active)
+		f.queue.pushBack(pathItem(i))
+		count += uint64(f.paths.at(i).active)
 	}
-	return named
+	return count
 }
 
 // RevokeBelow is RevokePrefix for whole path segments: "a/b" covers "a/b" and "a/b/c", but not
 // "a/bc".
-func (f *Forest) RevokeBelow(path string) (named uint64) {
+func (f *Forest) RevokeBelow(path string) (count uint64) {
 	if i := f.paths.find(path); i != 0 {
-		f.paths.order.remove(i)
-		f.paths.markDead(i)
-		f.enqueue(pathItem(i))
-		named = uint64(f.paths.at(i).active)
+		f.queue.revokePath(i)
+		count = uint64(f.paths.at(i).active)
 	}
-	return named + f.RevokePrefix(path+"/")
+	return count + f.RevokePrefix(path+"/")
 }
 
 // Expire revokes at most limit tokens whose deadline is at or before until, in the order of

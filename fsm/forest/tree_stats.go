@@ -25,7 +25,7 @@ type TreeStats struct {
 // TreeStats measures the trees of tops, which must be alive and may be nested, and describes at
 // most limit branches. Its cost is linear in their live tokens.
 func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
-	m := &treeCounter{LiveView: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.known))}
+	m := &treeCounter{view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.known))}
 	for _, r := range tops {
 		if m.tokens[r] == 0 {
 			m.tree(r)
@@ -50,7 +50,7 @@ func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
 
 // treeCounter counts the tokens of trees. It is also a max-heap of the branches to describe next.
 type treeCounter struct {
-	*LiveView
+	view   *LiveView
 	tokens []uint32 // by Ref: size of the subtree, 0 if not counted
 	inner  refSet   // tops that are part of another tree
 	open   []Ref
@@ -83,11 +83,11 @@ func (m *treeCounter) tree(root Ref) {
 	}
 }
 
-func (m *treeCounter) links(r Ref) treeLinks { return m.nodes.at(uint32(r)).links }
+func (m *treeCounter) links(r Ref) treeLinks { return m.view.nodes.at(uint32(r)).links }
 
 // next returns the first live token among r and its older siblings. Their parent must be alive.
 func (m *treeCounter) next(r Ref) Ref {
-	for r != 0 && !m.aliveItself(r) {
+	for r != 0 && !m.view.aliveItself(r) {
 		r = m.links(r).older
 	}
 	return r
@@ -95,8 +95,8 @@ func (m *treeCounter) next(r Ref) Ref {
 
 // branch describes a token and pushes its children on the heap.
 func (m *treeCounter) branch(r Ref) Branch {
-	maker := rowBuilder{Frozen: m.Frozen}
-	b := Branch{Record: maker.row(uint32(r)).Record, Tokens: uint64(m.tokens[r])}
+	rows := rowBuilder{Frozen: m.view.Frozen}
+	b := Branch{Record: rows.row(uint32(r)).Record, Tokens: uint64(m.tokens[r])}
 	for child := m.next(m.links(r).child); child != 0; child = m.next(m.links(child).older) {
 		b.Children++
 		heap.Push(m, child)
@@ -108,7 +108,7 @@ func (m *treeCounter) Len() int { return len(m.open) }
 
 func (m *treeCounter) Less(i, j int) bool {
 	a, b := m.open[i], m.open[j]
-	return cmp.Or(cmp.Compare(m.tokens[b], m.tokens[a]), cmp.Compare(m.nodes.at(uint32(a)).seq, m.nodes.at(uint32(b)).seq)) < 0
+	return cmp.Or(cmp.Compare(m.tokens[b], m.tokens[a]), cmp.Compare(m.view.nodes.at(uint32(a)).seq, m.view.nodes.at(uint32(b)).seq)) < 0
 }
 
 func (m *treeCounter) Swap(i, j int) { m.open[i], m.open[j] = m.open[j], m.open[i] }

@@ -111,7 +111,7 @@ func (r *Ring) Check() error {
 		case int64(k.Term) != int64(i)+1:
 			return fmt.Errorf("term %d is at place %d of the keyring", k.Term, i+1)
 		case k.Cluster == "" || k.Seal.IsZero() || len(k.Sealed) == 0 || len(k.Sealed) > MaxSealed:
-			return fmt.Errorf("the key of term %d is not whole: cluster %q, %d sealed bytes", k.Term, k.Cluster, len(k.Sealed))
+			return fmt.Errorf("the key of term %d is incomplete: cluster %q, %d sealed bytes", k.Term, k.Cluster, len(k.Sealed))
 		}
 	}
 	return r.Rotation.Check()

@@ -16,7 +16,7 @@ type RemovedOwnerRow struct {
 type Frozen struct{ indexes }
 
 // Freeze returns an immutable copy in O(1).
-func (b *Table) Freeze() *Frozen { return &Frozen{b.indexes} }
+func (t *Table) Freeze() *Frozen { return &Frozen{t.indexes} }
 
 // Header returns the counters of the table, zero if it never had a row.
 func (z *Frozen) Header() Header { return z.next }
@@ -54,89 +54,84 @@ func (z *Frozen) PrefixRevocations() []PrefixRevocation { return z.prefixRevocat
 
 // Restore adds a row of a snapshot. The order is header, leases, removed owners, prefix
 // revocations. Call BuildIndexes after the last row.
-func (b *Table) Restore(row any) error {
+func (t *Table) Restore(row any) error {
 	switch row := row.(type) {
 	case Header:
-		if b.next != (Header{}) {
+		if t.next != (Header{}) {
 			return fmt.Errorf("a second header of leases")
 		}
-		b.next = row
+		t.next = row
 	case Lease:
-		if b.has(row.ID) || row.State < Intended || row.State > Revoking {
+		if t.has(row.ID) || row.State < Intended || row.State > Revoking {
 			return fmt.Errorf("lease %s twice, or in state %d", row.ID, row.State)
 		}
-		b.insertRow(&row)
+		t.insertRow(&row)
 	case RemovedOwnerRow:
-		if key := uintKey(row.Place); row.Place == 0 || b.isRemovedOwner(row.Place) {
-			return fmt.Errorf("a second owner died as number %d", row.Place)
-		} else {
-			b.removedOwners.put(key, row.Number)
+		key := uintKey(row.Place)
+		if _, exists := t.removedOwners.get(key); exists || row.Place == 0 {
+			return fmt.Errorf("invalid or duplicate position %d of a removed owner", row.Place)
 		}
+		t.removedOwners.put(key, row.Number)
 	case PrefixRevocation:
-		b.prefixRevocations = append(b.prefixRevocations, row)
+		t.prefixRevocations = append(t.prefixRevocations, row)
 	default:
 		return fmt.Errorf("a row of leases of type %T", row)
 	}
 	return nil
 }
 
-func (b *Table) isRemovedOwner(place uint64) bool {
-	_, ok := b.removedOwners.get(uintKey(place))
-	return ok
-}
-
 // BuildIndexes builds the indexes that depend on all rows.
-func (b *Table) BuildIndexes() error {
-	dying := map[uint64]bool{}
-	b.removedOwners.walk("", "", func(_ string, n uint64) bool {
-		dying[n] = true
+func (t *Table) BuildIndexes() error {
+	removed := map[uint64]bool{}
+	t.removedOwners.walk("", "", func(_ string, n uint64) bool {
+		removed[n] = true
 		return true
 	})
 	var err error
-	b.rows.walk("", "", func(_ string, l *Lease) bool {
-		if l.owned() && !dying[l.Number] {
-			if n, ok := b.owners.get(string(l.Owner[:])); ok && n != l.Number {
-				err = fmt.Errorf("leases of token %s belong to two lives of it", l.Owner)
+	t.rows.walk("", "", func(_ string, l *Lease) bool {
+		if l.owned() && !removed[l.Number] {
+			if n, ok := t.owners.get(string(l.Owner[:])); ok && n != l.Number {
+				err = fmt.Errorf("leases of token %s have two owner numbers", l.Owner)
 			}
-			b.owners.put(string(l.Owner[:]), l.Number)
+			t.owners.put(string(l.Owner[:]), l.Number)
 		}
-		if l.State == Revoking && !l.Revocation.Parked && (l.Resource == "" || b.queueHead(l.resourceKey()) == l) {
-			b.queue.put(l.queueKey(), l.ID)
+		if l.State == Revoking && !l.Revocation.Parked && (l.Resource == "" || t.queueHead(l.resourceKey()) == l) {
+			t.queue.put(l.queueKey(), l.ID)
 		}
 		return err == nil
 	})
 	return err
 }
 
-// RevokeUnknown copies the rows of now that t lacks into t, as revocations, and calls took with the
+// RevokeUnknown copies the rows of now that t lacks into t, as revocations, and calls added with the
 // mount of each. A restore uses it to revoke the resources issued after the snapshot.
-func (b *Table) RevokeUnknown(now *Table, at token.Instant, took func(mount string)) {
+func (t *Table) RevokeUnknown(now *Table, at token.Instant, added func(mount string)) {
 	now.rows.walk("", "", func(id string, l *Lease) bool {
-		if b.has(id) {
+		if t.has(id) {
 			return true
 		}
 		next := *l
-		b.next.Seq++
-		next.Seq, next.Number, next.State, next.Until, next.OwnerRemoved, next.Revocation = b.next.Seq, 0, Active, 0, false, Revocation{}
-		b.insertRevocation(&next, at, l.State == Intended)
-		took(l.Mount)
+		t.next.Seq++
+		next.Seq, next.Number, next.State, next.Until, next.OwnerRemoved, next.Revocation = t.next.Seq, 0, Active, 0, false, Revocation{}
+		t.insertRevocation(&next, at, l.State == Intended)
+		added(l.Mount)
 		return true
 	})
 }
 
 // insertRevocation adds a revocation without an owner. For an intent, the first attempt waits for
 // IntentLife, because an engine may still be creating the resource.
-func (b *Table) insertRevocation(l *Lease, at token.Instant, intent bool) {
-	b.next.Turn++
+func (t *Table) insertRevocation(l *Lease, at token.Instant, intent bool) {
+	t.next.Turn++
 	l.State = Revoking
-	l.Revocation = Revocation{Turn: b.next.Turn, Since: at, Next: at}
+	l.Revocation = Revocation{Turn: t.next.Turn, Since: at, Next: at}
 	if intent {
 		l.Revocation.Next = at.Add(IntentLife)
 	}
-	line := l.resourceKey()
-	head := b.queueHead(line)
-	b.insertRow(l)
+	resource := l.resourceKey()
+	head := t.queueHead(resource)
+	t.insertRow(l)
 	if head == nil {
-		b.queue.put(l.queueKey(), l.ID)
+		t.queue.put(l.queueKey(), l.ID)
 	}
 }

@@ -12,48 +12,48 @@ import (
 
 // Revoke turns an intent or a lease into a revocation that is due immediately. It has no effect on
 // a revocation.
-func (b *Table) Revoke(l *Lease, at token.Instant, forced bool) {
+func (t *Table) Revoke(l *Lease, at token.Instant, forced bool) {
 	if l.State == Revoking {
 		return
 	}
 	after := *l
-	b.next.Turn++
+	t.next.Turn++
 	after.State, after.Until, after.OwnerRemoved = Revoking, 0, false
-	after.Revocation = Revocation{Turn: b.next.Turn, Since: at, Next: at, Forced: forced}
-	b.requeue(l, &after)
+	after.Revocation = Revocation{Turn: t.next.Turn, Since: at, Next: at, Forced: forced}
+	t.requeue(l, &after)
 }
 
 // Finish deletes a revocation after its resource was removed. It returns false if there is no
 // revocation with that ID and turn.
-func (b *Table) Finish(id string, turn uint64) bool {
-	l, ok := b.revocation(id, turn)
+func (t *Table) Finish(id string, turn uint64) bool {
+	l, ok := t.revocation(id, turn)
 	if ok {
-		b.requeue(l, nil)
+		t.requeue(l, nil)
 	}
 	return ok
 }
 
 // revocation finds a revocation by ID and turn.
-func (b *Table) revocation(id string, turn uint64) (*Lease, bool) {
-	l, ok := b.rows.get(id)
+func (t *Table) revocation(id string, turn uint64) (*Lease, bool) {
+	l, ok := t.rows.get(id)
 	return l, ok && l.State == Revoking && l.Revocation.Turn == turn
 }
 
 // Fail records a failed attempt and the time of the next one. attempt is the number of earlier
 // failures, so that a repeated report counts once. A forced revocation is deleted instead.
-func (b *Table) Fail(id string, turn uint64, attempt uint32, why string, next token.Instant, park bool) bool {
-	l, ok := b.revocation(id, turn)
+func (t *Table) Fail(id string, turn uint64, attempt uint32, why string, next token.Instant, park bool) bool {
+	l, ok := t.revocation(id, turn)
 	if !ok || l.Revocation.Attempts != attempt {
 		return false
 	}
 	if l.Revocation.Forced {
-		b.requeue(l, nil)
+		t.requeue(l, nil)
 		return true
 	}
 	after := *l
 	r := &after.Revocation
 	r.Attempts, r.Error, r.Next, r.Parked = attempt+1, truncateError(why), next, park
-	b.requeue(l, &after)
+	t.requeue(l, &after)
 	return true
 }
 
@@ -68,50 +68,50 @@ func truncateError(s string) string {
 }
 
 // RetryNow makes a revocation due immediately, even if it is parked.
-func (b *Table) RetryNow(l *Lease, at token.Instant, forced bool) {
+func (t *Table) RetryNow(l *Lease, at token.Instant, forced bool) {
 	after := *l
 	r := &after.Revocation
 	if r.Parked {
 		r.Parked, r.Attempts = false, 0
 	}
 	r.Next, r.Forced = at, r.Forced || forced
-	b.requeue(l, &after)
+	t.requeue(l, &after)
 }
 
 // requeue replaces the row old with the revocation l, or deletes it if l is nil. It keeps the first
 // revocation of the resource in the queue of the mount.
-func (b *Table) requeue(old, l *Lease) {
-	line := old.resourceKey()
-	before := b.queueHead(line)
-	if old.State == Revoking && (line == "" || before == old) {
-		b.queue.remove(old.queueKey())
+func (t *Table) requeue(old, l *Lease) {
+	resource := old.resourceKey()
+	before := t.queueHead(resource)
+	if old.State == Revoking && (resource == "" || before == old) {
+		t.queue.remove(old.queueKey())
 	}
-	b.removeRow(old)
+	t.removeRow(old)
 	if l != nil {
-		b.insertRow(l)
+		t.insertRow(l)
 	}
-	switch after := b.queueHead(line); {
-	case line == "":
+	switch after := t.queueHead(resource); {
+	case resource == "":
 		if l != nil && !l.Revocation.Parked {
-			b.queue.put(l.queueKey(), l.ID)
+			t.queue.put(l.queueKey(), l.ID)
 		}
 	case after != before:
 		if before != nil && before != old {
-			b.queue.remove(before.queueKey())
+			t.queue.remove(before.queueKey())
 		}
 		if after != nil {
-			b.queue.put(after.queueKey(), after.ID)
+			t.queue.put(after.queueKey(), after.ID)
 		}
 	}
 }
 
 // queueHead returns the first revocation of a resource, nil if there is none.
-func (b *Table) queueHead(line string) (head *Lease) {
-	if line == "" {
+func (t *Table) queueHead(resource string) (head *Lease) {
+	if resource == "" {
 		return nil
 	}
-	b.resourceQueues.walk(line, "", func(_, id string) bool {
-		head, _ = b.rows.get(id)
+	t.resourceQueues.walk(resource, "", func(_, id string) bool {
+		head, _ = t.rows.get(id)
 		return false
 	})
 	return head
@@ -119,10 +119,10 @@ func (b *Table) queueHead(line string) (head *Lease) {
 
 // Due yields the due revocations of each mount in their order. If yield returns false, Due
 // continues with the next mount, so that the backlog of one mount does not delay the others.
-func (b *Table) Due(now token.Instant, yield func(*Lease) bool) {
-	for _, mount := range slices.Sorted(maps.Keys(b.mounts)) {
-		b.queue.walk(mount+"\x00", "", func(_, id string) bool {
-			l, _ := b.rows.get(id)
+func (t *Table) Due(now token.Instant, yield func(*Lease) bool) {
+	for _, mount := range slices.Sorted(maps.Keys(t.usage.byMount)) {
+		t.queue.walk(mount+"\x00", "", func(_, id string) bool {
+			l, _ := t.rows.get(id)
 			return l.Revocation.Next <= now && yield(l)
 		})
 	}
@@ -132,32 +132,4 @@ func (b *Table) Due(now token.Instant, yield func(*Lease) bool) {
 // most.
 func Backoff(failures uint32, most time.Duration) time.Duration {
 	return min(most, time.Second<<min(failures, 20))
-}
-
-// RevocationCounts counts revocations.
-type RevocationCounts struct {
-	Pending  int // not tried yet
-	Retrying int // failed, and will be retried
-	Parked   int // failed, and retried only on request
-}
-
-// RevocationCounts returns how many revocations there are.
-func (b *Table) RevocationCounts() RevocationCounts { return b.revocationCounts }
-
-// count adds n to the counter that applies to l.
-func (t *RevocationCounts) count(l *Lease, n int) {
-	switch {
-	case l.State != Revoking:
-	case l.Revocation.Parked:
-		t.Parked += n
-	case l.Revocation.Attempts > 0:
-		t.Retrying += n
-	default:
-		t.Pending += n
-	}
-}
-
-// Revocations yields the rows that are Revoking and come after an ID, in the order of IDs.
-func (b *Table) Revocations(after string, yield func(*Lease) bool) {
-	b.rows.walk("", after, func(_ string, l *Lease) bool { return l.State != Revoking || yield(l) })
 }

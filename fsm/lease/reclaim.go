@@ -2,6 +2,7 @@ package lease
 
 import (
 	"encoding/binary"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -12,8 +13,8 @@ func keyTime(key string) token.Instant {
 }
 
 // NextDeadline returns the earliest deadline of all leases and intents, 0 if there is none.
-func (b *Table) NextDeadline() token.Instant {
-	key, _, ok := b.due.first()
+func (t *Table) NextDeadline() token.Instant {
+	key, _, ok := t.due.first()
 	if !ok {
 		return 0
 	}
@@ -21,41 +22,41 @@ func (b *Table) NextDeadline() token.Instant {
 }
 
 // Pending reports whether Reclaim has removed owners or prefix revocations to process.
-func (b *Table) Pending() bool { return b.removedOwners.len() > 0 || len(b.prefixRevocations) > 0 }
+func (t *Table) Pending() bool { return t.removedOwners.len() > 0 || len(t.prefixRevocations) > 0 }
 
 // Reclaim turns dead rows into revocations and inspects at most limit rows. It processes removed
 // owners in the order of their removal, then prefix revocations, then expired rows.
-func (b *Table) Reclaim(at token.Instant, limit int) {
+func (t *Table) Reclaim(at token.Instant, limit int) {
 	for limit > 0 {
-		place, n, ok := b.removedOwners.first()
+		place, n, ok := t.removedOwners.first()
 		if !ok {
 			break
 		}
-		limit -= b.revokeOwnedBy(n, at, limit)
-		if b.counts[n] == 0 {
-			b.removedOwners.remove(place)
+		limit -= t.revokeOwnedBy(n, at, limit)
+		if t.usage.byOwner[n] == 0 {
+			t.removedOwners.remove(place)
 		}
 	}
-	for limit > 0 && len(b.prefixRevocations) > 0 {
-		limit -= b.continuePrefixRevocation(at, limit)
+	for limit > 0 && len(t.prefixRevocations) > 0 {
+		limit -= t.continuePrefixRevocation(at, limit)
 	}
 	for limit > 0 {
-		key, id, ok := b.due.first()
+		key, id, ok := t.due.first()
 		if !ok || keyTime(key) > at {
 			return
 		}
-		l, _ := b.rows.get(id)
-		b.Revoke(l, at, false)
+		l, _ := t.rows.get(id)
+		t.Revoke(l, at, false)
 		limit--
 	}
 }
 
 // revokeOwnedBy revokes the leases of the removed owner n and invalidates its intents. It returns
 // the number of inspected rows.
-func (b *Table) revokeOwnedBy(n uint64, at token.Instant, limit int) (seen int) {
-	b.owned.walk(uintKey(n), "", func(_, id string) bool {
-		l, _ := b.rows.get(id)
-		b.revokeUnlessIntended(l, at, false)
+func (t *Table) revokeOwnedBy(n uint64, at token.Instant, limit int) (seen int) {
+	t.owned.walk(uintKey(n), "", func(_, id string) bool {
+		l, _ := t.rows.get(id)
+		t.revokeUnlessIntended(l, at, false)
 		seen++
 		return seen < limit
 	})
@@ -64,41 +65,86 @@ func (b *Table) revokeOwnedBy(n uint64, at token.Instant, limit int) (seen int) 
 
 // revokeUnlessIntended revokes a row. An intent is only marked as OwnerRemoved, because an engine
 // may still be creating its resource.
-func (b *Table) revokeUnlessIntended(l *Lease, at token.Instant, forced bool) {
+func (t *Table) revokeUnlessIntended(l *Lease, at token.Instant, forced bool) {
 	switch {
 	case l.State == Intended && !l.OwnerRemoved:
 		after := *l
 		after.OwnerRemoved = true
-		b.removeRow(l)
-		b.insertRow(&after)
+		t.removeRow(l)
+		t.insertRow(&after)
 	case l.State == Active:
-		b.Revoke(l, at, forced)
+		t.Revoke(l, at, forced)
 	case l.State == Revoking && forced:
-		b.RetryNow(l, at, true)
+		t.RetryNow(l, at, true)
 	}
 }
 
 // continuePrefixRevocation advances the oldest prefix revocation. It returns the number of
 // inspected rows, at least one.
-func (b *Table) continuePrefixRevocation(at token.Instant, limit int) (seen int) {
-	c := b.prefixRevocations[0]
+func (t *Table) continuePrefixRevocation(at token.Instant, limit int) (seen int) {
+	c := t.prefixRevocations[0]
 	more := false
-	b.rows.walk(c.Prefix, c.After, func(id string, l *Lease) bool {
+	t.rows.walk(c.Prefix, c.After, func(id string, l *Lease) bool {
 		if seen == limit {
 			more = true
 			return false
 		}
 		if l.Seq <= c.Seq {
-			b.revokeUnlessIntended(l, at, c.Forced)
+			t.revokeUnlessIntended(l, at, c.Forced)
 		}
 		c.After = id
 		seen++
 		return true
 	})
-	rest := append([]PrefixRevocation(nil), b.prefixRevocations[1:]...)
+	rest := append([]PrefixRevocation(nil), t.prefixRevocations[1:]...)
 	if more {
 		rest = append([]PrefixRevocation{c}, rest...)
 	}
-	b.prefixRevocations = rest
+	t.prefixRevocations = rest
 	return max(seen, 1)
+}
+
+// PrefixRevocation revokes all rows up to Seq whose ID starts with Prefix. It takes effect
+// immediately. Reclaim turns the rows into revocations; After is its cursor. The CBOR keys are on
+// disk: never reuse one.
+type PrefixRevocation struct {
+	Prefix string `cbor:"1,keyasint"`
+	Seq    uint64 `cbor:"2,keyasint"`
+	Forced bool   `cbor:"3,keyasint,omitempty"`
+	After  string `cbor:"4,keyasint,omitempty"`
+}
+
+func (c *PrefixRevocation) covers(l *Lease) bool {
+	return l.Seq <= c.Seq && strings.HasPrefix(l.ID, c.Prefix)
+}
+
+// RevokePrefix revokes all rows whose ID starts with prefix. If forced, each row, including those
+// in the queue, gets one more attempt and is then deleted.
+func (t *Table) RevokePrefix(prefix string, forced bool) {
+	if t.rows.has(prefix) {
+		t.prefixRevocations = append(t.prefixRevocations[:len(t.prefixRevocations):len(t.prefixRevocations)], PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced})
+	}
+}
+
+// RevokePrefixOnce is RevokePrefix without redundant work. It does nothing if a pending revocation
+// covers the new one, and drops pending ones that the new one covers. Otherwise a client that
+// repeats its request would add work faster than Reclaim completes it. A revocation in progress
+// always stays, so that it finishes.
+func (t *Table) RevokePrefixOnce(prefix string, forced bool) {
+	covers := func(wide, narrow *PrefixRevocation) bool {
+		return strings.HasPrefix(narrow.Prefix, wide.Prefix) && wide.Seq >= narrow.Seq && (wide.Forced || !narrow.Forced)
+	}
+	next := PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced}
+	var kept []PrefixRevocation
+	for i := range t.prefixRevocations {
+		c := &t.prefixRevocations[i]
+		switch {
+		case c.After == "" && covers(c, &next):
+			return
+		case c.After != "" || !covers(&next, c):
+			kept = append(kept, *c)
+		}
+	}
+	t.prefixRevocations = kept
+	t.RevokePrefix(prefix, forced)
 }

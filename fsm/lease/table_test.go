@@ -44,7 +44,7 @@ func TestBounds(t *testing.T) {
 	if err := many.Add(row("m/1", 1)); err != nil {
 		t.Fatal(err)
 	}
-	many.counts[1] = MaxOwned // without adding that many
+	many.usage.byOwner[1] = MaxOwned // without adding that many
 	if err := many.Add(row("m/more", 1)); !errors.Is(err, ErrTooMany) {
 		t.Errorf("one lease more of a token: %v, want ErrTooMany", err)
 	}
@@ -65,8 +65,8 @@ func TestBounds(t *testing.T) {
 			break
 		}
 	}
-	if big.Bytes() > MaxBytes || big.Bytes() < MaxBytes-MaxData-2*overhead {
-		t.Errorf("full with %d bytes in %d leases", big.Bytes(), n)
+	if big.usage.bytes > MaxBytes || big.usage.bytes < MaxBytes-MaxData-2*overhead {
+		t.Errorf("full with %d bytes in %d leases", big.usage.bytes, n)
 	}
 }
 
@@ -111,10 +111,10 @@ func TestCheckFindsWhatIsWrong(t *testing.T) {
 		"not owned":    func(b *Table, l *Lease) { b.owned.remove(l.ownedKey()) },
 		"in the queue": func(b *Table, l *Lease) { b.queue.put(l.queueKey(), l.ID) },
 		"no row":       func(b *Table, l *Lease) { b.rows.remove(l.ID) },
-		"bytes":        func(b *Table, _ *Lease) { b.bytes++ },
-		"tally":        func(b *Table, _ *Lease) { b.revocationCounts.Parked++ },
-		"mounts":       func(b *Table, _ *Lease) { b.mounts["m"]++ },
-		"counts":       func(b *Table, _ *Lease) { b.counts[1]++ },
+		"bytes":        func(b *Table, _ *Lease) { b.usage.bytes++ },
+		"tally":        func(b *Table, _ *Lease) { b.usage.revocations.Parked++ },
+		"mounts":       func(b *Table, _ *Lease) { b.usage.byMount["m"]++ },
+		"counts":       func(b *Table, _ *Lease) { b.usage.byOwner[1]++ },
 		"numbers":      func(b *Table, _ *Lease) { b.next.Seq = 0 },
 	} {
 		var b Table

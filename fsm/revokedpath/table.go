@@ -64,12 +64,12 @@ type Table struct {
 }
 
 // Len returns the number of entries.
-func (b *Table) Len() int { return b.entries.Len() }
+func (t *Table) Len() int { return t.entries.Len() }
 
 // All returns the entries, oldest first.
-func (b *Table) All() []Entry {
-	all := make([]Entry, 0, b.entries.Len())
-	b.entries.From("", func(_ string, x Entry) bool {
+func (t *Table) All() []Entry {
+	all := make([]Entry, 0, t.entries.Len())
+	t.entries.From("", func(_ string, x Entry) bool {
 		all = append(all, x)
 		return true
 	})
@@ -78,38 +78,38 @@ func (b *Table) All() []Entry {
 
 // Add records the revocation of a prefix without a trailing slash. It drops the entries that n
 // covers, and those older than Retention.
-func (b *Table) Add(n Entry) {
+func (t *Table) Add(n Entry) {
 	if len(n.Prefix) > MaxPath {
 		return
 	}
-	for number, old, ok := b.oldest(); ok && old.At.Add(Retention) <= n.At; number, old, ok = b.oldest() {
-		b.remove(number, old.Prefix)
+	for number, old, ok := t.oldest(); ok && old.At.Add(Retention) <= n.At; number, old, ok = t.oldest() {
+		t.remove(number, old.Prefix)
 	}
-	b.removeBelow(n.Prefix)
-	b.put(n)
-	if b.entries.Len() > MaxEntries {
-		b.mergeOldest()
+	t.removeBelow(n.Prefix)
+	t.put(n)
+	if t.entries.Len() > MaxEntries {
+		t.mergeOldest()
 	}
 }
 
 // put appends an entry.
-func (b *Table) put(n Entry) {
-	b.number++
-	b.set(string(binary.BigEndian.AppendUint64(nil, b.number)), n)
-	b.last = n.Version
+func (t *Table) put(n Entry) {
+	t.number++
+	t.set(string(binary.BigEndian.AppendUint64(nil, t.number)), n)
+	t.last = n.Version
 }
 
-func (b *Table) set(number string, n Entry) {
-	b.entries, b.byPrefix = b.entries.Put(number, n, 0), b.byPrefix.Put(n.Prefix, number, 0)
+func (t *Table) set(number string, n Entry) {
+	t.entries, t.byPrefix = t.entries.Put(number, n, 0), t.byPrefix.Put(n.Prefix, number, 0)
 }
 
-func (b *Table) remove(number, prefix string) {
-	b.entries, b.byPrefix = b.entries.Delete(number), b.byPrefix.Delete(prefix)
+func (t *Table) remove(number, prefix string) {
+	t.entries, t.byPrefix = t.entries.Delete(number), t.byPrefix.Delete(prefix)
 }
 
 // oldest returns the first entry and its number, false if there is none.
-func (b *Table) oldest() (number string, first Entry, ok bool) {
-	b.entries.From("", func(n string, x Entry) bool {
+func (t *Table) oldest() (number string, first Entry, ok bool) {
+	t.entries.From("", func(n string, x Entry) bool {
 		number, first, ok = n, x, true
 		return false
 	})
@@ -117,45 +117,45 @@ func (b *Table) oldest() (number string, first Entry, ok bool) {
 }
 
 // removeBelow deletes the entries at path and below it, and returns the newest of them.
-func (b *Table) removeBelow(path string) (number string, newest Entry) {
+func (t *Table) removeBelow(path string) (number string, newest Entry) {
 	below := path + "/"
 	if path == "" {
 		below = "" // every path
 	}
-	rest, cut := b.byPrefix.Cut(below)
+	rest, cut := t.byPrefix.Cut(below)
 	if n, ok := rest.Get(path); ok {
 		rest, cut = rest.Delete(path), cut.Put(path, n, 0)
 	}
-	b.byPrefix = rest
+	t.byPrefix = rest
 	cut.From("", func(_, n string) bool {
 		if n > number {
 			number = n
-			newest, _ = b.entries.Get(n)
+			newest, _ = t.entries.Get(n)
 		}
-		b.entries = b.entries.Delete(n)
+		t.entries = t.entries.Delete(n)
 		return true
 	})
 	return number, newest
 }
 
 // mergeOldest drops the oldest entry and widens the next one to all paths, which covers it.
-func (b *Table) mergeOldest() {
-	number, first, _ := b.oldest()
-	b.remove(number, first.Prefix)
-	number, first, _ = b.oldest()
-	b.remove(number, first.Prefix)
+func (t *Table) mergeOldest() {
+	number, first, _ := t.oldest()
+	t.remove(number, first.Prefix)
+	number, first, _ = t.oldest()
+	t.remove(number, first.Prefix)
 	first.Prefix = ""
-	b.set(number, first)
+	t.set(number, first)
 }
 
 // MergeLargestMount makes room in a full table. It merges the entries of the mount with the most
 // entries into one, so that many revocations at one mount do not affect other mounts.
-func (b *Table) MergeLargestMount() {
-	if b.entries.Len() < MaxEntries {
+func (t *Table) MergeLargestMount() {
+	if t.entries.Len() < MaxEntries {
 		return
 	}
 	counts, most := map[string]int{}, ""
-	b.byPrefix.From("", func(prefix, _ string) bool {
+	t.byPrefix.From("", func(prefix, _ string) bool {
 		m := mountOf(prefix)
 		if counts[m]++; counts[m] > counts[most] {
 			most = m
@@ -163,9 +163,9 @@ func (b *Table) MergeLargestMount() {
 		return true
 	})
 	if counts[most] > 1 && most != "" {
-		number, newest := b.removeBelow(most)
+		number, newest := t.removeBelow(most)
 		newest.Prefix = most
-		b.set(number, newest)
+		t.set(number, newest)
 	}
 }
 
@@ -180,32 +180,32 @@ func mountOf(path string) string {
 }
 
 // Revokes reports whether a token that was issued at path and version p is revoked.
-func (b *Table) Revokes(path string, p Version) bool {
-	for _, g := range b.lostRanges {
+func (t *Table) Revokes(path string, p Version) bool {
+	for _, g := range t.lostRanges {
 		if g.contains(p) {
 			return true
 		}
 	}
-	if b.entries.Len() == 0 || !p.Before(b.last) {
+	if t.entries.Len() == 0 || !p.Before(t.last) {
 		return false // issued after all revocations
 	}
-	if b.revokesPrefix("", p) || b.revokesPrefix(path, p) {
+	if t.revokesPrefix("", p) || t.revokesPrefix(path, p) {
 		return true
 	}
 	for i := 1; i < len(path); i++ {
-		if path[i] == '/' && b.revokesPrefix(path[:i], p) {
+		if path[i] == '/' && t.revokesPrefix(path[:i], p) {
 			return true
 		}
 	}
 	return false
 }
 
-func (b *Table) revokesPrefix(prefix string, p Version) bool {
-	number, ok := b.byPrefix.Get(prefix)
+func (t *Table) revokesPrefix(prefix string, p Version) bool {
+	number, ok := t.byPrefix.Get(prefix)
 	if !ok {
 		return false
 	}
-	x, _ := b.entries.Get(number)
+	x, _ := t.entries.Get(number)
 	return p.Before(x.Version)
 }
 
@@ -224,71 +224,71 @@ const MaxLostRanges = 64
 func (g LostRange) contains(p Version) bool { return g.From.Before(p) && p.Before(g.To) }
 
 // LostRanges returns the ranges, oldest first. The caller must not modify them.
-func (b *Table) LostRanges() []LostRange { return b.lostRanges }
+func (t *Table) LostRanges() []LostRange { return t.lostRanges }
 
 // AddLostRange adds a range that ends after all others. It drops the ranges that n covers, and
 // those older than Retention. On overflow it merges the two oldest, which may revoke more tokens
 // but never fewer.
-func (b *Table) AddLostRange(n LostRange) {
-	gaps := slices.DeleteFunc(slices.Clone(b.lostRanges), func(g LostRange) bool { return g.At.Add(Retention) <= n.At || !g.From.Before(n.From) })
-	gaps = append(gaps, n)
-	if len(gaps) > MaxLostRanges {
-		gaps[1].From = gaps[0].From
-		gaps = gaps[1:]
+func (t *Table) AddLostRange(n LostRange) {
+	ranges := slices.DeleteFunc(slices.Clone(t.lostRanges), func(g LostRange) bool { return g.At.Add(Retention) <= n.At || !g.From.Before(n.From) })
+	ranges = append(ranges, n)
+	if len(ranges) > MaxLostRanges {
+		ranges[1].From = ranges[0].From
+		ranges = ranges[1:]
 	}
-	b.lostRanges = gaps
+	t.lostRanges = ranges
 }
 
 // Restore adds the next entry of a snapshot.
-func (b *Table) Restore(n Entry) error {
-	if n.Version.Compare(b.last) < 0 {
-		return fmt.Errorf("ban of %q out of order", n.Prefix)
+func (t *Table) Restore(n Entry) error {
+	if n.Version.Compare(t.last) < 0 {
+		return fmt.Errorf("revoked path %q out of order", n.Prefix)
 	}
-	if _, ok := b.byPrefix.Get(n.Prefix); ok {
-		return fmt.Errorf("a second ban of %q", n.Prefix)
+	if _, ok := t.byPrefix.Get(n.Prefix); ok {
+		return fmt.Errorf("duplicate revoked path %q", n.Prefix)
 	}
-	b.put(n)
+	t.put(n)
 	return nil
 }
 
 // RestoreLostRange adds the next range of a snapshot.
-func (b *Table) RestoreLostRange(n LostRange) error {
-	b.lostRanges = append(b.lostRanges, n)
+func (t *Table) RestoreLostRange(n LostRange) error {
+	t.lostRanges = append(t.lostRanges, n)
 	return nil // Check verifies the order
 }
 
 // Check verifies that entries and ranges are sorted, within their bounds, and not later than last.
-func (b *Table) Check(last Version) error {
-	if err := b.checkLostRanges(last); err != nil {
+func (t *Table) Check(last Version) error {
+	if err := t.checkLostRanges(last); err != nil {
 		return err
 	}
-	if b.entries.Len() > MaxEntries || b.byPrefix.Len() != b.entries.Len() {
-		return fmt.Errorf("%d bans by %d prefixes, at most %d", b.entries.Len(), b.byPrefix.Len(), MaxEntries)
+	if t.entries.Len() > MaxEntries || t.byPrefix.Len() != t.entries.Len() {
+		return fmt.Errorf("%d revoked paths with %d prefixes, at most %d", t.entries.Len(), t.byPrefix.Len(), MaxEntries)
 	}
 	before := Version{}
-	for _, x := range b.All() {
-		number, _ := b.byPrefix.Get(x.Prefix)
-		known, _ := b.entries.Get(number)
+	for _, x := range t.All() {
+		number, _ := t.byPrefix.Get(x.Prefix)
+		known, _ := t.entries.Get(number)
 		switch {
 		case len(x.Prefix) > MaxPath || strings.HasSuffix(x.Prefix, "/"):
-			return fmt.Errorf("ban of %q", x.Prefix)
+			return fmt.Errorf("invalid revoked path %q", x.Prefix)
 		case known != x || last.Before(x.Version):
-			return fmt.Errorf("ban of %q at %v, known at %v, the state is at %v", x.Prefix, x.Version, known.Version, last)
+			return fmt.Errorf("revoked path %q at %v, known at %v, the state is at %v", x.Prefix, x.Version, known.Version, last)
 		case x.Version.Before(before):
-			return fmt.Errorf("ban of %q out of order", x.Prefix)
+			return fmt.Errorf("revoked path %q out of order", x.Prefix)
 		}
 		before = x.Version
 	}
 	return nil
 }
 
-func (b *Table) checkLostRanges(last Version) error {
-	if len(b.lostRanges) > MaxLostRanges {
-		return fmt.Errorf("%d gaps of the history, at most %d", len(b.lostRanges), MaxLostRanges)
+func (t *Table) checkLostRanges(last Version) error {
+	if len(t.lostRanges) > MaxLostRanges {
+		return fmt.Errorf("%d lost ranges, at most %d", len(t.lostRanges), MaxLostRanges)
 	}
-	for i, g := range b.lostRanges {
-		if !g.From.Before(g.To) || last.Before(g.To) || i > 0 && g.From.Before(b.lostRanges[i-1].To) {
-			return fmt.Errorf("gap of the history from %v to %v, number %d; the state is at %v", g.From, g.To, i+1, last)
+	for i, g := range t.lostRanges {
+		if !g.From.Before(g.To) || last.Before(g.To) || i > 0 && g.From.Before(t.lostRanges[i-1].To) {
+			return fmt.Errorf("lost range from %v to %v, number %d; the state is at %v", g.From, g.To, i+1, last)
 		}
 	}
 	return nil

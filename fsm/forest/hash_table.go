@@ -210,7 +210,7 @@ func (x *index) check() error {
 			}
 			h := x.hash(item)
 			if x.dir[x.at(h)] != s || x.find(h, func(c uint32) bool { return c == item }) != item {
-				return fmt.Errorf("item %d is where nobody looks for it", item)
+				return fmt.Errorf("item %d cannot be found by its hash", item)
 			}
 		}
 	}

@@ -1,0 +1,65 @@
+package lease
+
+import "maps"
+
+// usage counts the rows of a Table, for its bounds and for metrics.
+type usage struct {
+	byMount     map[string]int // by UUID
+	byOwner     map[uint64]int // by owner number
+	intents     int
+	bytes       int
+	revocations RevocationCounts
+}
+
+// count adds a row to the counters if n is 1, and subtracts it if n is -1.
+func (u *usage) count(l *Lease, n int) {
+	if u.byMount == nil {
+		u.byMount, u.byOwner = map[string]int{}, map[uint64]int{}
+	}
+	u.bytes += n * l.bytes()
+	u.revocations.count(l, n)
+	addCount(u.byMount, l.Mount, n)
+	if l.owned() {
+		addCount(u.byOwner, l.Number, n)
+	}
+	if l.State == Intended {
+		u.intents += n
+	}
+}
+
+func addCount[K comparable](counts map[K]int, key K, n int) {
+	if counts[key] += n; counts[key] == 0 {
+		delete(counts, key)
+	}
+}
+
+func (u *usage) equal(other *usage) bool {
+	return u.revocations == other.revocations && u.bytes == other.bytes && u.intents == other.intents &&
+		maps.Equal(u.byMount, other.byMount) && maps.Equal(u.byOwner, other.byOwner)
+}
+
+// RevocationCounts counts revocations.
+type RevocationCounts struct {
+	Pending  int // not tried yet
+	Retrying int // failed, and will be retried
+	Parked   int // failed, and retried only on request
+}
+
+// count adds n to the counter that applies to l.
+func (t *RevocationCounts) count(l *Lease, n int) {
+	switch {
+	case l.State != Revoking:
+	case l.Revocation.Parked:
+		t.Parked += n
+	case l.Revocation.Attempts > 0:
+		t.Retrying += n
+	default:
+		t.Pending += n
+	}
+}
+
+// RevocationCounts returns how many revocations there are.
+func (t *Table) RevocationCounts() RevocationCounts { return t.usage.revocations }
+
+// OfMount returns how many rows a mount has.
+func (t *Table) OfMount(uuid string) int { return t.usage.byMount[uuid] }
