@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/cbor"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -29,9 +30,9 @@ func TestTokenRow(t *testing.T) {
 		if err != nil || !bytes.Equal(got, append([]byte("before"), want...)) {
 			t.Fatalf("round %d: %+v is written as\n%x, %v, want\n%x", round, row, got, err, want)
 		}
-		fast := fieldReader{s: string(want), ok: true}
-		fast.tokenRow(&back)
-		if !fast.ok || fast.s != "" || !reflect.DeepEqual(back, row) {
+		fast := cbor.NewReader(string(want))
+		readTokenRow(&fast, &back)
+		if !fast.Done() || !reflect.DeepEqual(back, row) {
 			t.Fatalf("round %d: %x is read as\n%+v, want\n%+v", round, want, back, row)
 		}
 	}
@@ -40,7 +41,7 @@ func TestTokenRow(t *testing.T) {
 // TestTokenRowLeftToTheLibrary: what is too long for the fast path is the same in both directions.
 func TestTokenRowLeftToTheLibrary(t *testing.T) {
 	t.Parallel()
-	row := forest.TokenRow{Seq: 1, State: forest.Active, Record: token.Record{Policies: make([]string, fastElements+1)}}
+	row := forest.TokenRow{Seq: 1, State: forest.Active, Record: token.Record{Policies: make([]string, cbor.MaxElements+1)}}
 	body, err := appendTokenRow(nil, &row)
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/cbor"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -139,7 +140,7 @@ func TestFastCodecGivesUp(t *testing.T) {
 			t.Errorf("%s was read without the library", name)
 		}
 	}
-	long := &CreateToken{Token: token.Record{Policies: make([]string, fastElements+1)}}
+	long := &CreateToken{Token: token.Record{Policies: make([]string, cbor.MaxElements+1)}}
 	if _, ok := long.appendFields(nil); ok {
 		t.Error("a long list was written without the library")
 	}

@@ -1,0 +1,113 @@
+package cbor
+
+import (
+	"math"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Record appends a token record.
+func (w *Writer) Record(k byte, rec *token.Record) {
+	outer := w.BeginMap(k)
+	w.key(1)
+	w.b = appendHash(w.b, &rec.Hash)
+	w.key(2)
+	w.b = appendText(w.b, string(rec.Accessor))
+	w.Hash(3, &rec.Parent)
+	w.RequiredUint(4, uint64(rec.Type))
+	w.Text(5, rec.DisplayName)
+	w.Pairs(6, rec.Meta)
+	w.Texts(7, rec.Policies)
+	w.Text(8, rec.Path)
+	w.Text(9, rec.Role)
+	w.Texts(10, rec.BoundCIDRs)
+	w.RequiredInt(11, int64(rec.Created))
+	w.Int(12, int64(rec.TTL))
+	w.Int(13, int64(rec.ExplicitMax))
+	w.Int(14, int64(rec.Period))
+	w.Uint(15, uint64(rec.NumUses))
+	w.Bool(16, rec.Renewable)
+	w.Uint(17, uint64(rec.UsesLeft))
+	w.Int(18, int64(rec.Deadline))
+	w.Int(19, int64(rec.Renewed))
+	w.Int(20, int64(rec.LeaseTTL))
+	if !rec.Login.IsZero() {
+		w.login(21, &rec.Login)
+	}
+	w.EndMap(outer)
+}
+
+// Record reads a token record.
+func (r *Reader) Record(rec *token.Record) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			r.Hash(&rec.Hash)
+		case 2:
+			rec.Accessor = token.Accessor(r.Text())
+		case 3:
+			r.Hash(&rec.Parent)
+		case 4:
+			rec.Type = token.Type(r.Uint(math.MaxUint8))
+		case 5:
+			rec.DisplayName = r.Text()
+		case 6:
+			rec.Meta = r.Pairs()
+		case 7:
+			rec.Policies = r.Texts()
+		case 8:
+			rec.Path = r.Text()
+		case 9:
+			rec.Role = r.Text()
+		case 10:
+			rec.BoundCIDRs = r.Texts()
+		case 11:
+			rec.Created = r.Instant()
+		case 12:
+			rec.TTL = r.Duration()
+		case 13:
+			rec.ExplicitMax = r.Duration()
+		case 14:
+			rec.Period = r.Duration()
+		case 15:
+			rec.NumUses = uint32(r.Uint(math.MaxUint32))
+		case 16:
+			rec.Renewable = r.Bool()
+		case 17:
+			rec.UsesLeft = uint32(r.Uint(math.MaxUint32))
+		case 18:
+			rec.Deadline = r.Instant()
+		case 19:
+			rec.Renewed = r.Instant()
+		case 20:
+			rec.LeaseTTL = r.Duration()
+		case 21:
+			r.login(&rec.Login)
+		default:
+			r.ok = false
+		}
+	}
+}
+
+func (w *Writer) login(k byte, l *token.Login) {
+	outer := w.BeginMap(k)
+	w.Text(1, l.Mount)
+	w.Text(2, l.Entity)
+	w.Text(3, l.Data)
+	w.EndMap(outer)
+}
+
+func (r *Reader) login(l *token.Login) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			l.Mount = r.Text()
+		case 2:
+			l.Entity = r.Text()
+		case 3:
+			l.Data = r.Text()
+		default:
+			r.ok = false
+		}
+	}
+}

@@ -1,0 +1,177 @@
+// Package cbor encodes and decodes a subset of CBOR without reflection. Package fsm uses it for
+// frequent commands, results and token rows, and the CBOR library for everything else.
+//
+// Contract: a Writer produces exactly the bytes of the library, the core deterministic form (RFC
+// 8949 §4.2.1). A Reader accepts only that form. Both report failure for anything that they do not
+// support, and the caller falls back to the library. FuzzFastCommands, FuzzFastResults and
+// FuzzTokenRow in package fsm compare both with the library.
+package cbor
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Major types of CBOR.
+const (
+	majorUint  = 0 << 5
+	majorInt   = 1 << 5 // negative
+	majorBytes = 2 << 5
+	majorText  = 3 << 5
+	majorList  = 4 << 5
+	majorMap   = 5 << 5
+
+	cborTrue = 0xf5
+)
+
+// MaxElements is the largest number of elements of a list or map that this code handles.
+const MaxElements = 256
+
+// Writer appends a map with ascending integer keys below 24. It omits zero values.
+type Writer struct {
+	b  []byte
+	at int // offset of the map's head
+	ok bool
+}
+
+// NewWriter starts a map at the end of b.
+func NewWriter(b []byte) Writer {
+	return Writer{b: append(b, majorMap), at: len(b), ok: true}
+}
+
+// Finish returns the extended buffer, and false if the CBOR library must encode the value instead.
+func (w *Writer) Finish() ([]byte, bool) { return w.b, w.ok }
+
+// BeginMap starts a nested map, which receives all fields until EndMap is called with the result.
+func (w *Writer) BeginMap(k byte) (outer int) {
+	w.key(k)
+	outer, w.at = w.at, len(w.b)
+	w.b = append(w.b, majorMap)
+	return outer
+}
+
+// EndMap returns to the enclosing map.
+func (w *Writer) EndMap(outer int) { w.at = outer }
+
+// RequiredUint appends an unsigned integer, even if it is zero.
+func (w *Writer) RequiredUint(k byte, v uint64) {
+	w.key(k)
+	w.b = appendHead(w.b, majorUint, v)
+}
+
+// RequiredInt appends a signed integer, even if it is zero.
+func (w *Writer) RequiredInt(k byte, v int64) {
+	w.key(k)
+	w.b = appendInt(w.b, v)
+}
+
+// key appends a key. The caller appends the value.
+func (w *Writer) key(k byte) {
+	w.b = append(w.b, k)
+	w.b[w.at]++
+}
+
+// Uint appends an unsigned integer.
+func (w *Writer) Uint(k byte, v uint64) {
+	if v != 0 {
+		w.RequiredUint(k, v)
+	}
+}
+
+// Int appends a signed integer.
+func (w *Writer) Int(k byte, v int64) {
+	if v != 0 {
+		w.RequiredInt(k, v)
+	}
+}
+
+// Bool appends a boolean.
+func (w *Writer) Bool(k byte, v bool) {
+	if v {
+		w.key(k)
+		w.b = append(w.b, cborTrue)
+	}
+}
+
+// Text appends a text.
+func (w *Writer) Text(k byte, s string) {
+	if s != "" {
+		w.key(k)
+		w.b = appendText(w.b, s)
+	}
+}
+
+// Hash appends a token hash.
+func (w *Writer) Hash(k byte, h *token.Hash) {
+	if !h.IsZero() {
+		w.key(k)
+		w.b = appendHash(w.b, h)
+	}
+}
+
+// Texts appends a list of texts.
+func (w *Writer) Texts(k byte, list []string) {
+	w.ok = w.ok && len(list) <= MaxElements
+	if len(list) == 0 || !w.ok {
+		return
+	}
+	w.key(k)
+	w.b = appendHead(w.b, majorList, uint64(len(list)))
+	for _, s := range list {
+		w.b = appendText(w.b, s)
+	}
+}
+
+// Pairs appends a map of texts, sorted by its encoded keys: shorter keys first.
+func (w *Writer) Pairs(k byte, m map[string]string) {
+	w.ok = w.ok && len(m) <= MaxElements
+	if len(m) == 0 || !w.ok {
+		return
+	}
+	keys := make([]string, 0, len(m))
+	for name := range m { // order: sorted below
+		keys = append(keys, name)
+	}
+	slices.SortFunc(keys, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) })
+	w.key(k)
+	w.b = appendHead(w.b, majorMap, uint64(len(keys)))
+	for _, name := range keys {
+		w.b = appendText(appendText(w.b, name), m[name])
+	}
+}
+
+// appendHead appends a major type with its argument in the shortest form.
+func appendHead(b []byte, major byte, n uint64) []byte {
+	switch {
+	case n < 24:
+		return append(b, major|byte(n))
+	case n <= math.MaxUint8:
+		return append(b, major|24, byte(n))
+	case n <= math.MaxUint16:
+		return append(b, major|25, byte(n>>8), byte(n))
+	case n <= math.MaxUint32:
+		return append(b, major|26, byte(n>>24), byte(n>>16), byte(n>>8), byte(n))
+	}
+	return append(b, major|27, byte(n>>56), byte(n>>48), byte(n>>40), byte(n>>32), byte(n>>24), byte(n>>16), byte(n>>8), byte(n))
+}
+
+// AppendListHead appends the head of a list of n elements.
+func AppendListHead(b []byte, n int) []byte { return appendHead(b, majorList, uint64(n)) }
+
+func appendInt(b []byte, v int64) []byte {
+	if v < 0 {
+		return appendHead(b, majorInt, uint64(^v))
+	}
+	return appendHead(b, majorUint, uint64(v))
+}
+
+func appendText(b []byte, s string) []byte {
+	return append(appendHead(b, majorText, uint64(len(s))), s...)
+}
+
+func appendHash(b []byte, h *token.Hash) []byte {
+	return append(appendHead(b, majorBytes, uint64(len(h))), h[:]...)
+}

@@ -1,0 +1,318 @@
+package fsm
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/tokengrove/grove/fsm/cbor"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// fastCommand is a command with hand-written CBOR encoding, without reflection.
+type fastCommand interface {
+	// appendFields appends the body. It returns false if the CBOR library must encode it.
+	appendFields(b []byte) ([]byte, bool)
+	readFields(r *cbor.Reader)
+}
+
+// readFast decodes body into c, which must be zero, and reports whether it succeeded. After a
+// failure c must not be used. c shares the memory of body.
+func readFast(c fastCommand, body string) bool {
+	r := cbor.NewReader(body)
+	c.readFields(&r)
+	return r.Done()
+}
+
+func writeCaller(w *cbor.Writer, k byte, c *Caller) {
+	outer := w.BeginMap(k)
+	w.Hash(1, &c.Token)
+	w.Uint(2, c.Epoch)
+	w.EndMap(outer)
+}
+
+func readCaller(r *cbor.Reader, c *Caller) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			r.Hash(&c.Token)
+		case 2:
+			c.Epoch = r.Uint(math.MaxUint64)
+		default:
+			r.Fail()
+		}
+	}
+}
+
+func writeTarget(w *cbor.Writer, k byte, t *Target) {
+	outer := w.BeginMap(k)
+	w.Hash(1, &t.Token)
+	w.Text(2, string(t.Accessor))
+	w.EndMap(outer)
+}
+
+func readTarget(r *cbor.Reader, t *Target) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			r.Hash(&t.Token)
+		case 2:
+			t.Accessor = token.Accessor(r.Text())
+		default:
+			r.Fail()
+		}
+	}
+}
+
+func (c *CreateToken) appendFields(b []byte) ([]byte, bool) {
+	w := cbor.NewWriter(b)
+	if !c.Caller.isZero() {
+		writeCaller(&w, 1, &c.Caller)
+	}
+	w.Record(2, &c.Token)
+	w.Bool(3, c.Elevated)
+	return w.Finish()
+}
+
+func (c *CreateToken) readFields(r *cbor.Reader) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			readCaller(r, &c.Caller)
+		case 2:
+			r.Record(&c.Token)
+		case 3:
+			c.Elevated = r.Bool()
+		default:
+			r.Fail()
+		}
+	}
+}
+
+func (c *UseToken) appendFields(b []byte) ([]byte, bool) {
+	w := cbor.NewWriter(b)
+	writeCaller(&w, 1, &c.Caller)
+	w.Bool(2, c.AnyEpoch)
+	return w.Finish()
+}
+
+func (c *UseToken) readFields(r *cbor.Reader) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			readCaller(r, &c.Caller)
+		case 2:
+			c.AnyEpoch = r.Bool()
+		default:
+			r.Fail()
+		}
+	}
+}
+
+func (c *RenewToken) appendFields(b []byte) ([]byte, bool) {
+	w := cbor.NewWriter(b)
+	writeCaller(&w, 1, &c.Caller)
+	writeTarget(&w, 2, &c.Target)
+	w.Int(3, int64(c.Increment))
+	w.RequiredInt(4, int64(c.DefaultTTL))
+	w.RequiredInt(5, int64(c.MaxTTL))
+	w.Int(6, int64(c.Period))
+	w.Int(7, int64(c.ExplicitMax))
+	return w.Finish()
+}
+
+func (c *RenewToken) readFields(r *cbor.Reader) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			readCaller(r, &c.Caller)
+		case 2:
+			readTarget(r, &c.Target)
+		case 3:
+			c.Increment = r.Duration()
+		case 4:
+			c.DefaultTTL = r.Duration()
+		case 5:
+			c.MaxTTL = r.Duration()
+		case 6:
+			c.Period = r.Duration()
+		case 7:
+			c.ExplicitMax = r.Duration()
+		default:
+			r.Fail()
+		}
+	}
+}
+
+func (c *RevokeToken) appendFields(b []byte) ([]byte, bool) {
+	w := cbor.NewWriter(b)
+	writeCaller(&w, 1, &c.Caller)
+	writeTarget(&w, 2, &c.Target)
+	return w.Finish()
+}
+
+func (c *RevokeToken) readFields(r *cbor.Reader) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			readCaller(r, &c.Caller)
+		case 2:
+			readTarget(r, &c.Target)
+		default:
+			r.Fail()
+		}
+	}
+}
+
+// appendFast appends rs in the form of the CBOR library. It returns false if the library must
+// encode them.
+func appendFast(b []byte, rs []Result) ([]byte, bool) {
+	if rs == nil {
+		return b, false
+	}
+	b = cbor.AppendListHead(b, len(rs))
+	for i := range rs {
+		var ok bool
+		if b, ok = rs[i].appendFields(b); !ok {
+			return b, false
+		}
+	}
+	return b, true
+}
+
+// readFastResults decodes the output of appendFast.
+func readFastResults(b []byte) ([]Result, bool) {
+	r := cbor.NewReader(string(b))
+	n := r.ListHead()
+	if !r.OK() {
+		return nil, false
+	}
+	rs := make([]Result, 0, n)
+	for range n {
+		var one Result
+		one.readFields(&r)
+		if !r.OK() {
+			return nil, false
+		}
+		rs = append(rs, one)
+	}
+	return rs, r.Done()
+}
+
+func (s *Result) appendFields(b []byte) ([]byte, bool) {
+	w := cbor.NewWriter(b)
+	w.Uint(1, uint64(s.Code))
+	w.Text(2, s.Message)
+	w.Bool(3, s.Stale)
+	w.RequiredUint(4, s.Index)
+	if s.Caller != nil {
+		w.Record(5, s.Caller)
+	}
+	if s.Token != nil {
+		w.Record(6, s.Token)
+	}
+	w.Int(7, int64(s.Granted))
+	w.Int(8, int64(s.Asked))
+	w.Int(9, int64(s.Max))
+	w.Uint(10, s.Count)
+	w.RequiredInt(11, int64(s.At))
+	return w.Finish()
+}
+
+func (s *Result) readFields(r *cbor.Reader) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			s.Code = Code(r.Uint(math.MaxUint8))
+		case 2:
+			s.Message = r.Text()
+		case 3:
+			s.Stale = r.Bool()
+		case 4:
+			s.Index = r.Uint(math.MaxUint64)
+		case 5:
+			s.Caller = new(token.Record)
+			r.Record(s.Caller)
+		case 6:
+			s.Token = new(token.Record)
+			r.Record(s.Token)
+		case 7:
+			s.Granted = r.Duration()
+		case 8:
+			s.Asked = r.Duration()
+		case 9:
+			s.Max = r.Duration()
+		case 10:
+			s.Count = r.Uint(math.MaxUint64)
+		case 11:
+			s.At = r.Instant()
+		default:
+			r.Fail()
+		}
+	}
+}
+
+// A snapshot may hold millions of tokens. Their rows are therefore encoded without reflection, with
+// the same bytes as the CBOR library writes. FuzzTokenRow compares both.
+
+// appendTokenRow appends the CBOR body of row to dst.
+func appendTokenRow(dst []byte, row *forest.TokenRow) ([]byte, error) {
+	w := cbor.NewWriter(dst)
+	w.RequiredUint(1, row.Seq)
+	w.Record(2, &row.Record)
+	w.RequiredUint(3, uint64(row.State))
+	w.Uint(4, row.QueuePosition)
+	w.Uint(5, row.PathQueuePosition)
+	w.Hash(6, &row.FormerParent)
+	if b, ok := w.Finish(); ok {
+		return b, nil
+	}
+	return appendRow(dst, RowToken, *row)
+}
+
+// appendRow appends the CBOR body of any row to dst, using the library.
+func appendRow(dst []byte, kind RowKind, row any) ([]byte, error) {
+	b, err := encMode.Marshal(row)
+	if err != nil {
+		return nil, fmt.Errorf("encoding snapshot row of kind %d: %w", kind, err)
+	}
+	return append(dst, b...), nil
+}
+
+// DecodeTokenRow decodes the body of a row of kind RowToken into row, whose texts share the memory
+// of body. It needs no Restorer, so that several goroutines can decode rows before
+// Restorer.AddToken adds them in order.
+func DecodeTokenRow(body string, row *forest.TokenRow) error {
+	r := cbor.NewReader(body)
+	*row = forest.TokenRow{}
+	readTokenRow(&r, row)
+	if r.Done() {
+		return nil
+	}
+	*row = forest.TokenRow{}
+	if err := decMode.Unmarshal([]byte(body), row); err != nil {
+		return fmt.Errorf("snapshot row of kind %d: %w", RowToken, err)
+	}
+	return nil
+}
+
+func readTokenRow(r *cbor.Reader, row *forest.TokenRow) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			row.Seq = r.Uint(math.MaxUint64)
+		case 2:
+			r.Record(&row.Record)
+		case 3:
+			row.State = forest.State(r.Uint(math.MaxUint8))
+		case 4:
+			row.QueuePosition = r.Uint(math.MaxUint64)
+		case 5:
+			row.PathQueuePosition = r.Uint(math.MaxUint64)
+		case 6:
+			r.Hash(&row.FormerParent)
+		default:
+			r.Fail()
+		}
+	}
+}
