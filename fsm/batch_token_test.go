@@ -9,7 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/revokedpath"
 )
 
-// FuzzBatchToken: whatever is decoded is a batch token that could have been given out.
+// FuzzBatchToken checks that every decoded batch token is valid and has a stable encoding.
 func FuzzBatchToken(f *testing.F) {
 	good, err := EncodeBatchToken(&BatchToken{Parent: "a", Policies: []string{"x"}, Path: "auth/token/create", Created: 1, TTL: time.Hour, Issued: revokedpath.Version{Index: 7}})
 	if err != nil {
@@ -37,8 +37,8 @@ func FuzzBatchToken(f *testing.F) {
 	})
 }
 
-// TestKeyringAfterRestore: a restore keeps the keys of this cluster, and takes those of another
-// with its snapshot.
+// TestKeyringAfterRestore checks that a restore keeps the cluster's own keys, unless the snapshot
+// of another cluster brings keys.
 func TestKeyringAfterRestore(t *testing.T) {
 	ring := func(n byte) *keyring.Ring {
 		return (&keyring.Ring{}).With(keyring.Key{Term: 1, Cluster: "c", Seal: keyring.SealID{n}, Sealed: []byte{n}})
@@ -48,12 +48,12 @@ func TestKeyringAfterRestore(t *testing.T) {
 		snapshot *keyring.Ring
 		same     bool
 		want     byte
-		from     revokedpath.Version // where the history ends of what the keys have sealed
+		from     revokedpath.Version // start of the lost range
 	}{
-		"own":                     {ring(1), true, 2, at},
-		"of another":              {ring(1), false, 1, at},
-		"of an earlier build":     {&keyring.Ring{}, false, 2, revokedpath.Version{}},
-		"own, before there was a": {&keyring.Ring{}, true, 2, at},
+		"own":                 {ring(1), true, 2, at},
+		"of another":          {ring(1), false, 1, at},
+		"of an earlier build": {&keyring.Ring{}, false, 2, revokedpath.Version{}},
+		"own, without keys":   {&keyring.Ring{}, true, 2, at},
 	} {
 		s, now := keyState{ring: c.snapshot}, keyState{ring: ring(2)}
 		if from := s.mergeKeyring(&now, c.same, at); s.ring.Last().Seal[0] != c.want || from != c.from {
@@ -62,14 +62,14 @@ func TestKeyringAfterRestore(t *testing.T) {
 	}
 }
 
-// TestBatchTokensAfterRestore: after a restore exactly those live that lived in the snapshot, and
-// those that are issued since.
+// TestBatchTokensAfterRestore checks that a restore keeps exactly the batch tokens that were valid
+// in the snapshot, and that new ones are valid.
 func TestBatchTokensAfterRestore(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	issue := func() *BatchToken {
 		return &BatchToken{Path: "auth/ci/login", Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion()}
 	}
-	judge := func(when string, want bool, all ...*BatchToken) {
+	wantAlive := func(when string, want bool, all ...*BatchToken) {
 		t.Helper()
 		for i, tok := range all {
 			if got := b.m.BatchAlive(tok, b.at); got != want {
@@ -77,40 +77,26 @@ func TestBatchTokensAfterRestore(t *testing.T) {
 			}
 		}
 	}
-	revoke := func() { b.ok(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"}) }
+	revoke := func() { b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"}) }
 	dead := issue()
 	revoke()
 	first := issue()
 	saved := b.m.Freeze()
-	b.ok(&Tick{})
+	b.mustApply(&Tick{})
 	since := []*BatchToken{issue()}
 	revoke()
 	since = append(since, issue())
 	for range 3 {
 		old := b.m
-		b.m = thaw(t, saved)
+		b.m = restoreFrozen(t, saved)
 		b.m.MergeClusterState(old)
-		judge("restored", true, first, issue())
-		judge("restored", false, append(since, dead)...)
-		b.ok(&Tick{})
+		wantAlive("restored", true, first, issue())
+		wantAlive("restored", false, append(since, dead)...)
+		b.mustApply(&Tick{})
 		since = append(since, issue())
-		if again := thaw(t, b.m.Freeze()); !again.BatchAlive(first, b.at) || again.BatchAlive(since[0], b.at) || again.Check() != nil {
-			t.Error("a snapshot forgets what a restore has given up")
+		if again := restoreFrozen(t, b.m.Freeze()); !again.BatchAlive(first, b.at) || again.BatchAlive(since[0], b.at) || again.Check() != nil {
+			t.Error("a snapshot dropped the lost ranges")
 		}
 	}
-	judge("before the next restore", true, since[len(since)-1])
-}
-
-// thaw makes a machine of an image.
-func thaw(t *testing.T, f *Frozen) *Machine {
-	t.Helper()
-	r := NewRestorer()
-	if err := f.Encoded(r.Add); err != nil {
-		t.Fatal(err)
-	}
-	m, err := r.Finish()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return m
+	wantAlive("before the next restore", true, since[len(since)-1])
 }

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	benchTokens = 100_000   // that are there already
-	benchLimit  = 1_000_000 // above it a new machine is made
+	benchTokens = 100_000   // initial tokens
+	benchLimit  = 1_000_000 // tokens after which the machine is replaced
 	benchChunk  = 4096      // commands that are prepared at a time
 )
 
@@ -21,8 +21,8 @@ var (
 	benchSession = SessionID{1}
 )
 
-// load makes entries for a machine, as edges and leaders do: commands of one session, which has
-// seen all earlier results.
+// load generates log entries with the commands of one session, which has acknowledged all earlier
+// results.
 type load struct {
 	b      *testing.B
 	m      *Machine
@@ -82,14 +82,14 @@ func (l *load) apply(entry []byte) {
 
 func (l *load) caller() Caller { return Caller{Token: benchRoot, Epoch: l.m.Epoch()} }
 
-// hash is that of the token with a serial number.
+// hash returns the hash of the token with a serial number.
 func hash(serial int) (h token.Hash) {
-	binary.BigEndian.PutUint64(h[:], uint64(serial)*0x9E3779B97F4A7C15) // spread, as hashes are
+	binary.BigEndian.PutUint64(h[:], uint64(serial)*0x9E3779B97F4A7C15) // evenly distributed
 	binary.BigEndian.PutUint64(h[8:], uint64(serial)+1)
 	return h
 }
 
-// create makes a token of many uses.
+// create returns a command that creates a token with many uses.
 func (l *load) create() Command {
 	l.serial++
 	return &CreateToken{Caller: l.caller(), Token: token.Record{
@@ -98,8 +98,8 @@ func (l *load) create() Command {
 	}}
 }
 
-// hotCommands are those that clients send all the time. next takes the number of the command, so
-// that they go round all tokens; prepare makes what a chunk needs.
+// hotCommands are the most frequent commands. next receives a counter to cycle through the tokens;
+// prepare sets up the state for one chunk.
 var hotCommands = []struct {
 	name    string
 	prepare func(l *load)
@@ -117,8 +117,7 @@ var hotCommands = []struct {
 	}},
 }
 
-// BenchmarkApply is what an entry costs a replica, from its bytes to its results, among 100,000
-// tokens.
+// BenchmarkApply measures decoding and applying an entry on a state of 100,000 tokens.
 func BenchmarkApply(b *testing.B) {
 	for _, c := range hotCommands {
 		for _, batch := range []int{1, 32, 256} {
@@ -148,7 +147,7 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// BenchmarkHotCodec is a hot command's way into the log and out of it.
+// BenchmarkHotCodec measures encoding and decoding the frequent commands.
 func BenchmarkHotCodec(b *testing.B) {
 	l := newLoad(b)
 	for _, h := range hotCommands {
@@ -178,7 +177,7 @@ func BenchmarkHotCodec(b *testing.B) {
 	}
 }
 
-// BenchmarkResults is the way of an entry's results back to the edge: of 32 creates.
+// BenchmarkResults measures encoding and decoding the results of 32 token creations.
 func BenchmarkResults(b *testing.B) {
 	l := newLoad(b)
 	l.index++

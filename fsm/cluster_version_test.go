@@ -6,30 +6,24 @@ import (
 	"testing"
 )
 
-// raise brings the machine to the newest cluster version.
-func (b *bench) raise() {
-	b.Helper()
-	b.ok(&SetClusterVersion{Version: ClusterVersion})
-}
-
 func TestClusterVersionIsNeverLowered(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	if v := b.m.ClusterVersion(); v != 0 {
 		t.Fatalf("a new machine is at version %d, want 0", v)
 	}
 	for _, next := range []uint32{ClusterVersion, 0} {
-		b.ok(&SetClusterVersion{Version: next})
-		b.restored()
+		b.mustApply(&SetClusterVersion{Version: next})
+		b.snapshotAndRestore()
 		if v := b.m.ClusterVersion(); v != ClusterVersion {
 			t.Errorf("at version %d after an entry that says %d, want %d", v, next, ClusterVersion)
 		}
 	}
 }
 
-// TestNewerClusterVersionStopsTheNode: neither an entry nor a snapshot of a version that this build
-// does not support is taken, and the error says what helps.
+// TestNewerClusterVersionStopsTheNode checks that entries and snapshots of an unsupported version
+// are refused with an error that names the remedy.
 func TestNewerClusterVersionStopsTheNode(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	body, err := encMode.Marshal(&SetClusterVersion{Version: ClusterVersion + 1})
 	if err != nil {
 		t.Fatal(err)
@@ -47,12 +41,12 @@ func TestNewerClusterVersionStopsTheNode(t *testing.T) {
 	}
 }
 
-// TestRestoreKeepsTheClusterVersion: a snapshot of an earlier version does not lower that of the
-// cluster.
+// TestRestoreKeepsTheClusterVersion checks that an older snapshot does not lower the cluster
+// version.
 func TestRestoreKeepsTheClusterVersion(t *testing.T) {
-	b := newBench(t)
-	past := b.image()
-	b.raise()
+	b := newFixture(t)
+	past := b.clone()
+	b.upgradeCluster()
 	past.MergeClusterState(b.m)
 	if v := past.ClusterVersion(); v != ClusterVersion {
 		t.Errorf("the cluster is at version %d after the restore, want %d", v, ClusterVersion)

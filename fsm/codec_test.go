@@ -64,12 +64,12 @@ func fill(v reflect.Value, n *int) {
 	}
 }
 
-// later are parts that records got after kinds which hold these records: the older kinds never
-// carry them, and their bytes stay what they were.
-var later = map[reflect.Type]Kind{
+// firstKindWith maps types that were added to records to the first command kind that carries them.
+// Older kinds omit them, so that their golden bytes stay the same.
+var firstKindWith = map[reflect.Type]Kind{
 	reflect.TypeFor[mount.Tuning](): KindEnableMount,
 	reflect.TypeFor[token.Login]():  KindTransact,
-	// the golden bytes are of clusters at version 0
+	// the golden bytes are for cluster version 0
 	reflect.TypeFor[mount.Local](): math.MaxUint16,
 }
 
@@ -92,16 +92,16 @@ func filled(k Kind) Command {
 	}
 	c := commandTypes[k]()
 	n := int(k)
-	leaveOut = func(t reflect.Type) bool { return k < later[t] }
+	leaveOut = func(t reflect.Type) bool { return k < firstKindWith[t] }
 	defer func() { leaveOut = nil }()
 	fill(reflect.ValueOf(c).Elem(), &n)
 	return c
 }
 
-// leaveOut is what fill does not fill; nil: nothing.
+// leaveOut selects the types that fill skips. It may be nil.
 var leaveOut func(reflect.Type) bool
 
-// filledOnce has a command inside, which no filling by reflection would give.
+// filledOnce returns a Once with a valid inner command, which fill cannot generate.
 func filledOnce() Command {
 	c, err := NewOnce(idempotency.Key{1, 2}, idempotency.Digest{3, 4}, []byte("memo"), filled(KindCreateToken))
 	if err != nil {
@@ -110,7 +110,7 @@ func filledOnce() Command {
 	return c
 }
 
-// filledByBatch likewise. Its command has no caller.
+// filledByBatch returns a ByBatch with a valid inner command, which has no caller token.
 func filledByBatch() Command {
 	b := new(BatchToken)
 	n := int(KindByBatch)
@@ -122,7 +122,7 @@ func filledByBatch() Command {
 	return c
 }
 
-// filledWrap likewise. Its command is one that happens once.
+// filledWrap returns a Wrap around a Once.
 func filledWrap() Command {
 	c := &Wrap{Hash: token.Hash{1}, Accessor: "a", Path: "auth/token/create", TTL: 2, Content: []byte("sealed")}
 	if err := c.Around(filledOnce()); err != nil {
@@ -160,8 +160,8 @@ func TestCommandRoundTrip(t *testing.T) {
 	}
 }
 
-// TestHostileCommands: what the edge lets through must never stop the nodes, and what could
-// is refused before it is proposed.
+// TestHostileCommands checks that unusual input either survives a round trip or is refused before
+// it is proposed. An entry that cannot be decoded would stop all nodes.
 func TestHostileCommands(t *testing.T) {
 	want := &RevokePrefix{Prefix: "a\xff\xfe\x00"}
 	k, body, err := EncodeCommand(want)
@@ -192,8 +192,7 @@ func TestResultRoundTrip(t *testing.T) {
 	}
 }
 
-// TestGoldenKinds holds the bytes of every command for ever: a log that an older build wrote
-// must decode to the same command.
+// TestGoldenKinds checks that commands in the log of an older build decode to the same values.
 func TestGoldenKinds(t *testing.T) {
 	const file = "testdata/kinds.golden"
 	var now bytes.Buffer

@@ -19,34 +19,33 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// The bounds of one command's work, however large the state is. What a command does to a million
-// items can be counted without a clock: it allocates for what it lists, copies or changes, and says
-// how many tokens it has named. Most of the allocations are those of leaseStep leases that become
-// revocations in the same entry.
+// Bounds of the work of one command, for any size of the state. Allocations and the number of
+// revoked tokens measure the work without a clock. Most allocations come from the leaseStep leases
+// that become revocations in the same entry.
 const (
 	maxWorkAllocations = 200_000
 	maxWorkBytes       = 24 << 20
 	maxWorkTokens      = 2 * reclaimStep
 )
 
-// million is how many tokens, source paths and stored entries there are.
+// million is the number of tokens, source paths and storage entries.
 const million = 1_000_000
 
-// crowd is a machine with a million items of each kind that may be so many, and the others at their
-// bounds.
-type crowd struct {
-	*bench
-	auth, lends mount.Mount
-	leases      int
+// largeState is a machine with a million items of each unbounded kind, and the other kinds near
+// their bounds.
+type largeState struct {
+	*fixture
+	auth, secrets mount.Mount
+	leases        int
 }
 
-func newCrowd(t *testing.T) *crowd {
-	c := &crowd{bench: newBench(t)}
-	c.raise()
-	c.auth, c.lends = c.mounted("crowded"), c.lender("lends/")
+func newLargeState(t *testing.T) *largeState {
+	c := &largeState{fixture: newFixture(t)}
+	c.upgradeCluster()
+	c.auth, c.secrets = c.enableAuthMount("crowded"), c.enableLeaseMount("lends/")
 	for i := range million {
 		r := token.Record{
-			Hash: crowdHash(i), Accessor: token.Accessor(fmt.Sprintf("%024d", i)), Type: token.Service, Policies: []string{"default"},
+			Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprintf("%024d", i)), Type: token.Service, Policies: []string{"default"},
 			Path: fmt.Sprintf("auth/crowded/login/%d", i), Created: c.at, TTL: time.Hour, Deadline: c.at.Add(time.Hour), Renewable: true,
 		}
 		if _, err := c.m.forest.Insert(&r, 0); err != nil {
@@ -60,7 +59,7 @@ func newCrowd(t *testing.T) *crowd {
 	}
 	c.m.setStorage(c.auth.UUID, s)
 	for i := 0; c.m.answers.Bytes() < idempotency.TotalBytes/10*9; i++ {
-		h := crowdHash(-1 - i)
+		h := nthHash(-1 - i)
 		c.m.answers.Add(idempotency.Record{Caller: h, Accessor: token.Accessor(fmt.Sprintf("dead%020d", i)), Key: idempotency.Key{1}, At: c.at, Memo: value})
 		c.m.answers.KeepAfterDeath(h, idempotency.AfterDeath{Deadline: c.at.Add(time.Hour), Path: fmt.Sprint("auth/crowded/login/", i)})
 	}
@@ -73,192 +72,181 @@ func newCrowd(t *testing.T) *crowd {
 		c.m.sessions[id] = &session{node: fmt.Sprint(i), used: c.at, results: map[uint64]Result{}}
 	}
 	for c.leases < 20_000 {
-		c.lendMore(1000)
+		c.addLeases(1000)
 	}
 	return c
 }
 
-func crowdHash(i int) (h token.Hash) {
+func nthHash(i int) (h token.Hash) {
 	binary.BigEndian.PutUint64(h[:], uint64(i)*0x9E3779B97F4A7C15)
 	binary.BigEndian.PutUint64(h[8:], uint64(i)+1)
 	return h
 }
 
-func (c *crowd) lendMore(n int) {
+func (c *largeState) addLeases(n int) {
 	c.Helper()
 	var cs []Command
 	for range n {
-		step, draft := c.draft(c.lends, c.root, fmt.Sprintf("role/%d", c.leases), "")
+		step, draft := c.draft(c.secrets, c.root, fmt.Sprintf("role/%d", c.leases), "")
 		cs = append(cs, &IssueLease{step, draft})
 		c.leases++
 	}
-	for _, r := range c.entry(cs...) {
+	for _, r := range c.applyEntry(cs...) {
 		if r.Code != 0 {
 			c.Fatal(r.Message)
 		}
 	}
 }
 
-// entry applies commands in one entry, without a check afterwards: that reads everything.
-func (b *bench) entry(cs ...Command) []Result {
-	b.Helper()
-	var g Group
-	for _, c := range cs {
-		k, body, err := EncodeCommand(c)
-		if err != nil {
-			b.Fatal(err)
-		}
-		g.Items = append(g.Items, Item{Kind: k, Body: body})
-	}
-	b.index++
-	rs, err := b.m.Apply(b.index, AppendEntry(nil, Entry{At: b.at, Groups: []Group{g}}))
-	if err != nil {
-		b.Fatal(err)
-	}
-	return rs
-}
-
-type crowdCase struct {
+type workCase struct {
 	kind Kind
-	make func(c *crowd) Command
+	make func(c *largeState) Command
 }
 
-// crowdCases has a command of each kind that does as much as one of that kind can. Those that leave
-// little behind come last.
-var crowdCases = []crowdCase{
-	{KindInitialize, func(*crowd) Command { return &Initialize{ClusterID: "again"} }},
-	{KindOpenSession, func(*crowd) Command { return &OpenSession{Session: SessionID{0xff}, Node: "n1"} }},
-	{KindTick, func(*crowd) Command { return &Tick{} }},
-	{KindSetClusterVersion, func(*crowd) Command { return &SetClusterVersion{Version: ClusterVersion} }},
-	{KindAnnounceMember, func(*crowd) Command { return &AnnounceMember{Member: Member{ID: "n1"}} }},
-	{KindAdmitNode, func(*crowd) Command { return &AdmitNode{Incarnation{"n1", "b"}} }},
-	{KindCreateToken, func(c *crowd) Command { return c.newToken(c.root, nil) }},
-	{KindUseToken, func(c *crowd) Command { return &UseToken{Caller: c.as(crowdHash(1))} }},
-	{KindRenewToken, func(c *crowd) Command {
-		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: crowdHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
+// workCases has a worst-case command of each kind. Destructive commands come last.
+var workCases = []workCase{
+	{KindInitialize, func(*largeState) Command { return &Initialize{ClusterID: "again"} }},
+	{KindOpenSession, func(*largeState) Command { return &OpenSession{Session: SessionID{0xff}, Node: "n1"} }},
+	{KindTick, func(*largeState) Command { return &Tick{} }},
+	{KindSetClusterVersion, func(*largeState) Command { return &SetClusterVersion{Version: ClusterVersion} }},
+	{KindAnnounceMember, func(*largeState) Command { return &AnnounceMember{Member: Member{ID: "n1"}} }},
+	{KindAdmitNode, func(*largeState) Command { return &AdmitNode{Incarnation{"n1", "b"}} }},
+	{KindCreateToken, func(c *largeState) Command { return c.createCommand(c.root, nil) }},
+	{KindUseToken, func(c *largeState) Command { return &UseToken{Caller: c.as(nthHash(1))} }},
+	{KindRenewToken, func(c *largeState) Command {
+		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	}},
-	{KindPutPolicy, func(c *crowd) Command { return &PutPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "p"}} }},
-	{KindDeletePolicy, func(c *crowd) Command { return &DeletePolicy{Caller: c.as(c.root), Name: "p"} }},
-	{KindPutRole, func(c *crowd) Command { return &PutRole{Caller: c.as(c.root), Role: role.Role{Name: "r"}} }},
-	{KindDeleteRole, func(c *crowd) Command { return &DeleteRole{Caller: c.as(c.root), Name: "r"} }},
-	{KindPutMount, func(c *crowd) Command { return &PutMount{Caller: c.as(c.root), Mount: c.auth} }},
-	{KindEnableMount, func(c *crowd) Command {
+	{KindPutPolicy, func(c *largeState) Command { return &PutPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "p"}} }},
+	{KindDeletePolicy, func(c *largeState) Command { return &DeletePolicy{Caller: c.as(c.root), Name: "p"} }},
+	{KindPutRole, func(c *largeState) Command { return &PutRole{Caller: c.as(c.root), Role: role.Role{Name: "r"}} }},
+	{KindDeleteRole, func(c *largeState) Command { return &DeleteRole{Caller: c.as(c.root), Name: "r"} }},
+	{KindPutMount, func(c *largeState) Command { return &PutMount{Caller: c.as(c.root), Mount: c.auth} }},
+	{KindEnableMount, func(c *largeState) Command {
 		return &EnableMount{Caller: c.as(c.root), Mount: mount.Mount{Path: "auth/new/", Type: "userpass", UUID: "new", Accessor: "new"}}
 	}},
-	{KindTuneMount, func(c *crowd) Command { return &TuneMount{Caller: c.as(c.root), Mount: c.auth} }},
-	{KindPutJoinToken, func(c *crowd) Command { return &PutJoinToken{Caller: c.as(c.root), Hash: JoinHash{1}, TTL: time.Hour} }},
-	{KindUseJoinToken, func(*crowd) Command { return &UseJoinToken{Hash: JoinHash{1}, Node: NodeKey{1}} }},
-	{KindPutTrust, func(*crowd) Command { return &PutTrust{Trust: Trust{Version: 1, Authorities: [][]byte{{1}}}} }},
-	{KindPutAutopilot, func(c *crowd) Command { return &PutAutopilot{Caller: c.as(c.root)} }},
-	{KindTransact, func(c *crowd) Command { return c.login(c.auth, "amy") }},
-	{KindRecordLoginFailure, func(c *crowd) Command {
+	{KindTuneMount, func(c *largeState) Command { return &TuneMount{Caller: c.as(c.root), Mount: c.auth} }},
+	{KindPutJoinToken, func(c *largeState) Command {
+		return &PutJoinToken{Caller: c.as(c.root), Hash: JoinHash{1}, TTL: time.Hour}
+	}},
+	{KindUseJoinToken, func(*largeState) Command { return &UseJoinToken{Hash: JoinHash{1}, Node: NodeKey{1}} }},
+	{KindPutTrust, func(*largeState) Command { return &PutTrust{Trust: Trust{Version: 1, Authorities: [][]byte{{1}}}} }},
+	{KindPutAutopilot, func(c *largeState) Command { return &PutAutopilot{Caller: c.as(c.root)} }},
+	{KindTransact, func(c *largeState) Command { return c.login(c.auth, "amy") }},
+	{KindRecordLoginFailure, func(c *largeState) Command {
 		return &RecordLoginFailure{Mount: c.auth.Path, UUID: c.auth.UUID, Alias: "new"}
 	}},
-	{KindUnlockUser, func(c *crowd) Command { return &UnlockUser{Caller: c.as(c.root), UUID: c.auth.UUID, Alias: "1"} }},
-	{KindCheckpoint, func(*crowd) Command { return &Checkpoint{} }},
-	{KindConfirmCheckpoint, func(*crowd) Command { return &ConfirmCheckpoint{StateHash{Index: 1}} }},
-	{KindPutSchedule, func(c *crowd) Command {
+	{KindUnlockUser, func(c *largeState) Command { return &UnlockUser{Caller: c.as(c.root), UUID: c.auth.UUID, Alias: "1"} }},
+	{KindCheckpoint, func(*largeState) Command { return &Checkpoint{} }},
+	{KindConfirmCheckpoint, func(*largeState) Command { return &ConfirmCheckpoint{StateHash{Index: 1}} }},
+	{KindPutSchedule, func(c *largeState) Command {
 		return &PutSchedule{Caller: c.as(c.root), Schedule: Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "p", FilePrefix: "f"}}
 	}},
-	{KindRecordSnapshot, func(*crowd) Command { return &RecordSnapshot{Name: "s"} }},
-	{KindDeleteSchedule, func(c *crowd) Command { return &DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
-	{KindWriteCubbyhole, func(c *crowd) Command { return &WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")} }},
-	{KindDeleteCubbyhole, func(c *crowd) Command { return &DeleteCubbyhole{Caller: c.as(c.root), Path: "p"} }},
-	{KindOnce, func(c *crowd) Command { return c.once(1, c.newToken(c.root, nil)) }},
-	{KindAddKey, func(*crowd) Command {
+	{KindRecordSnapshot, func(*largeState) Command { return &RecordSnapshot{Name: "s"} }},
+	{KindDeleteSchedule, func(c *largeState) Command { return &DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
+	{KindWriteCubbyhole, func(c *largeState) Command {
+		return &WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")}
+	}},
+	{KindDeleteCubbyhole, func(c *largeState) Command { return &DeleteCubbyhole{Caller: c.as(c.root), Path: "p"} }},
+	{KindOnce, func(c *largeState) Command { return c.once(1, c.createCommand(c.root, nil)) }},
+	{KindAddKey, func(*largeState) Command {
 		return &AddKey{Key: keyring.Key{Term: 1, Cluster: "c", Seal: keyring.SealID{1}, Sealed: []byte("k")}}
 	}},
-	{KindPutKeyRotation, func(c *crowd) Command { return &PutKeyRotation{Caller: c.as(c.root)} }},
-	{KindByBatch, func(c *crowd) Command {
+	{KindPutKeyRotation, func(c *largeState) Command { return &PutKeyRotation{Caller: c.as(c.root)} }},
+	{KindByBatch, func(c *largeState) Command {
 		o, err := NewByBatch(&BatchToken{Path: "auth/crowded/login", Created: c.at, TTL: time.Hour, Issued: c.m.StateVersion()}, &DeletePolicy{Caller: Caller{Epoch: c.m.Epoch()}, Name: "p"})
 		if err != nil {
 			c.Fatal(err)
 		}
 		return o
 	}},
-	{KindBatchLogin, func(c *crowd) Command { return &BatchLogin{Transact: *c.step(c.auth), Alias: "amy"} }},
-	{KindIssueBatch, func(c *crowd) Command { return &IssueBatch{Caller: c.as(c.root)} }},
-	{KindBeginLease, func(c *crowd) Command {
-		step, draft := c.draft(c.lends, c.root, "intent", "")
+	{KindBatchLogin, func(c *largeState) Command { return &BatchLogin{Transact: *c.transaction(c.auth), Alias: "amy"} }},
+	{KindIssueBatch, func(c *largeState) Command { return &IssueBatch{Caller: c.as(c.root)} }},
+	{KindBeginLease, func(c *largeState) Command {
+		step, draft := c.draft(c.secrets, c.root, "intent", "")
 		return &BeginLease{step, draft}
 	}},
-	{KindCommitLease, func(c *crowd) Command {
+	{KindCommitLease, func(c *largeState) Command {
 		return &CommitLease{Caller: c.as(c.root), ID: "lends/intent"}
 	}},
-	{KindAbandonLease, func(*crowd) Command { return &AbandonLease{ID: "lends/none"} }},
-	{KindIssueLease, func(c *crowd) Command {
-		step, draft := c.draft(c.lends, c.root, "one", "")
+	{KindAbandonLease, func(*largeState) Command { return &AbandonLease{ID: "lends/none"} }},
+	{KindIssueLease, func(c *largeState) Command {
+		step, draft := c.draft(c.secrets, c.root, "one", "")
 		return &IssueLease{step, draft}
 	}},
-	{KindRenewLease, func(c *crowd) Command {
-		step, _ := c.draft(c.lends, c.root, "one", "")
+	{KindRenewLease, func(c *largeState) Command {
+		step, _ := c.draft(c.secrets, c.root, "one", "")
 		return &RenewLease{Step: step, ID: "lends/one", Expires: c.at.Add(time.Hour)}
 	}},
-	{KindRevokeLease, func(c *crowd) Command { return &RevokeLease{Caller: c.as(c.root), ID: "lends/one"} }},
-	{KindFailRevocation, func(*crowd) Command { return &FailRevocation{ID: "lends/one", Turn: 1, Error: "down"} }},
-	{KindRetryRevocation, func(c *crowd) Command { return &RetryRevocation{Caller: c.as(c.root), ID: "lends/one"} }},
-	{KindFinishRevocation, func(*crowd) Command { return &FinishRevocation{ID: "lends/one", Turn: 1} }},
-	{KindPrepare, func(c *crowd) Command { return &Prepare{Step: *c.step(c.auth, put("users/1", "new"))} }},
-	{KindWrap, func(c *crowd) Command { return c.wrap(c.newToken(c.root, nil)) }},
-	{KindUnwrap, func(c *crowd) Command { return &Unwrap{Caller: c.as(c.root), Token: token.Hash{c.next}} }},
-	{KindRevokeToken, func(c *crowd) Command { return &RevokeToken{Caller: c.as(c.root), Target: Target{Token: crowdHash(2)}} }},
-	{KindRevokeOrphan, func(c *crowd) Command {
-		return &RevokeOrphan{Caller: c.as(c.root), Target: Target{Token: crowdHash(3)}}
+	{KindRevokeLease, func(c *largeState) Command { return &RevokeLease{Caller: c.as(c.root), ID: "lends/one"} }},
+	{KindFailRevocation, func(*largeState) Command { return &FailRevocation{ID: "lends/one", Turn: 1, Error: "down"} }},
+	{KindRetryRevocation, func(c *largeState) Command { return &RetryRevocation{Caller: c.as(c.root), ID: "lends/one"} }},
+	{KindFinishRevocation, func(*largeState) Command { return &FinishRevocation{ID: "lends/one", Turn: 1} }},
+	{KindPrepare, func(c *largeState) Command { return &Prepare{Step: *c.transaction(c.auth, put("users/1", "new"))} }},
+	{KindWrap, func(c *largeState) Command { return c.wrap(c.createCommand(c.root, nil)) }},
+	{KindUnwrap, func(c *largeState) Command { return &Unwrap{Caller: c.as(c.root), Token: token.Hash{c.next}} }},
+	{KindRevokeToken, func(c *largeState) Command {
+		return &RevokeToken{Caller: c.as(c.root), Target: Target{Token: nthHash(2)}}
 	}},
-	// A login relies on the names of all entries, a role takes all of them away.
-	{KindTransact, func(c *crowd) Command {
-		return c.step(c.auth, Write{Kind: WriteDeletePrefix, Key: "users/"})
+	{KindRevokeOrphan, func(c *largeState) Command {
+		return &RevokeOrphan{Caller: c.as(c.root), Target: Target{Token: nthHash(3)}}
+	}},
+	// Deleting a role deletes all storage entries below a prefix.
+	{KindTransact, func(c *largeState) Command {
+		return c.transaction(c.auth, Write{Kind: WriteDeletePrefix, Key: "users/"})
 	}},
 	// The million tokens die.
-	{KindRevokePrefix, func(c *crowd) Command { return &RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded"} }},
-	{KindCreateToken, func(c *crowd) Command {
-		return c.newToken(c.root, func(r *token.Record) { r.Hash = crowdHash(million / 2) })
+	{KindRevokePrefix, func(c *largeState) Command { return &RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded"} }},
+	{KindCreateToken, func(c *largeState) Command {
+		return c.createCommand(c.root, func(r *token.Record) { r.Hash = nthHash(million / 2) })
 	}},
-	{KindRevokeForce, func(c *crowd) Command { return &RevokeForce{Caller: c.as(c.root), Prefix: "lends"} }},
-	{KindForRequest, func(c *crowd) Command {
+	{KindRevokeForce, func(c *largeState) Command { return &RevokeForce{Caller: c.as(c.root), Prefix: "lends"} }},
+	{KindForRequest, func(c *largeState) Command {
 		return c.forRequest("r", &RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded/login"})
 	}},
-	{KindMoveMount, func(c *crowd) Command { return &MoveMount{Caller: c.as(c.root), From: c.auth.Path, To: "auth/moved/"} }},
-	{KindDisableMount, func(c *crowd) Command { return &DisableMount{Caller: c.as(c.root), Path: "auth/moved/"} }},
-	{KindEnableAudit, func(c *crowd) Command {
+	{KindMoveMount, func(c *largeState) Command {
+		return &MoveMount{Caller: c.as(c.root), From: c.auth.Path, To: "auth/moved/"}
+	}},
+	{KindDisableMount, func(c *largeState) Command { return &DisableMount{Caller: c.as(c.root), Path: "auth/moved/"} }},
+	{KindEnableAudit, func(c *largeState) Command {
 		return &EnableAudit{Caller: c.as(c.root), Device: audit.Device{Path: "a/", Type: "file"}}
 	}},
-	{KindPutAuditHeader, func(c *crowd) Command { return &PutAuditHeader{Caller: c.as(c.root), Header: audit.Header{Name: "h"}} }},
-	{KindDeleteAuditHeader, func(c *crowd) Command { return &DeleteAuditHeader{Caller: c.as(c.root), Name: "h"} }},
-	{KindPurgeDead, func(*crowd) Command { return &PurgeDead{} }},
-	{KindPurgeDead, func(*crowd) Command { return &PurgeDead{After: 1, Steps: reclaimStep} }},
-	{KindEndLeases, func(*crowd) Command {
+	{KindPutAuditHeader, func(c *largeState) Command {
+		return &PutAuditHeader{Caller: c.as(c.root), Header: audit.Header{Name: "h"}}
+	}},
+	{KindDeleteAuditHeader, func(c *largeState) Command { return &DeleteAuditHeader{Caller: c.as(c.root), Name: "h"} }},
+	{KindPurgeDead, func(*largeState) Command { return &PurgeDead{} }},
+	{KindPurgeDead, func(*largeState) Command { return &PurgeDead{After: 1, Steps: reclaimStep} }},
+	{KindEndLeases, func(*largeState) Command {
 		c := &EndLeases{}
 		for i := range MaxEnded {
-			c.Tokens = append(c.Tokens, crowdHash(i))
+			c.Tokens = append(c.Tokens, nthHash(i))
 		}
 		return c
 	}},
-	{KindDisableAudit, func(c *crowd) Command { return &DisableAudit{Caller: c.as(c.root), Path: "a/"} }},
-	{KindExpireTokens, func(c *crowd) Command {
+	{KindDisableAudit, func(c *largeState) Command { return &DisableAudit{Caller: c.as(c.root), Path: "a/"} }},
+	{KindExpireTokens, func(c *largeState) Command {
 		c.at = c.at.Add(2 * time.Hour)
 		return &ExpireTokens{Limit: 1 << 31}
 	}},
 }
 
-// TestEveryCommandHasABound applies a command of each kind to a state of a million items. Whatever
-// needs more work than the bound has to go on in later entries: until the last is applied, nobody
-// reads or writes.
+// TestEveryCommandHasABound applies a command of each kind to a state of a million items. Work
+// beyond the bound must continue in later entries, because an entry blocks all requests.
 func TestEveryCommandHasABound(t *testing.T) {
 	if testing.Short() {
 		t.Skip("makes a state of a million items")
 	}
 	for _, k := range kinds() {
-		if !slices.ContainsFunc(crowdCases, func(c crowdCase) bool { return c.kind == k }) {
+		if !slices.ContainsFunc(workCases, func(c workCase) bool { return c.kind == k }) {
 			t.Errorf("no case for commands of kind %d", k)
 		}
 	}
-	c := newCrowd(t)
+	c := newLargeState(t)
 	var before, after runtime.MemStats
-	for i, tc := range crowdCases {
+	for i, tc := range workCases {
 		command := tc.make(c)
 		runtime.ReadMemStats(&before)
-		r := c.entry(command)[0]
+		r := c.applyEntry(command)[0]
 		runtime.ReadMemStats(&after)
 		allocations, bytes := after.Mallocs-before.Mallocs, after.TotalAlloc-before.TotalAlloc
 		t.Logf("%-20T %6d allocations, %8d bytes; code %d %s", command, allocations, bytes, r.Code, r.Message)
@@ -271,7 +259,7 @@ func TestEveryCommandHasABound(t *testing.T) {
 		}
 	}
 	for c.m.ReclaimPending() {
-		c.entry(&Tick{})
+		c.applyEntry(&Tick{})
 	}
 	if err := c.m.Check(); err != nil {
 		t.Error(err)

@@ -12,9 +12,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// fillCubbyholes has new tokens keep as much as they may, with memory that they share, until one
-// may keep next to nothing.
-func (b *bench) fillCubbyholes(most int) (tokens int) {
+// fillCubbyholes adds tokens with the largest allowed entries until almost no room is left. The
+// values share their memory.
+func (b *fixture) fillCubbyholes(most int) (tokens int) {
 	b.Helper()
 	value := make([]byte, MaxCubbyholeBytes-100)
 	for ; len(value) > 1000; tokens++ {
@@ -32,35 +32,34 @@ func (b *bench) fillCubbyholes(most int) (tokens int) {
 	return tokens
 }
 
-// TestFullCubbyholesLeaveRoomForWrapping: tokens that fill their cubbyholes end neither the
-// wrapping of answers nor small entries of others.
+// TestFullCubbyholesLeaveRoomForWrapping checks that full cubbyholes block neither response
+// wrapping nor small entries of other tokens.
 func TestFullCubbyholesLeaveRoomForWrapping(t *testing.T) {
-	b := newBench(t)
-	b.raise()
+	b := newFixture(t)
+	b.upgradeCluster()
 	n := b.fillCubbyholes(MaxOwnCubbyholes)
-	if r := b.do(b.wrap(nil)); r.Code != 0 {
+	if r := b.apply(b.wrap(nil)); r.Code != 0 {
 		t.Errorf("%d tokens have filled their cubbyholes; wrapping an answer for another: code %d %s", n, r.Code, r.Message)
 	}
-	b.keep(b.root, "small", "entry")
-	b.refused(Unavailable, "little room", &WriteCubbyhole{Caller: b.as(b.root), Path: "p", Value: make([]byte, 1<<20)})
+	b.writeCubbyhole(b.root, "small", "entry")
+	b.wantRefused(Unavailable, "little room", &WriteCubbyhole{Caller: b.as(b.root), Path: "p", Value: make([]byte, 1<<20)})
 }
 
-// TestMakersLeaveRoomForWrappedAnswersOfOthers: a token that makes large answers and never takes
-// them gets a share, and it gets it back when they are taken. The shares are the same after a
-// restore.
-func TestMakersLeaveRoomForWrappedAnswersOfOthers(t *testing.T) {
-	b := newBench(t)
-	b.raise()
-	maker, other := b.token(b.root, nil), b.token(b.root, func(r *token.Record) { r.Accessor = "other" })
+// TestWrappedResponsesAreBoundedPerCreator checks that the wrapped responses of one token are
+// limited to a share, that unwrapping frees it, and that the shares survive a restore.
+func TestWrappedResponsesAreBoundedPerCreator(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	creator, other := b.createToken(b.root, nil), b.createToken(b.root, func(r *token.Record) { r.Accessor = "other" })
 	var made []token.Hash
 	wrap := func(by token.Hash) Result {
 		n := len(made)
 		w := &Wrap{Hash: token.Hash{0xdd, byte(n), byte(n >> 8)}, Accessor: token.Accessor(fmt.Sprint("wrapped", n)), Path: "sys/wrapping/wrap", TTL: time.Hour, Content: make([]byte, 1<<20), Creator: by}
 		made = append(made, w.Hash)
-		return b.do(w)
+		return b.apply(w)
 	}
-	r := wrap(maker)
-	for ; r.Code == 0 && len(made) < 2*MaxCubbyholes>>20; r = wrap(maker) {
+	r := wrap(creator)
+	for ; r.Code == 0 && len(made) < 2*MaxCubbyholes>>20; r = wrap(creator) {
 	}
 	if r.Code != Unavailable || !strings.Contains(r.Message, "that this token has made") || b.m.cubbyholes.size() > MaxCubbyholes/7 {
 		t.Errorf("after %d answers of 1 MiB: code %d %q, all take %d MiB", len(made), r.Code, r.Message, b.m.cubbyholes.size()>>20)
@@ -68,29 +67,29 @@ func TestMakersLeaveRoomForWrappedAnswersOfOthers(t *testing.T) {
 	if r := wrap(other); r.Code != 0 {
 		t.Errorf("wrapping an answer for another: code %d %s", r.Code, r.Message)
 	}
-	b.ok(&Unwrap{Caller: b.as(b.root), Token: made[0]})
-	if r := wrap(maker); r.Code != 0 {
+	b.mustApply(&Unwrap{Caller: b.as(b.root), Token: made[0]})
+	if r := wrap(creator); r.Code != 0 {
 		t.Errorf("after one was taken: code %d %s", r.Code, r.Message)
 	}
 	if err := b.m.Check(); err != nil {
 		t.Error(err)
 	}
-	if again := thaw(t, b.m.Freeze()); !maps.Equal(again.cubbyholes.wrapped, b.m.cubbyholes.wrapped) {
-		t.Errorf("after a restore %d makers, want %d", len(again.cubbyholes.wrapped), len(b.m.cubbyholes.wrapped))
+	if again := restoreFrozen(t, b.m.Freeze()); !maps.Equal(again.cubbyholes.wrapped, b.m.cubbyholes.wrapped) {
+		t.Errorf("after a restore %d creators, want %d", len(again.cubbyholes.wrapped), len(b.m.cubbyholes.wrapped))
 	}
 }
 
-// TestUnavailableCommandTakesNoUse: what is unavailable did not happen and is sent again, with an
-// idempotency key or without one.
+// TestUnavailableCommandTakesNoUse checks that an unavailable command is not charged, with or
+// without an idempotency key.
 func TestUnavailableCommandTakesNoUse(t *testing.T) {
-	b := newBench(t)
-	b.raise()
-	limited := b.token(b.root, func(r *token.Record) { r.NumUses = 1 })
+	b := newFixture(t)
+	b.upgradeCluster()
+	limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = 1 })
 	b.fillCubbyholes(0)
 	for range 3 {
 		write := &WriteCubbyhole{Caller: b.as(limited), Path: "p", Value: make([]byte, 1<<20)}
 		for what, c := range map[string]Command{"plain": write, "under a key": b.once(1, write)} {
-			if r := b.do(c); r.Code != Unavailable || r.Caller != nil {
+			if r := b.apply(c); r.Code != Unavailable || r.Caller != nil {
 				t.Fatalf("%s: code %d, charged %v, want Unavailable and nothing charged", what, r.Code, r.Caller != nil)
 			}
 		}
@@ -100,18 +99,18 @@ func TestUnavailableCommandTakesNoUse(t *testing.T) {
 	}
 }
 
-// TestFewCallersLeaveRoomForIdempotencyKeys: what is remembered for some tokens does not use up
-// what there is for all.
+// TestFewCallersLeaveRoomForIdempotencyKeys checks that a few callers cannot fill the idempotency
+// table.
 func TestFewCallersLeaveRoomForIdempotencyKeys(t *testing.T) {
-	b := newBench(t)
-	b.raise()
+	b := newFixture(t)
+	b.upgradeCluster()
 	memo := make([]byte, idempotency.CallerBytes)
 	result, err := AppendResults(nil, []Result{{}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 60 {
-		h := b.token(b.root, func(r *token.Record) { r.Accessor = token.Accessor(fmt.Sprint("a", i)) })
+		h := b.createToken(b.root, func(r *token.Record) { r.Accessor = token.Accessor(fmt.Sprint("a", i)) })
 		rec, _ := b.m.Lookup(h, b.at)
 		b.m.answers.Add(idempotency.Record{Caller: h, Accessor: rec.Accessor, Key: idempotency.Key{9}, At: b.at, Memo: memo, Result: result})
 		if b.m.answers.OverShare(h) {
@@ -121,33 +120,32 @@ func TestFewCallersLeaveRoomForIdempotencyKeys(t *testing.T) {
 	if b.m.answers.Full() {
 		t.Error("the callers have used up everything")
 	}
-	rs := b.entry(b.once(1, &PutRole{Caller: b.as(b.root)}))
+	rs := b.applyEntry(b.once(1, &PutRole{Caller: b.as(b.root)}))
 	if rs[0].Code == Unavailable || rs[0].Code == TooMany {
 		t.Errorf("another caller: code %d %s", rs[0].Code, rs[0].Message)
 	}
 }
 
-// TestRepeatedRevocationsAreMerged: a client that repeats a revocation until its leases are gone
-// adds no work.
+// TestRepeatedRevocationsAreMerged checks that repeating a pending revocation adds no work.
 func TestRepeatedRevocationsAreMerged(t *testing.T) {
-	b := newBench(t)
-	b.raise()
-	mt := b.lender("database/")
+	b := newFixture(t)
+	b.upgradeCluster()
+	mt := b.enableLeaseMount("database/")
 	const leases = 10 * leaseStep
 	var names []string
 	for i := range leases {
 		names = append(names, fmt.Sprint("n", i))
 	}
-	b.lendsMany(mt, b.root, names...)
+	b.issueLeases(mt, b.root, names...)
 	entries := 0
 	for ; entries < 3*leases/leaseStep; entries++ {
-		b.entry(&RevokePrefix{Caller: b.as(b.root), Prefix: "database/none"}, &RevokePrefix{Caller: b.as(b.root), Prefix: "database"}, &RevokeForce{Caller: b.as(b.root), Prefix: "database"})
+		b.applyEntry(&RevokePrefix{Caller: b.as(b.root), Prefix: "database/none"}, &RevokePrefix{Caller: b.as(b.root), Prefix: "database"}, &RevokeForce{Caller: b.as(b.root), Prefix: "database"})
 	}
-	if cuts := len(b.m.leases.Freeze().PrefixRevocations()); cuts > 3 {
-		t.Errorf("%d cuts wait after %d times the same revocations, want 3 at most", cuts, entries)
+	if revocations := len(b.m.leases.Freeze().PrefixRevocations()); revocations > 3 {
+		t.Errorf("%d revocations wait after %d times the same revocations, want 3 at most", revocations, entries)
 	}
 	for ; b.m.ReclaimPending(); entries++ {
-		b.entry(&Tick{})
+		b.applyEntry(&Tick{})
 	}
 	if most := 8 * leases / leaseStep; entries > most {
 		t.Errorf("%d entries until nothing is pending, want %d at most", entries, most)
@@ -160,39 +158,39 @@ func TestRepeatedRevocationsAreMerged(t *testing.T) {
 	}
 }
 
-// TestLongLives: durations that would end after 2262 end after MaxLife.
-func TestLongLives(t *testing.T) {
-	b := newBench(t)
-	b.raise()
+// TestLifetimesAreCapped checks that lifetimes that would overflow token.Instant are capped at
+// MaxLife.
+func TestLifetimesAreCapped(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
 	const age = 250 * 365 * 24 * time.Hour
-	long := b.ok(b.newToken(b.root, func(r *token.Record) { r.TTL, r.Period = age, age })).Token
+	long := b.mustApply(b.createCommand(b.root, func(r *token.Record) { r.TTL, r.Period = age, age })).Token
 	if want := b.at.Add(MaxLife); long.Deadline != want {
 		t.Errorf("the deadline is %d, want %d", long.Deadline, want)
 	}
-	short := b.token(b.root, nil)
-	r := b.ok(&RenewToken{Caller: b.as(b.root), Target: Target{Token: short}, Increment: 2 * time.Hour, DefaultTTL: time.Hour, MaxTTL: age})
+	short := b.createToken(b.root, nil)
+	r := b.mustApply(&RenewToken{Caller: b.as(b.root), Target: Target{Token: short}, Increment: 2 * time.Hour, DefaultTTL: time.Hour, MaxTTL: age})
 	if r.Granted != 2*time.Hour {
 		t.Errorf("under a maximum of 250 years %v were granted, want 2h", r.Granted)
 	}
-	mt := b.lender("hook/")
+	mt := b.enableLeaseMount("hook/")
 	step, draft := b.draft(mt, b.root, "x", "")
 	draft.TTL, draft.MaxTTL = age, age
-	b.ok(&IssueLease{step, draft})
-	b.lent(true, draft.ID)
-	b.want(true, long.Hash, short)
+	b.mustApply(&IssueLease{step, draft})
+	b.wantLeasesAlive(true, draft.ID)
+	b.wantAlive(true, long.Hash, short)
 }
 
-// TestListingIsSummedOnce: many logins rely on the same names, which are many at a mount with many
-// groups.
+// TestListingIsSummedOnce checks that logins reuse the digest of a long listing until it changes.
 func TestListingIsSummedOnce(t *testing.T) {
-	b := newBench(t)
-	mt := b.mounted("ldap")
+	b := newFixture(t)
+	mt := b.enableAuthMount("ldap")
 	var s storage.Store
 	for i := range 5000 {
 		s = s.Put(fmt.Sprint("group/", i), storage.Entry{Version: 1})
 	}
 	b.m.setStorage(mt.UUID, s)
-	step := b.step(mt)
+	step := b.transaction(mt)
 	step.Listed = []Listing{{Prefix: "group/", Sum: s.SumOf("group/")}}
 	if n := testing.AllocsPerRun(10, func() {
 		if step.conflicts(b.m) {
@@ -201,7 +199,7 @@ func TestListingIsSummedOnce(t *testing.T) {
 	}); n > 10 {
 		t.Errorf("%v allocations for each login, want none for the names", n)
 	}
-	b.ok(b.step(mt, put("group/new", "x")))
+	b.mustApply(b.transaction(mt, put("group/new", "x")))
 	step.Caller.Epoch = b.m.Epoch()
-	b.stale(step)
+	b.wantStale(step)
 }

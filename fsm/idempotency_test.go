@@ -11,10 +11,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// once wraps c under key n; its request is n's, too.
-func (b *bench) once(n byte, c Command) *Once { return b.onceAs(n, n, c) }
+// once wraps c with the idempotency key n and the request digest n.
+func (b *fixture) once(n byte, c Command) *Once { return b.onceAs(n, n, c) }
 
-func (b *bench) onceAs(key, request byte, c Command) *Once {
+func (b *fixture) onceAs(key, request byte, c Command) *Once {
 	b.Helper()
 	o, err := NewOnce(idempotency.Key{key}, idempotency.Digest{request}, []byte{key, 0x77}, c)
 	if err != nil {
@@ -23,8 +23,8 @@ func (b *bench) onceAs(key, request byte, c Command) *Once {
 	return o
 }
 
-// answered checks that what caller asked under key n was answered r.
-func (b *bench) answered(caller token.Hash, n byte, r Result) {
+// wantAnswer expects the remembered result r for the caller's key n.
+func (b *fixture) wantAnswer(caller token.Hash, n byte, r Result) {
 	b.Helper()
 	a, ok := b.m.Answer(caller, idempotency.Key{n}, b.at)
 	if !ok || !reflect.DeepEqual(a.Result, r) || a.Request != (idempotency.Digest{n}) || string(a.Memo) != string([]byte{n, 0x77}) {
@@ -32,157 +32,159 @@ func (b *bench) answered(caller token.Hash, n byte, r Result) {
 	}
 }
 
-func (b *bench) silent(caller token.Hash, n byte) {
+func (b *fixture) wantNoAnswer(caller token.Hash, n byte) {
 	b.Helper()
 	if a, ok := b.m.Answer(caller, idempotency.Key{n}, b.at); ok {
 		b.Errorf("key %d is answered %+v, want nothing", n, a)
 	}
 }
 
-func (b *bench) count() uint64 { return b.m.TokenCount(b.at) }
+func (b *fixture) tokenCount() uint64 { return b.m.TokenCount(b.at) }
 
 func TestOnceHappensOnce(t *testing.T) {
-	b := newBench(t)
-	first := b.ok(b.once(1, b.newToken(b.root, nil)))
-	n := b.count()
-	b.answered(b.root, 1, first)
-	b.refused(Replayed, "", b.once(1, b.newToken(b.root, nil))) // another edge minted another ID
-	b.refused(KeyReused, "another request", b.onceAs(1, 2, b.newToken(b.root, nil)))
-	if b.count() != n {
-		t.Errorf("%d tokens after sending it again, want %d", b.count(), n)
+	b := newFixture(t)
+	first := b.mustApply(b.once(1, b.createCommand(b.root, nil)))
+	n := b.tokenCount()
+	b.wantAnswer(b.root, 1, first)
+	b.wantRefused(Replayed, "", b.once(1, b.createCommand(b.root, nil))) // retry with another token ID
+	b.wantRefused(KeyReused, "another request", b.onceAs(1, 2, b.createCommand(b.root, nil)))
+	if b.tokenCount() != n {
+		t.Errorf("%d tokens after sending it again, want %d", b.tokenCount(), n)
 	}
-	b.ok(b.once(2, b.newToken(b.root, nil)))
-	other := b.token(b.root, nil)
-	b.ok(b.once(1, &RenewToken{Caller: b.as(other), Target: Target{Token: other}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}))
-	if got := b.count(); got != n+2 {
+	b.mustApply(b.once(2, b.createCommand(b.root, nil)))
+	other := b.createToken(b.root, nil)
+	b.mustApply(b.once(1, &RenewToken{Caller: b.as(other), Target: Target{Token: other}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}))
+	if got := b.tokenCount(); got != n+2 {
 		t.Errorf("%d tokens, want %d: keys of other callers are other keys", got, n+2)
 	}
 }
 
 func TestOnceRemembersRefusals(t *testing.T) {
-	b := newBench(t)
-	r := b.do(b.once(1, &RevokeOrphan{Caller: b.as(b.root), Target: Target{Token: token.Hash{9}}}))
+	b := newFixture(t)
+	r := b.apply(b.once(1, &RevokeOrphan{Caller: b.as(b.root), Target: Target{Token: token.Hash{9}}}))
 	if r.Code != NotFound {
 		t.Fatalf("%+v", r)
 	}
-	b.answered(b.root, 1, r)
-	b.refused(Replayed, "", b.once(1, &RevokeOrphan{Caller: b.as(b.root), Target: Target{Token: token.Hash{9}}}))
+	b.wantAnswer(b.root, 1, r)
+	b.wantRefused(Replayed, "", b.once(1, &RevokeOrphan{Caller: b.as(b.root), Target: Target{Token: token.Hash{9}}}))
 	stale := b.once(2, &CreateToken{Caller: Caller{Token: b.root, Epoch: 99}})
-	if r := b.do(stale); !r.Stale {
+	if r := b.apply(stale); !r.Stale {
 		t.Fatalf("%+v", r)
 	}
-	b.silent(b.root, 2)
-	b.refused(Forbidden, "", b.once(3, &UseToken{Caller: Caller{Token: token.Hash{8}}}))
-	b.silent(token.Hash{8}, 3)
+	b.wantNoAnswer(b.root, 2)
+	b.wantRefused(Forbidden, "", b.once(3, &UseToken{Caller: Caller{Token: token.Hash{8}}}))
+	b.wantNoAnswer(token.Hash{8}, 3)
 }
 
 func TestOnceChargesOnce(t *testing.T) {
-	b := newBench(t)
-	h := b.token(b.root, func(r *token.Record) { r.NumUses = 2 })
+	b := newFixture(t)
+	h := b.createToken(b.root, func(r *token.Record) { r.NumUses = 2 })
 	use := &UseToken{Caller: b.as(h)}
-	first := b.ok(b.once(1, use))
-	b.refused(Replayed, "", b.once(1, use))
+	first := b.mustApply(b.once(1, use))
+	b.wantRefused(Replayed, "", b.once(1, use))
 	if rec, _ := b.m.Lookup(h, b.at); rec.UsesLeft != 1 {
 		t.Fatalf("%d uses left, want 1", rec.UsesLeft)
 	}
-	last := b.ok(b.once(2, use))
+	last := b.mustApply(b.once(2, use))
 	if last.Caller == nil || last.Caller.UsesLeft != 0 {
 		t.Fatalf("%+v", last)
 	}
-	// The token is dead, and all that it was answered is still given.
-	b.answered(h, 1, first)
-	b.answered(h, 2, last)
-	b.refused(Replayed, "", b.once(2, use))
-	b.refused(Forbidden, "", b.once(3, use))
-	b.refused(Forbidden, "", use)
+	// The token is dead, but its answers stay accessible.
+	b.wantAnswer(h, 1, first)
+	b.wantAnswer(h, 2, last)
+	b.wantRefused(Replayed, "", b.once(2, use))
+	b.wantRefused(Forbidden, "", b.once(3, use))
+	b.wantRefused(Forbidden, "", use)
 }
 
-// used makes a limited child of parent that has used itself up with key 1.
-func (b *bench) used(parent token.Hash) (token.Hash, token.Accessor) {
+// createUsedUpToken creates a child of parent and spends its only use with key 1.
+func (b *fixture) createUsedUpToken(parent token.Hash) (token.Hash, token.Accessor) {
 	b.Helper()
-	rec := b.ok(b.newToken(parent, func(r *token.Record) { r.NumUses = 1 })).Token
-	last := b.ok(b.once(1, &UseToken{Caller: b.as(rec.Hash)}))
-	b.answered(rec.Hash, 1, last)
+	rec := b.mustApply(b.createCommand(parent, func(r *token.Record) { r.NumUses = 1 })).Token
+	last := b.mustApply(b.once(1, &UseToken{Caller: b.as(rec.Hash)}))
+	b.wantAnswer(rec.Hash, 1, last)
 	return rec.Hash, rec.Accessor
 }
 
-// TestUsedUpIsStillRevoked: what would have killed a token that has used itself up silences it
-// (P3).
+// TestUsedUpIsStillRevoked checks that revocation and expiry make the answers of a used-up token
+// inaccessible (P3).
 func TestUsedUpIsStillRevoked(t *testing.T) {
-	for name, kill := range map[string]func(b *bench, h, parent token.Hash, a token.Accessor){
-		"by hash": func(b *bench, h, _ token.Hash, _ token.Accessor) {
-			b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+	for name, kill := range map[string]func(b *fixture, h, parent token.Hash, a token.Accessor){
+		"by hash": func(b *fixture, h, _ token.Hash, _ token.Accessor) {
+			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
 		},
-		"by accessor": func(b *bench, _, _ token.Hash, a token.Accessor) {
-			b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Accessor: a}})
+		"by accessor": func(b *fixture, _, _ token.Hash, a token.Accessor) {
+			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Accessor: a}})
 		},
-		"its parent": func(b *bench, _, p token.Hash, _ token.Accessor) {
-			b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: p}})
+		"its parent": func(b *fixture, _, p token.Hash, _ token.Accessor) {
+			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: p}})
 		},
-		"its path": func(b *bench, _, _ token.Hash, _ token.Accessor) {
-			b.ok(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/token/"})
+		"its path": func(b *fixture, _, _ token.Hash, _ token.Accessor) {
+			b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/token/"})
 		},
-		"deadline": func(b *bench, _, _ token.Hash, _ token.Accessor) { b.at = b.at.Add(time.Hour) },
-		"a day":    func(b *bench, _, _ token.Hash, _ token.Accessor) { b.at = b.at.Add(idempotency.Lifetime) },
+		"deadline": func(b *fixture, _, _ token.Hash, _ token.Accessor) { b.at = b.at.Add(time.Hour) },
+		"a day":    func(b *fixture, _, _ token.Hash, _ token.Accessor) { b.at = b.at.Add(idempotency.Lifetime) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
-			parent := b.token(b.root, func(r *token.Record) { r.TTL = 48 * time.Hour })
-			h, a := b.used(parent)
+			b := newFixture(t)
+			parent := b.createToken(b.root, func(r *token.Record) { r.TTL = 48 * time.Hour })
+			h, a := b.createUsedUpToken(parent)
 			kill(b, h, parent, a)
-			b.silent(h, 1)
-			b.refused(Forbidden, "", b.once(1, &UseToken{Caller: b.as(h)}))
+			b.wantNoAnswer(h, 1)
+			b.wantRefused(Forbidden, "", b.once(1, &UseToken{Caller: b.as(h)}))
 		})
 	}
 }
 
-// TestRevokingOneself: the answer to a request that ended its caller is given again, and no other.
+// TestRevokingOneself checks that a caller that revoked itself keeps only the answer to that
+// request.
 func TestRevokingOneself(t *testing.T) {
-	b := newBench(t)
-	parent := b.token(b.root, nil)
-	h := b.token(parent, nil)
-	b.ok(b.once(1, b.newToken(h, nil)))
-	r := b.ok(b.once(2, &RevokeToken{Caller: b.as(h), Target: Target{Token: parent}}))
-	b.answered(h, 2, r)
-	b.silent(h, 1)
-	b.refused(Replayed, "", b.once(2, &RevokeToken{Caller: b.as(h), Target: Target{Token: parent}}))
-	b.refused(Forbidden, "", b.once(3, b.newToken(h, nil)))
-	b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
-	b.answered(h, 2, r) // that it revoked itself is no secret
+	b := newFixture(t)
+	parent := b.createToken(b.root, nil)
+	h := b.createToken(parent, nil)
+	b.mustApply(b.once(1, b.createCommand(h, nil)))
+	r := b.mustApply(b.once(2, &RevokeToken{Caller: b.as(h), Target: Target{Token: parent}}))
+	b.wantAnswer(h, 2, r)
+	b.wantNoAnswer(h, 1)
+	b.wantRefused(Replayed, "", b.once(2, &RevokeToken{Caller: b.as(h), Target: Target{Token: parent}}))
+	b.wantRefused(Forbidden, "", b.once(3, b.createCommand(h, nil)))
+	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+	b.wantAnswer(h, 2, r) // the answer contains no secret
 }
 
-// TestAnswersDieWithTheirCaller: neither does a later token of the same ID inherit them.
+// TestAnswersDieWithTheirCaller checks that answers end with their caller, and that a later token
+// with the same ID does not inherit them.
 func TestAnswersDieWithTheirCaller(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	for name, kill := range map[string]func(h token.Hash){
-		"revoked": func(h token.Hash) { b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}}) },
-		"expired": func(token.Hash) { b.at = b.at.Add(time.Hour); b.ok(&ExpireTokens{Limit: 100}) },
-		"used up": func(h token.Hash) { b.ok(&UseToken{Caller: b.as(h)}) },
+		"revoked": func(h token.Hash) { b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}}) },
+		"expired": func(token.Hash) { b.at = b.at.Add(time.Hour); b.mustApply(&ExpireTokens{Limit: 100}) },
+		"used up": func(h token.Hash) { b.mustApply(&UseToken{Caller: b.as(h)}) },
 	} {
-		c := b.newToken(b.root, func(r *token.Record) { r.NumUses = 2 })
-		h := b.ok(c).Token.Hash
-		b.ok(b.once(1, &UseToken{Caller: b.as(h)}))
+		c := b.createCommand(b.root, func(r *token.Record) { r.NumUses = 2 })
+		h := b.mustApply(c).Token.Hash
+		b.mustApply(b.once(1, &UseToken{Caller: b.as(h)}))
 		kill(h)
 		if name != "used up" {
-			b.silent(h, 1)
-			b.ok(&Tick{})
+			b.wantNoAnswer(h, 1)
+			b.mustApply(&Tick{})
 			if n, bytes := b.m.Answers(); n != 0 || bytes != 0 {
 				t.Errorf("%s: %d answers of %d bytes are left", name, n, bytes)
 			}
 		}
 		again := *c
 		again.Token.Accessor += "-again"
-		b.ok(&again)
-		b.silent(h, 1)
-		b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
-		b.ok(&Tick{})
-		b.silent(h, 1)
+		b.mustApply(&again)
+		b.wantNoAnswer(h, 1)
+		b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+		b.mustApply(&Tick{})
+		b.wantNoAnswer(h, 1)
 	}
 }
 
 func TestOnceIsBounded(t *testing.T) {
-	b := newBench(t)
-	h := b.token(b.root, func(r *token.Record) { r.NumUses = idempotency.MaxKeys + 5; r.TTL = 100 * time.Hour })
+	b := newFixture(t)
+	h := b.createToken(b.root, func(r *token.Record) { r.NumUses = idempotency.MaxKeys + 5; r.TTL = 100 * time.Hour })
 	entry := Entry{At: b.at}
 	for i := range idempotency.MaxKeys {
 		o, err := NewOnce(idempotency.Key{byte(i), byte(i >> 8), 1}, idempotency.Digest{}, nil, &UseToken{Caller: b.as(h)})
@@ -199,28 +201,28 @@ func TestOnceIsBounded(t *testing.T) {
 	if _, err := b.m.Apply(b.index, AppendEntry(nil, entry)); err != nil {
 		t.Fatal(err)
 	}
-	b.refused(TooMany, fmt.Sprintf("%d idempotency keys", idempotency.MaxKeys), b.once(7, &UseToken{Caller: b.as(h)}))
+	b.wantRefused(TooMany, fmt.Sprintf("%d idempotency keys", idempotency.MaxKeys), b.once(7, &UseToken{Caller: b.as(h)}))
 	if rec, _ := b.m.Lookup(h, b.at); rec.UsesLeft != 5 {
 		t.Errorf("%d uses left, want 5: a refusal for want of room charges nothing", rec.UsesLeft)
 	}
-	b.ok(b.once(7, b.newToken(b.root, nil)))
+	b.mustApply(b.once(7, b.createCommand(b.root, nil)))
 	b.at = b.at.Add(idempotency.Lifetime)
-	b.ok(&Tick{})
+	b.mustApply(&Tick{})
 	if n, bytes := b.m.Answers(); n != 0 || bytes != 0 {
 		t.Errorf("%d answers of %d bytes after a day", n, bytes)
 	}
-	b.ok(b.once(7, &UseToken{Caller: b.as(h)}))
+	b.mustApply(b.once(7, &UseToken{Caller: b.as(h)}))
 }
 
-// TestOnceKnowsMissingPolicies: what the memo says of the policies of a new token holds when it is
-// made.
+// TestOnceKnowsMissingPolicies checks that a creation is stale if one of its policies has changed,
+// because the memo warns about missing policies.
 func TestOnceKnowsMissingPolicies(t *testing.T) {
-	b := newBench(t)
-	c := b.newToken(b.root, func(r *token.Record) { r.Policies = []string{"new"} })
-	b.ok(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "new"}})
-	if r := b.do(b.once(1, c)); !r.Stale {
+	b := newFixture(t)
+	c := b.createCommand(b.root, func(r *token.Record) { r.Policies = []string{"new"} })
+	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "new"}})
+	if r := b.apply(b.once(1, c)); !r.Stale {
 		t.Errorf("%+v, want stale", r)
 	}
 	c.Caller = b.as(b.root)
-	b.ok(b.once(1, c))
+	b.mustApply(b.once(1, c))
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// BenchmarkRevokeTreeWithLeases kills 100,000 tokens that were lent 1,000 things: the entry that
-// does it, which is what the client waits for, and all entries until everything is in the queue.
+// BenchmarkRevokeTreeWithLeases revokes 100,000 tokens with 1,000 leases. It measures the revoking
+// entry, which the client waits for, and the entries until all leases are queued.
 func BenchmarkRevokeTreeWithLeases(b *testing.B) {
 	var first, all time.Duration
 	for range b.N {

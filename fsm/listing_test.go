@@ -7,14 +7,13 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// TestListsOfAnImage: lists are those of the moment at which the image was taken, and are made
-// while the machine goes on.
-func TestListsOfAnImage(t *testing.T) {
-	b := newBench(t)
-	h := b.token(b.root, nil)
+// TestFrozenListsAreStable checks that a Frozen lists the same accessors while the machine changes.
+func TestFrozenListsAreStable(t *testing.T) {
+	b := newFixture(t)
+	h := b.createToken(b.root, nil)
 	var want []token.Accessor
 	for range 100 {
-		b.token(h, nil)
+		b.createToken(h, nil)
 	}
 	for ref := range b.m.forest.Walk {
 		want = append(want, b.m.forest.Record(ref).Accessor)
@@ -28,13 +27,13 @@ func TestListsOfAnImage(t *testing.T) {
 		}
 		close(listed)
 	}()
-	b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
 	for range 100 {
-		b.token(b.root, nil)
+		b.createToken(b.root, nil)
 	}
 	for got := range listed {
 		if !slices.Equal(got, want) {
-			t.Fatalf("%d accessors, want the %d of the image", len(got), len(want))
+			t.Fatalf("%d accessors, want the %d of the frozen copy", len(got), len(want))
 		}
 	}
 	after := b.m.Freeze()

@@ -11,16 +11,16 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// newAuditedBench is a machine that keeps its dead until their deaths are on record.
-func newAuditedBench(t *testing.T) *bench {
-	b := newBench(t)
-	b.ok(&PurgeDead{})
-	b.ok(&EnableAudit{Caller: b.as(b.root), Device: audit.Device{Path: "f/", Type: "file"}})
+// newAuditedFixture returns a machine that keeps dead tokens until their deaths are audited.
+func newAuditedFixture(t *testing.T) *fixture {
+	b := newFixture(t)
+	b.mustApply(&PurgeDead{})
+	b.mustApply(&EnableAudit{Caller: b.as(b.root), Device: audit.Device{Path: "f/", Type: "file"}})
 	return b
 }
 
-// deaths reads what waits as "accessor reason request", sorted.
-func (b *bench) deaths(limit int) (PendingDeaths, string) {
+// deaths returns the pending deaths, also as a sorted text of "accessor reason request".
+func (b *fixture) deaths(limit int) (PendingDeaths, string) {
 	d := b.m.PendingDeaths(limit)
 	var out []string
 	for _, x := range d.Dead {
@@ -30,7 +30,7 @@ func (b *bench) deaths(limit int) (PendingDeaths, string) {
 	return d, strings.Join(out, ", ")
 }
 
-func (b *bench) forRequest(id string, c Command) *ForRequest {
+func (b *fixture) forRequest(id string, c Command) *ForRequest {
 	b.Helper()
 	r, err := NewForRequest(id, c)
 	if err != nil {
@@ -39,33 +39,34 @@ func (b *bench) forRequest(id string, c Command) *ForRequest {
 	return r
 }
 
-// TestDeathsWait: dead tokens stay until they are buried, with why they died, through a snapshot.
-func TestDeathsWait(t *testing.T) {
-	b := newAuditedBench(t)
-	parent := b.token(b.root, nil)                                            // B
-	child := b.token(parent, nil)                                             // C
-	b.token(child, func(r *token.Record) { r.TTL = time.Minute })             // D
-	b.token(b.root, func(r *token.Record) { r.TTL = time.Second })            // E
-	used := b.token(b.root, func(r *token.Record) { r.NumUses = 1 })          // F
-	b.token(token.Hash{}, func(r *token.Record) { r.Path = "auth/ci/login" }) // G
-	limited := b.token(b.root, func(r *token.Record) { r.NumUses = 3 })       // H
-	b.ok(b.forRequest("r1", &RevokeToken{Caller: b.as(limited), Target: Target{Token: parent}}))
-	b.want(false, parent, child)
+// TestDeathsWaitForPurge checks that dead tokens and their causes stay until PurgeDead, even across
+// a snapshot.
+func TestDeathsWaitForPurge(t *testing.T) {
+	b := newAuditedFixture(t)
+	parent := b.createToken(b.root, nil)                                            // B
+	child := b.createToken(parent, nil)                                             // C
+	b.createToken(child, func(r *token.Record) { r.TTL = time.Minute })             // D
+	b.createToken(b.root, func(r *token.Record) { r.TTL = time.Second })            // E
+	used := b.createToken(b.root, func(r *token.Record) { r.NumUses = 1 })          // F
+	b.createToken(token.Hash{}, func(r *token.Record) { r.Path = "auth/ci/login" }) // G
+	limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = 3 })       // H
+	b.mustApply(b.forRequest("r1", &RevokeToken{Caller: b.as(limited), Target: Target{Token: parent}}))
+	b.wantAlive(false, parent, child)
 	if n := b.m.forest.Token(b.m.forest.Find(limited)).UsesLeft(); n != 2 {
 		t.Errorf("%d uses left: a revocation that names its request is not charged", n)
 	}
-	b.ok(&UseToken{Caller: b.as(used)})
-	b.ok(b.forRequest("r2", &RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"}))
+	b.mustApply(&UseToken{Caller: b.as(used)})
+	b.mustApply(b.forRequest("r2", &RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"}))
 	b.at = b.at.Add(2 * time.Second)
-	b.ok(&ExpireTokens{Limit: 9})
+	b.mustApply(&ExpireTokens{Limit: 9})
 	const want = "B revoked r1, C revoked r1, D revoked r1, E expired, F used up, G revoked r2"
 	if _, got := b.deaths(99); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	if b.m.ReclaimPending() {
-		t.Error("the leader would tick until somebody buries the dead")
+		t.Error("ReclaimPending is true while deaths wait for the audit")
 	}
-	b.restored()
+	b.snapshotAndRestore()
 	if _, got := b.deaths(99); got != want {
 		t.Errorf("restored %s\nwant     %s", got, want)
 	}
@@ -76,11 +77,11 @@ func TestDeathsWait(t *testing.T) {
 			break
 		}
 		all += len(d.Dead)
-		b.ok(&PurgeDead{After: d.After, Steps: d.Steps})
+		b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps})
 		before := b.m.forest.Len()
-		b.ok(&PurgeDead{After: d.After, Steps: d.Steps}) // twice, as of two nodes
+		b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps}) // duplicate from another node
 		if b.m.forest.Len() != before {
-			t.Fatal("a second PurgeDead has removed what nobody has written down")
+			t.Fatal("a second PurgeDead has removed unaudited tokens")
 		}
 	}
 	if all != 6 || b.m.forest.Len() != 2 {
@@ -88,13 +89,13 @@ func TestDeathsWait(t *testing.T) {
 	}
 }
 
-// TestDeathsOfNoInterest: without a device the dead are removed by themselves, before the first
-// PurgeDead too.
-func TestDeathsOfNoInterest(t *testing.T) {
-	b := newBench(t)
+// TestReclaimWithoutAudit checks that dead tokens are reclaimed automatically without an audit
+// device, and before the first PurgeDead.
+func TestReclaimWithoutAudit(t *testing.T) {
+	b := newFixture(t)
 	die := func() {
 		t.Helper()
-		b.ok(b.forRequest("r", &RevokeToken{Caller: b.as(b.root), Target: Target{Token: b.token(b.root, nil)}}))
+		b.mustApply(b.forRequest("r", &RevokeToken{Caller: b.as(b.root), Target: Target{Token: b.createToken(b.root, nil)}}))
 	}
 	gone := func(what string) {
 		t.Helper()
@@ -105,62 +106,63 @@ func TestDeathsOfNoInterest(t *testing.T) {
 	die()
 	gone("no device")
 	device := audit.Device{Path: "f/", Type: "file"}
-	b.ok(&EnableAudit{Caller: b.as(b.root), Device: device})
+	b.mustApply(&EnableAudit{Caller: b.as(b.root), Device: device})
 	die()
 	gone("a log of before the first PurgeDead")
 	if d := b.m.PendingDeaths(9); d.Begun {
 		t.Error("begun without a PurgeDead")
 	}
-	b.ok(&PurgeDead{})
+	b.mustApply(&PurgeDead{})
 	die()
 	if d, got := b.deaths(9); !d.Begun || got != "D revoked r" {
 		t.Errorf("with a device: %q", got)
 	}
-	b.ok(&DisableAudit{Caller: b.as(b.root), Path: "f/"})
+	b.mustApply(&DisableAudit{Caller: b.as(b.root), Path: "f/"})
 	gone("the last device is gone")
-	b.restored()
+	b.snapshotAndRestore()
 }
 
-// TestHashOfTheDead can be taken again at once; the death is told all the same.
-func TestHashOfTheDead(t *testing.T) {
-	b := newAuditedBench(t)
-	h := b.token(b.root, nil)
-	b.ok(b.forRequest("r", &RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}}))
-	b.token(b.root, func(r *token.Record) { r.Hash = h })
-	b.want(true, h)
+// TestHashReuseBeforePurge checks that the hash of a dead token can be reused before its death is
+// audited.
+func TestHashReuseBeforePurge(t *testing.T) {
+	b := newAuditedFixture(t)
+	h := b.createToken(b.root, nil)
+	b.mustApply(b.forRequest("r", &RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}}))
+	b.createToken(b.root, func(r *token.Record) { r.Hash = h })
+	b.wantAlive(true, h)
 	if _, got := b.deaths(9); got != "B revoked r" {
 		t.Errorf("got %q", got)
 	}
-	b.restored()
+	b.snapshotAndRestore()
 }
 
-// TestRestoredDeaths: a PurgeDead that was on its way when a snapshot was restored removes nothing.
+// TestRestoredDeaths checks that a PurgeDead from before a restore removes nothing.
 func TestRestoredDeaths(t *testing.T) {
-	b := newAuditedBench(t)
-	b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: b.token(b.root, nil)}})
+	b := newAuditedFixture(t)
+	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: b.createToken(b.root, nil)}})
 	d, _ := b.deaths(9)
 	now := b.m
-	b.restored()
+	b.snapshotAndRestore()
 	b.m.MergeClusterState(now)
-	b.ok(&PurgeDead{After: d.After, Steps: d.Steps})
+	b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps})
 	if _, got := b.deaths(9); got == "" {
-		t.Error("a token of the snapshot is gone, and nobody has written that down")
+		t.Error("a token of the snapshot was removed without an audit")
 	}
 }
 
-// TestLeasesEndWithoutRecords: what dead tokens were lent ends though nobody can write their deaths
-// down, and the tokens stay.
-func TestLeasesEndWithoutRecords(t *testing.T) {
-	b := newAuditedBench(t)
-	b.raise()
-	mt := b.lender("a/")
-	parent := b.token(b.root, nil)
-	child := b.token(parent, nil)
-	lives := b.token(b.root, nil)
-	id, intent := b.lends(mt, child, "1", ""), b.begins(mt, child, "2")
-	b.lends(mt, lives, "3", "")
-	b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: parent}})
-	b.due()
+// TestLeasesEndBeforeAudit checks that EndLeases revokes the leases of dead tokens while their
+// deaths wait to be audited.
+func TestLeasesEndBeforeAudit(t *testing.T) {
+	b := newAuditedFixture(t)
+	b.upgradeCluster()
+	mt := b.enableLeaseMount("a/")
+	parent := b.createToken(b.root, nil)
+	child := b.createToken(parent, nil)
+	lives := b.createToken(b.root, nil)
+	id, intent := b.issueLease(mt, child, "1", ""), b.beginLease(mt, child, "2")
+	b.issueLease(mt, lives, "3", "")
+	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: parent}})
+	b.wantDue()
 	var dead []token.Hash
 	for after, more := (token.Hash{}), true; more; more = !after.IsZero() {
 		var some []token.Hash
@@ -170,18 +172,18 @@ func TestLeasesEndWithoutRecords(t *testing.T) {
 	if !slices.Equal(dead, []token.Hash{child}) {
 		t.Fatalf("dead tokens with leases: %v, want %v", dead, child)
 	}
-	b.ok(&EndLeases{Tokens: []token.Hash{child, lives, parent, {9}}})
-	b.due(id)
+	b.mustApply(&EndLeases{Tokens: []token.Hash{child, lives, parent, {9}}})
+	b.wantDue(id)
 	if l, _ := b.m.leases.Row(intent); !l.OwnerRemoved {
 		t.Error("an intent of the dead token can still be committed")
 	}
-	b.restored()
+	b.snapshotAndRestore()
 	d, got := b.deaths(99)
 	if got != "C expired, D expired" {
 		t.Errorf("deaths that wait: %s", got)
 	}
-	b.ok(&PurgeDead{After: d.After, Steps: d.Steps})
-	b.finish(id)
+	b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps})
+	b.finishRevocation(id)
 	if err := b.m.Check(); err != nil {
 		t.Error(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-func TestTermsGrant(t *testing.T) {
+func TestResolveTTL(t *testing.T) {
 	const h = time.Hour
 	created := token.InstantOf(time.Unix(1_000_000, 500_000_000))
 	tests := []struct {
@@ -51,21 +51,21 @@ func TestGrantNeverPassesTheEnd(t *testing.T) {
 }
 
 func TestRenew(t *testing.T) {
-	b := newBench(t)
-	h := b.token(b.root, func(r *token.Record) { r.TTL = time.Minute })
-	fixed := b.token(b.root, func(r *token.Record) { r.Renewable = false })
+	b := newFixture(t)
+	h := b.createToken(b.root, func(r *token.Record) { r.TTL = time.Minute })
+	fixed := b.createToken(b.root, func(r *token.Record) { r.Renewable = false })
 	renew := func(h token.Hash, inc time.Duration) *RenewToken {
 		return &RenewToken{Caller: b.as(b.root), Target: Target{Token: h}, Increment: inc, DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour}
 	}
 	b.at = b.at.Add(30 * time.Second)
-	r := b.ok(renew(h, 10*time.Minute))
+	r := b.mustApply(renew(h, 10*time.Minute))
 	if r.Granted != 10*time.Minute || r.Token.Deadline != b.at.Add(10*time.Minute) || r.Token.Renewed != b.at {
 		t.Errorf("got %+v", r)
 	}
-	if r := b.ok(renew(h, 0)); r.Granted != 10*time.Minute {
+	if r := b.mustApply(renew(h, 0)); r.Granted != 10*time.Minute {
 		t.Errorf("without increment: %s, want the TTL that was granted last", r.Granted)
 	}
-	b.refused(Invalid, "lease is not renewable", renew(fixed, time.Minute))
-	b.refused(Invalid, "lease is not renewable", renew(b.root, time.Minute))
-	b.refused(NotFound, "token not found", renew(token.Hash{0x66}, 0))
+	b.wantRefused(Invalid, "lease is not renewable", renew(fixed, time.Minute))
+	b.wantRefused(Invalid, "lease is not renewable", renew(b.root, time.Minute))
+	b.wantRefused(NotFound, "token not found", renew(token.Hash{0x66}, 0))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/keyring"
 )
 
-// portable is what Adopt takes from a snapshot of m, as bytes.
+// portable returns the encoded rows of Frozen.Portable for m.
 func portable(t *testing.T, m *Machine) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -23,19 +23,18 @@ func portable(t *testing.T, m *Machine) []byte {
 	return out.Bytes()
 }
 
-// TestMergeFromLongerLog: what a snapshot keeps was written at indexes that the log of the new
-// cluster has not reached. It is the same content all the same, and what is written next is newer
-// than all of it.
+// TestMergeFromLongerLog restores a snapshot whose versions exceed the cluster's log index. The
+// content must be unchanged, and later writes must get newer versions.
 func TestMergeFromLongerLog(t *testing.T) {
-	now, b := newBench(t), newBench(t)
-	now.ok(&Tick{})
+	now, b := newFixture(t), newFixture(t)
+	now.mustApply(&Tick{})
 	b.index = 1000
-	mt := b.mounted("a")
-	b.ok(b.step(mt, put("users/amy", "1"), put("users/bob", "1")))
-	b.keep(b.root, "x", "y")
+	mt := b.enableAuthMount("a")
+	b.mustApply(b.transaction(mt, put("users/amy", "1"), put("users/bob", "1")))
+	b.writeCubbyhole(b.root, "x", "y")
 	w := b.wrap(nil)
-	b.ok(w)
-	made := b.ok(b.once(1, b.newToken(b.root, nil)))
+	b.mustApply(w)
+	made := b.mustApply(b.once(1, b.createCommand(b.root, nil)))
 	before := portable(t, b.m)
 
 	b.m.MergeClusterState(now.m)
@@ -44,64 +43,64 @@ func TestMergeFromLongerLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(portable(t, b.m), before) {
-		t.Error("what a snapshot brings has another hash afterwards")
+		t.Error("the merge changed the portable state")
 	}
-	b.restored()
-	b.stored(mt, "users/amy=1", "users/bob=1")
-	b.kept(b.root, "x=y")
-	b.wrapped(w.Hash, true)
+	b.snapshotAndRestore()
+	b.wantStorage(mt, "users/amy=1", "users/bob=1")
+	b.wantCubbyhole(b.root, "x=y")
+	b.wantWrapped(w.Hash, true)
 	if a, ok := b.m.Answer(b.root, idempotency.Key{1}, b.at); !ok || a.Result.Index != b.index || !reflect.DeepEqual(a.Result.Token, made.Token) {
 		t.Errorf("the remembered answer is %+v, %v, want it at index %d: its client may wait for that", a.Result, ok, b.index)
 	}
 	read := b.login(mt, "amy")
 	read.Reads = []Read{{Key: "users/amy", Version: b.m.Storage(mt.UUID).Find("users/amy").Version}}
 	late := *read
-	b.ok(read)
-	b.ok(b.step(mt, put("users/amy", "2")))
-	b.stale(&late)
-	b.keep(b.root, "x", "z")
-	b.ok(&Unwrap{Caller: b.as(b.root), Token: w.Hash})
+	b.mustApply(read)
+	b.mustApply(b.transaction(mt, put("users/amy", "2")))
+	b.wantStale(&late)
+	b.writeCubbyhole(b.root, "x", "z")
+	b.mustApply(&Unwrap{Caller: b.as(b.root), Token: w.Hash})
 }
 
-// TestMergeOlderSnapshot: in the cluster itself every entry keeps its version, so that an older one
-// is never taken for a later one.
+// TestMergeOlderSnapshot checks that storage entries keep their versions in the same cluster, so
+// that a read of a newer value is stale.
 func TestMergeOlderSnapshot(t *testing.T) {
-	b := newBench(t)
-	mt := b.mounted("a")
-	b.ok(b.step(mt, put("k", "old")))
-	past, old := b.image(), b.m.Storage(mt.UUID).Find("k")
-	b.ok(b.step(mt, put("k", "new")))
-	late := b.step(mt)
+	b := newFixture(t)
+	mt := b.enableAuthMount("a")
+	b.mustApply(b.transaction(mt, put("k", "old")))
+	past, old := b.clone(), b.m.Storage(mt.UUID).Find("k")
+	b.mustApply(b.transaction(mt, put("k", "new")))
+	late := b.transaction(mt)
 	late.Reads = []Read{{Key: "k", Version: b.m.Storage(mt.UUID).Find("k").Version}}
 	past.MergeClusterState(b.m)
 	b.m = past
 	if got := b.m.Storage(mt.UUID).Find("k"); !reflect.DeepEqual(got, old) {
 		t.Errorf("the entry is %+v, want %+v", got, old)
 	}
-	b.stale(late)
+	b.wantStale(late)
 	late.Caller.Epoch = b.m.Epoch()
-	b.stale(late)
-	b.stored(mt, "k=old")
+	b.wantStale(late)
+	b.wantStorage(mt, "k=old")
 }
 
-// TestCountUnrevocableLeases: leases that are sealed with keys which a snapshot does not bring
-// could never be taken back.
+// TestCountUnrevocableLeases checks that leases count as unrevocable if the snapshot lacks their
+// keys.
 func TestCountUnrevocableLeases(t *testing.T) {
-	now, other := newBench(t), newBench(t)
+	now, other := newFixture(t), newFixture(t)
 	key := func(cluster string, term uint32) keyring.Key {
 		return keyring.Key{Term: term, Cluster: cluster, Seal: keyring.SealID{1}, Sealed: []byte(cluster)}
 	}
 	now.m.ring, other.m.ring = now.m.ring.With(key("now", 1)), other.m.ring.With(key("other", 1))
-	now.lends(now.lender("hook/"), now.root, "leases/1", "")
+	now.issueLease(now.enableLeaseMount("hook/"), now.root, "leases/1", "")
 	now.m.identity.ClusterID = "now"
 	if n := other.m.CountUnrevocableLeases(now.m); n != 1 {
-		t.Errorf("%d leases are stranded, want 1", n)
+		t.Errorf("%d leases are unrevocable, want 1", n)
 	}
-	if n := now.image().CountUnrevocableLeases(now.m); n != 0 {
-		t.Errorf("%d leases are stranded by a snapshot of the cluster itself", n)
+	if n := now.clone().CountUnrevocableLeases(now.m); n != 0 {
+		t.Errorf("%d leases are unrevocable by a snapshot of the cluster itself", n)
 	}
-	now.m.ring = other.m.ring // it was restored here before
+	now.m.ring = other.m.ring // as after an earlier restore
 	if n := other.m.CountUnrevocableLeases(now.m); n != 0 {
-		t.Errorf("%d leases are stranded by a snapshot with the same keys", n)
+		t.Errorf("%d leases are unrevocable by a snapshot with the same keys", n)
 	}
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-func (b *bench) open(n uint32, node string) Result {
+func (b *fixture) openSession(n uint32, node string) Result {
 	b.Helper()
 	c := &OpenSession{Node: node}
 	binary.BigEndian.PutUint32(c.Session[:], n)
-	return b.do(c)
+	return b.apply(c)
 }
 
-// TestRestartingNodeTakesNoSessionsOfOthers: a node that opens a session at each of many starts
-// keeps its latest ones, and every other node can open one.
+// TestRestartingNodeTakesNoSessionsOfOthers checks that a node that restarts often keeps only its
+// latest sessions, so that other nodes can open theirs.
 func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	for i := range uint32(MaxSessions) { // before the cluster version is raised
-		if r := b.open(i+1, "restarting"); r.Code != 0 {
+		if r := b.openSession(i+1, "restarting"); r.Code != 0 {
 			t.Fatalf("session %d: %s", i+1, r.Message)
 		}
 		if i%512 != 0 {
@@ -28,17 +28,17 @@ func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
 		}
 		b.at = b.at.Add(time.Second)
 	}
-	if r := b.open(1<<20, "healthy"); r.Code != Unavailable {
+	if r := b.openSession(1<<20, "healthy"); r.Code != Unavailable {
 		t.Errorf("at cluster version 0, beyond the bound: code %d, want Unavailable", r.Code)
 	}
-	b.raise()
+	b.upgradeCluster()
 	for i := range uint32(20) {
 		b.at = b.at.Add(time.Second)
-		if r := b.open(1<<21+i, "restarting"); r.Code != 0 {
+		if r := b.openSession(1<<21+i, "restarting"); r.Code != 0 {
 			t.Fatalf("start %d of the restarting node: %s", i, r.Message)
 		}
 	}
-	if r := b.open(1<<22, "healthy"); r.Code != 0 {
+	if r := b.openSession(1<<22, "healthy"); r.Code != 0 {
 		t.Errorf("a healthy node: %s", r.Message)
 	}
 	if got := len(b.m.sessions); got != MaxNodeSessions+1 {
@@ -51,14 +51,13 @@ func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
 	}
 }
 
-// TestWindowIsBoundedInBytes: results with large records fill a window long before their number
-// does.
+// TestWindowIsBoundedInBytes checks that large results fill a session before MaxWindow is reached.
 func TestWindowIsBoundedInBytes(t *testing.T) {
-	b := newBench(t)
-	b.raise()
-	b.open(1, "n1")
+	b := newFixture(t)
+	b.upgradeCluster()
+	b.openSession(1, "n1")
 	s := b.m.sessions[SessionID{0, 0, 0, 1}]
-	text, seq := string(make([]byte, 1<<20)), uint64(0) // shared, so that the test needs no more
+	text, seq := string(make([]byte, 1<<20)), uint64(0) // shared to save memory
 	for ; s.bytes < MaxWindowBytes; seq++ {
 		s.remember(seq, &Result{Message: text})
 	}
@@ -67,22 +66,22 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 	}
 	s.forget(seq, b.at)
 	if r := s.applyDeduplicated(seq, b.m, &Tick{}); r.Code != 0 || s.bytes != 0 {
-		t.Errorf("after the edge has seen the result: code %d, %d bytes, want 0 and 0", r.Code, s.bytes)
+		t.Errorf("after the acknowledgement: code %d, %d bytes, want 0 and 0", r.Code, s.bytes)
 	}
 }
 
-// TestLargeTokensAreBounded: tokens with much metadata have a bound together, and never keep usual
-// ones out.
+// TestLargeTokensAreBounded checks that large tokens have a common bound that never blocks small
+// ones.
 func TestLargeTokensAreBounded(t *testing.T) {
-	b := newBench(t)
-	b.raise()
+	b := newFixture(t)
+	b.upgradeCluster()
 	large := func(size int) func(*token.Record) {
 		return func(r *token.Record) {
 			r.Hash, r.Accessor = token.Hash{1, byte(size), byte(size >> 8), byte(size >> 16), byte(size >> 24)}, token.Accessor("large")
 			r.Meta = map[string]string{"m": string(make([]byte, size))}
 		}
 	}
-	b.refused(Invalid, "at most", b.newToken(b.root, large(MaxTokenBytes)))
+	b.wantRefused(Invalid, "at most", b.createCommand(b.root, large(MaxTokenBytes)))
 	n := 0
 	for ; b.m.forest.ExcessBytes() < MaxLargeTokens; n++ {
 		rec := token.Record{Hash: token.Hash{0xee, byte(n)}, Accessor: token.Accessor(rune(0x400 + n)), Type: token.Service, Path: "x", Created: b.at}
@@ -91,9 +90,9 @@ func TestLargeTokensAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b.refused(Unavailable, "all they may have", b.newToken(b.root, large(60_000)))
-	usual := b.token(b.root, func(r *token.Record) { r.Meta = map[string]string{"user": "amy"} })
-	b.want(true, usual)
-	b.ok(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: token.Hash{0xee}}})
-	b.ok(b.newToken(b.root, large(60_000)))
+	b.wantRefused(Unavailable, "all they may have", b.createCommand(b.root, large(60_000)))
+	usual := b.createToken(b.root, func(r *token.Record) { r.Meta = map[string]string{"user": "amy"} })
+	b.wantAlive(true, usual)
+	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: token.Hash{0xee}}})
+	b.mustApply(b.createCommand(b.root, large(60_000)))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// wrap makes a Wrap around inner, nil: around nothing.
-func (b *bench) wrap(inner Command) *Wrap {
+// wrap returns a Wrap around inner, which may be nil.
+func (b *fixture) wrap(inner Command) *Wrap {
 	b.Helper()
 	b.next++
 	c := &Wrap{Hash: token.Hash{b.next}, Accessor: token.Accessor(rune('A' + b.next)), Path: "auth/ci/login", TTL: time.Minute, Content: []byte("sealed")}
@@ -21,8 +21,8 @@ func (b *bench) wrap(inner Command) *Wrap {
 	return c
 }
 
-// wrapped wants h to stand for an answer, or not.
-func (b *bench) wrapped(h token.Hash, want bool) {
+// wantWrapped checks whether h holds a wrapped response.
+func (b *fixture) wantWrapped(h token.Hash, want bool) {
 	b.Helper()
 	if _, content, ok := b.m.Wrapped(h, b.at); ok != want || want && string(content) != "sealed" {
 		b.Errorf("token %s… wraps %q, %v, want %v", h.String()[:4], content, ok, want)
@@ -30,40 +30,40 @@ func (b *bench) wrapped(h token.Hash, want bool) {
 }
 
 func TestWrapIsOneStep(t *testing.T) {
-	b := newBench(t)
-	create := b.newToken(b.root, nil)
+	b := newFixture(t)
+	create := b.createCommand(b.root, nil)
 	w := b.wrap(create)
-	r := b.ok(w)
+	r := b.mustApply(w)
 	if r.Token == nil || r.Token.Hash != create.Token.Hash {
 		t.Errorf("the result is %+v, want that of the command inside", r)
 	}
-	b.want(true, create.Token.Hash, w.Hash)
-	b.wrapped(w.Hash, true)
-	b.wrapped(create.Token.Hash, false)
+	b.wantAlive(true, create.Token.Hash, w.Hash)
+	b.wantWrapped(w.Hash, true)
+	b.wantWrapped(create.Token.Hash, false)
 	rec, _ := b.m.Lookup(w.Hash, b.at)
 	if !rec.Orphan() || rec.NumUses != 1 || rec.TTL != time.Minute || rec.ExplicitMax != time.Minute || rec.Renewable || rec.Path != "auth/ci/login" || !isWrapping(&rec) {
 		t.Errorf("the wrapping token is %+v", rec)
 	}
 	b.at = b.at.Add(time.Minute)
-	b.wrapped(w.Hash, false)
+	b.wantWrapped(w.Hash, false)
 }
 
-// TestWrapOfNoEffect: a command that is refused or stale makes no wrapping token, and an answer
-// that cannot be kept has no effect and charges nothing.
-func TestWrapOfNoEffect(t *testing.T) {
-	b := newBench(t)
-	limited := b.token(b.root, func(r *token.Record) { r.NumUses = 2 })
-	w := b.wrap(b.newToken(limited, nil))
-	if r := b.do(w); r.Code != Invalid || r.Caller == nil || r.Caller.UsesLeft != 1 {
+// TestFailedWrapHasNoEffect checks that a refused or stale command leaves no wrapping token, and
+// that an invalid Wrap neither applies nor charges its command.
+func TestFailedWrapHasNoEffect(t *testing.T) {
+	b := newFixture(t)
+	limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = 2 })
+	w := b.wrap(b.createCommand(limited, nil))
+	if r := b.apply(w); r.Code != Invalid || r.Caller == nil || r.Caller.UsesLeft != 1 {
 		t.Errorf("a child of a limited token: %+v, want it refused and charged", r)
 	}
-	b.want(false, w.Hash)
+	b.wantAlive(false, w.Hash)
 
-	stale := b.newToken(b.root, nil)
-	b.ok(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: policy.Default, Text: "new"}})
+	stale := b.createCommand(b.root, nil)
+	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: policy.Default, Text: "new"}})
 	w = b.wrap(stale) // its answer may say that the policy does not exist
-	b.stale(w)
-	b.want(false, w.Hash, stale.Token.Hash)
+	b.wantStale(w)
+	b.wantAlive(false, w.Hash, stale.Token.Hash)
 
 	use := &UseToken{Caller: b.as(limited)}
 	for name, change := range map[string]func(*Wrap){
@@ -76,80 +76,80 @@ func TestWrapOfNoEffect(t *testing.T) {
 	} {
 		w := b.wrap(use)
 		change(w)
-		if r := b.do(w); r.Code != Invalid || r.Caller != nil {
+		if r := b.apply(w); r.Code != Invalid || r.Caller != nil {
 			t.Errorf("%s: %+v, want it refused and not charged", name, r)
 		}
 	}
 	if rec, _ := b.m.Lookup(limited, b.at); rec.UsesLeft != 1 {
 		t.Errorf("%d uses left, want 1", rec.UsesLeft)
 	}
-	b.cubbyholes(0)
+	b.wantCubbyholeCount(0)
 }
 
 func TestUnwrapOnce(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	w := b.wrap(nil)
-	b.ok(w)
-	b.ok(&Unwrap{Caller: b.as(b.root), Token: w.Hash})
-	b.refused(Invalid, NotWrapping, &Unwrap{Caller: b.as(b.root), Token: w.Hash})
-	b.want(false, w.Hash)
-	b.want(true, b.root)
-	b.cubbyholes(0)
+	b.mustApply(w)
+	b.mustApply(&Unwrap{Caller: b.as(b.root), Token: w.Hash})
+	b.wantRefused(Invalid, NotWrapping, &Unwrap{Caller: b.as(b.root), Token: w.Hash})
+	b.wantAlive(false, w.Hash)
+	b.wantAlive(true, b.root)
+	b.wantCubbyholeCount(0)
 
-	// By itself: its only use is what ends it, and it may hear the answer again under its key.
+	// The wrapping token as caller spends its only use, and may repeat the request with its key.
 	w = b.wrap(nil)
-	b.ok(w)
-	r := b.ok(b.once(1, &Unwrap{Caller: b.as(w.Hash), Token: w.Hash}))
-	b.want(false, w.Hash)
-	b.answered(w.Hash, 1, r)
-	b.refused(Forbidden, "denied", &Unwrap{Caller: b.as(w.Hash), Token: w.Hash})
+	b.mustApply(w)
+	r := b.mustApply(b.once(1, &Unwrap{Caller: b.as(w.Hash), Token: w.Hash}))
+	b.wantAlive(false, w.Hash)
+	b.wantAnswer(w.Hash, 1, r)
+	b.wantRefused(Forbidden, "denied", &Unwrap{Caller: b.as(w.Hash), Token: w.Hash})
 	b.at = b.at.Add(time.Minute)
-	b.silent(w.Hash, 1)
+	b.wantNoAnswer(w.Hash, 1)
 
-	// A token that wraps nothing stays.
-	h := b.token(b.root, nil)
-	b.refused(Invalid, NotWrapping, &Unwrap{Caller: b.as(b.root), Token: h})
-	b.want(true, h)
+	// An ordinary token is not revoked.
+	h := b.createToken(b.root, nil)
+	b.wantRefused(Invalid, NotWrapping, &Unwrap{Caller: b.as(b.root), Token: h})
+	b.wantAlive(true, h)
 }
 
-// TestUnwrappedIsUsedUp: the record of the wrapping token's death says so, and names the request; a
-// command that was refused leaves none.
+// TestUnwrappedIsUsedUp checks that an unwrapped token is audited as used up, with its request, and
+// that a refused Wrap leaves no death.
 func TestUnwrappedIsUsedUp(t *testing.T) {
-	b := newAuditedBench(t)
+	b := newAuditedFixture(t)
 	one, two := b.wrap(nil), b.wrap(nil)
-	b.ok(one)
-	b.ok(two)
-	b.refused(NotFound, "", b.wrap(&RevokeOrphan{Caller: b.as(b.root), Target: Target{Accessor: "none"}}))
-	b.ok(b.forRequest("r1", &Unwrap{Caller: b.as(b.root), Token: one.Hash}))
-	b.ok(&Unwrap{Caller: b.as(two.Hash), Token: two.Hash})
+	b.mustApply(one)
+	b.mustApply(two)
+	b.wantRefused(NotFound, "", b.wrap(&RevokeOrphan{Caller: b.as(b.root), Target: Target{Accessor: "none"}}))
+	b.mustApply(b.forRequest("r1", &Unwrap{Caller: b.as(b.root), Token: one.Hash}))
+	b.mustApply(&Unwrap{Caller: b.as(two.Hash), Token: two.Hash})
 	if _, got := b.deaths(9); got != "B used up r1, C used up" {
 		t.Errorf("deaths: %s", got)
 	}
-	b.cubbyholes(0)
+	b.wantCubbyholeCount(0)
 }
 
-// TestForgedWrapping: what a token has put into its own cubbyhole is no wrapped answer, whatever
-// its policies say.
+// TestForgedWrapping checks that a token cannot forge a wrapped response in its own cubbyhole, even
+// with the wrapping policy.
 func TestForgedWrapping(t *testing.T) {
-	b := newBench(t)
-	h := b.token(b.root, func(r *token.Record) { r.Policies, r.NumUses = []string{policy.Wrapping}, 2 })
-	b.keep(h, WrappedResponseKey, "sealed")
-	b.want(true, h)
-	b.wrapped(h, false)
+	b := newFixture(t)
+	h := b.createToken(b.root, func(r *token.Record) { r.Policies, r.NumUses = []string{policy.Wrapping}, 2 })
+	b.writeCubbyhole(h, WrappedResponseKey, "sealed")
+	b.wantAlive(true, h)
+	b.wantWrapped(h, false)
 }
 
-// TestRewrap: taking an answer out and wrapping it anew is one step, too.
+// TestRewrap checks that unwrapping and wrapping again are one step.
 func TestRewrap(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	old := b.wrap(nil)
-	b.ok(old)
+	b.mustApply(old)
 	anew := b.wrap(&Unwrap{Caller: b.as(b.root), Token: old.Hash})
-	b.ok(anew)
-	b.wrapped(old.Hash, false)
-	b.wrapped(anew.Hash, true)
+	b.mustApply(anew)
+	b.wantWrapped(old.Hash, false)
+	b.wantWrapped(anew.Hash, true)
 	late := b.wrap(&Unwrap{Caller: b.as(b.root), Token: old.Hash})
-	b.refused(Invalid, NotWrapping, late)
-	b.wrapped(late.Hash, false)
-	b.ok(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"})
-	b.wrapped(anew.Hash, false)
+	b.wantRefused(Invalid, NotWrapping, late)
+	b.wantWrapped(late.Hash, false)
+	b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"})
+	b.wantWrapped(anew.Hash, false)
 }

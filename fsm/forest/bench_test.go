@@ -11,11 +11,11 @@ import (
 
 const benchTokens = 1_000_000
 
-// grown returns a forest of n tokens with deadlines, in trees of depth four.
-func grown(tb testing.TB, n int) *Forest {
+// benchForest returns a forest of n tokens with deadlines, in trees of depth four.
+func benchForest(tb testing.TB, n int) *Forest {
 	tb.Helper()
 	f := New()
-	rec := plain(0, "auth/token/create", 0)
+	rec := plainRecord(0, "auth/token/create", 0)
 	var parent Ref
 	for i := range n {
 		rec.Hash, rec.Accessor, rec.Deadline = hashOf(i), accessorOf(i), token.Instant(1e15+i)
@@ -37,13 +37,13 @@ func heapBytes() uint64 {
 	return m.HeapAlloc
 }
 
-// BenchmarkMemory reports what one plain token occupies, with all indexes.
+// BenchmarkMemory reports the memory of one typical token, including all indexes.
 func BenchmarkMemory(b *testing.B) {
 	for _, n := range []int{700_000, 1_000_000, 1_300_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {
 				before := heapBytes()
-				f := grown(b, n)
+				f := benchForest(b, n)
 				b.ReportMetric(float64(heapBytes()-before)/float64(n), "B/token")
 				runtime.KeepAlive(f)
 			}
@@ -52,8 +52,8 @@ func BenchmarkMemory(b *testing.B) {
 }
 
 func BenchmarkInsert(b *testing.B) {
-	f := grown(b, benchTokens)
-	rec := plain(0, "auth/token/create", 0)
+	f := benchForest(b, benchTokens)
+	rec := plainRecord(0, "auth/token/create", 0)
 	n := benchTokens
 	b.ReportAllocs()
 	for b.Loop() {
@@ -67,7 +67,7 @@ func BenchmarkInsert(b *testing.B) {
 }
 
 func BenchmarkFind(b *testing.B) {
-	f := grown(b, benchTokens)
+	f := benchForest(b, benchTokens)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	b.ReportAllocs()
 	for b.Loop() {
@@ -78,7 +78,7 @@ func BenchmarkFind(b *testing.B) {
 func BenchmarkAlive(b *testing.B) {
 	for _, pending := range []bool{false, true} {
 		b.Run(fmt.Sprint("pending=", pending), func(b *testing.B) {
-			f := grown(b, benchTokens)
+			f := benchForest(b, benchTokens)
 			rnd := rand.New(rand.NewPCG(1, 2))
 			if pending {
 				f.Revoke(f.Find(hashOf(0)))
@@ -94,7 +94,7 @@ func BenchmarkAlive(b *testing.B) {
 }
 
 func BenchmarkRecord(b *testing.B) {
-	f := grown(b, 1000)
+	f := benchForest(b, 1000)
 	r := f.Find(hashOf(7))
 	b.ReportAllocs()
 	for b.Loop() {
@@ -103,7 +103,7 @@ func BenchmarkRecord(b *testing.B) {
 }
 
 func BenchmarkRenew(b *testing.B) {
-	f := grown(b, benchTokens)
+	f := benchForest(b, benchTokens)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	now := token.Instant(2e15)
 	b.ReportAllocs()
@@ -113,7 +113,7 @@ func BenchmarkRenew(b *testing.B) {
 	}
 }
 
-// BenchmarkRevoke kills trees of four; of a million it would cost the same.
+// BenchmarkRevoke revokes trees of four tokens. The cost does not depend on their size.
 func BenchmarkRevoke(b *testing.B) {
 	var f *Forest
 	n := benchTokens
@@ -121,7 +121,7 @@ func BenchmarkRevoke(b *testing.B) {
 	for b.Loop() {
 		if n == benchTokens {
 			b.StopTimer()
-			f, n = grown(b, benchTokens), 0
+			f, n = benchForest(b, benchTokens), 0
 			b.StartTimer()
 		}
 		f.Revoke(f.Find(hashOf(n)))
@@ -129,7 +129,7 @@ func BenchmarkRevoke(b *testing.B) {
 	}
 }
 
-// BenchmarkReclaim is the cost of one dead token, in trees of several shapes.
+// BenchmarkReclaim measures the cost per dead token for several tree shapes.
 func BenchmarkReclaim(b *testing.B) {
 	for name, shape := range map[string]func(int) int{
 		"star": star, "chain": chain, "binary": func(i int) int { return (i+1)/2 - 1 },
@@ -140,7 +140,7 @@ func BenchmarkReclaim(b *testing.B) {
 				if f == nil || !f.Pending() {
 					b.StopTimer()
 					var refs []Ref
-					f, refs = shaped(b, benchTokens, shape)
+					f, refs = shapedForest(b, benchTokens, shape)
 					f.Revoke(refs[0])
 					b.StartTimer()
 				}
@@ -155,24 +155,24 @@ func BenchmarkExpire(b *testing.B) {
 	for b.Loop() {
 		if f == nil || f.NextDeadline() == 0 {
 			b.StopTimer()
-			f = grown(b, benchTokens)
+			f = benchForest(b, benchTokens)
 			b.StartTimer()
 		}
 		f.Expire(3e15, 1)
 	}
 }
 
-// BenchmarkFreeze is the pause that a snapshot makes.
+// BenchmarkFreeze measures the pause that a snapshot causes.
 func BenchmarkFreeze(b *testing.B) {
-	f := grown(b, benchTokens)
+	f := benchForest(b, benchTokens)
 	for b.Loop() {
 		f.Freeze()
 	}
 }
 
-// BenchmarkAfterFreeze is the first write to a page after a snapshot.
+// BenchmarkAfterFreeze measures the first write to a page after a snapshot.
 func BenchmarkAfterFreeze(b *testing.B) {
-	f := grown(b, benchTokens)
+	f := benchForest(b, benchTokens)
 	r := Ref(1)
 	f.Freeze()
 	for b.Loop() {
@@ -185,7 +185,7 @@ func BenchmarkAfterFreeze(b *testing.B) {
 }
 
 func BenchmarkRestore(b *testing.B) {
-	z := grown(b, benchTokens).Freeze()
+	z := benchForest(b, benchTokens).Freeze()
 	for b.Loop() {
 		builder := NewBuilder()
 		if err := builder.Header(z.Header()); err != nil {
@@ -202,7 +202,7 @@ func BenchmarkRestore(b *testing.B) {
 }
 
 func BenchmarkCheck(b *testing.B) {
-	f := grown(b, benchTokens)
+	f := benchForest(b, benchTokens)
 	for b.Loop() {
 		if err := f.Check(); err != nil {
 			b.Fatal(err)

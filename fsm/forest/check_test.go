@@ -6,24 +6,24 @@ import (
 	"testing"
 )
 
-// TestCheckFinds: whatever of a forest is damaged, Check names the part.
-func TestCheckFinds(t *testing.T) {
+// TestCheckDetectsDamage checks that Check names the damaged part of a forest.
+func TestCheckDetectsDamage(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func(g *testForest){
-		"hashes: token ": func(g *testForest) { // one is not in the index
+		"hashes: token ": func(g *testForest) { // missing in the index
 			r := g.ref("c")
 			g.index.byHash.remove(maphash.Bytes(g.index.seed, g.nodes.get(r).hash[:]), uint32(r))
 		},
-		"hashes: 6 tokens, 7 hashes": func(g *testForest) { // one is there twice
+		"hashes: 6 tokens, 7 hashes": func(g *testForest) { // indexed twice
 			r := g.ref("c")
 			g.index.byHash.add(maphash.Bytes(g.index.seed, g.nodes.get(r).hash[:]), uint32(r))
 		},
-		"hashes: 7 items, counted 6": func(g *testForest) { // and is not counted
+		"hashes: 7 items, counted 6": func(g *testForest) { // indexed twice, counted once
 			r := g.ref("c")
 			g.index.byHash.add(maphash.Bytes(g.index.seed, g.nodes.get(r).hash[:]), uint32(r))
 			g.index.byHash.count--
 		},
-		"accessors: token ": func(g *testForest) { // two have the same
+		"accessors: token ": func(g *testForest) { // duplicate accessor
 			c, d := g.nodes.mutable(g.ref("c")), g.nodes.get(g.ref("d"))
 			c.accessor, c.accessLen = d.accessor, d.accessLen
 		},
@@ -41,7 +41,7 @@ func TestCheckFinds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := plant(t, family...)
+			g := newTestForest(t, family...)
 			if err := g.Check(); err != nil {
 				t.Fatalf("a sound forest: %v", err)
 			}

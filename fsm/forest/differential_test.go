@@ -12,20 +12,20 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// The differential test runs random operations on a forest, on its twin that was
-// restored from rows somewhere on the way, and on the model. All three must agree in what
-// they show, and forest and twin in everything, down to the rows.
+// The differential test runs random operations on a forest, on a twin that is occasionally restored
+// from its rows, and on a naive model. All three must give the same answers, and forest and twin
+// must have the same rows.
 
 // pair is a forest and its twin.
 type pair struct {
 	testing.TB
-	rnd   *rand.Rand
-	f     *Forest
-	twin  *Forest
-	model model
-	made  int
-	image *Frozen    // taken some time ago
-	rows  []TokenRow // of image, when it was taken
+	rnd    *rand.Rand
+	f      *Forest
+	twin   *Forest
+	model  model
+	made   int
+	frozen *Frozen    // an earlier frozen copy
+	rows   []TokenRow // its rows at the time of the freeze
 }
 
 // both fails unless an operation has the same result on forest and twin.
@@ -49,7 +49,7 @@ func (p *pair) pick() *modelToken {
 }
 
 func (p *pair) insert() {
-	rec := odd(p.rnd, p.made, p.model.now)
+	rec := randomRecord(p.rnd, p.made, p.model.now)
 	var parent *modelToken
 	if p.rnd.IntN(4) > 0 {
 		parent = p.pick()
@@ -73,14 +73,14 @@ func (p *pair) insert() {
 	p.model.tokens = append(p.model.tokens, t)
 }
 
-// again tries names that are in use, by the dead or the living.
-func (p *pair) again() {
+// insertDuplicate tries to reuse the hash or accessor of a live or dead token.
+func (p *pair) insertDuplicate() {
 	if len(p.model.tokens) == 0 {
 		return
 	}
 	t := p.model.tokens[p.rnd.IntN(len(p.model.tokens))]
 	there := p.f.Find(t.rec.Hash) != 0
-	rec := odd(p.rnd, p.made, p.model.now)
+	rec := randomRecord(p.rnd, p.made, p.model.now)
 	want := ErrDuplicateAccessor
 	if p.rnd.IntN(2) == 0 {
 		rec.Hash, want = t.rec.Hash, ErrDuplicateHash
@@ -98,7 +98,7 @@ func (p *pair) again() {
 		return
 	}
 	err = both(p, "Insert", func(f *Forest) error {
-		_, err := f.Insert(odd(p.rnd, p.made, p.model.now), f.Find(t.rec.Hash))
+		_, err := f.Insert(randomRecord(p.rnd, p.made, p.model.now), f.Find(t.rec.Hash))
 		return err
 	})
 	if !errors.Is(err, ErrDeadParent) {
@@ -106,7 +106,7 @@ func (p *pair) again() {
 	}
 }
 
-// revoke kills a living token with its tree, or bothers a dead one.
+// revoke revokes a random token, which may be dead already.
 func (p *pair) revoke() {
 	t := p.pick()
 	if p.rnd.IntN(4) == 0 && len(p.model.tokens) > 0 {
@@ -130,7 +130,7 @@ func (p *pair) revokeOrphan() {
 		f.RevokeOrphan(f.Find(t.rec.Hash))
 	}
 	p.model.orphan(t)
-	// On what was revoked already, itself or with an ancestor, it has no effect.
+	// RevokeOrphan has no effect if the token or an ancestor is revoked.
 	dead := p.model.tokens[p.rnd.IntN(len(p.model.tokens))]
 	if r := p.f.Find(dead.rec.Hash); r != 0 && !p.f.ancestorsAlive(r, 0) {
 		p.f.RevokeOrphan(r)
@@ -148,10 +148,10 @@ func (p *pair) revokePrefix() {
 	}
 }
 
-// cut revokes so many paths that most are left to later steps, or takes one of these.
-func (p *pair) cut() {
+// revokeInSteps starts a prefix revocation that needs several steps, or advances a pending one.
+func (p *pair) revokeInSteps() {
 	if p.f.PrefixRevocationPending() && p.rnd.IntN(4) > 0 {
-		both(p, "MarkCuts", func(f *Forest) uint64 { return f.ApplyPrefixRevocations(1) })
+		both(p, "ApplyPrefixRevocations", func(f *Forest) uint64 { return f.ApplyPrefixRevocations(1) })
 		return
 	}
 	path := []string{"auth/ci", "auth/ci/login", "auth", "sys", "nothing"}[p.rnd.IntN(5)]
@@ -225,7 +225,7 @@ func (p *pair) reclaim() {
 	}
 	both(p, "Reclaim", func(f *Forest) int {
 		before, all := f.Len(), f.Len()
-		done := p.foretold(f, limit)
+		done := p.reclaimAsPreviewed(f, limit)
 		if done != before-f.Len() || (limit >= all && f.Pending()) {
 			p.Fatalf("Reclaim(%d) = %d, and %d of %d tokens are left, pending: %v", limit, done, f.Len(), before, f.Pending())
 		}
@@ -234,8 +234,8 @@ func (p *pair) reclaim() {
 	p.model.forget(p, p.f)
 }
 
-// foretold reclaims, and fails unless Dying knew before which tokens go, and in how many steps.
-func (p *pair) foretold(f *Forest, limit int) int {
+// reclaimAsPreviewed reclaims, and fails unless PreviewReclaim predicted the tokens and steps.
+func (p *pair) reclaimAsPreviewed(f *Forest, limit int) int {
 	dead, steps := f.PreviewReclaim(limit)
 	var want, got []string
 	for _, d := range dead {
@@ -250,36 +250,35 @@ func (p *pair) foretold(f *Forest, limit int) int {
 	return done
 }
 
-// ask names another request, or none, for the deaths that follow.
-func (p *pair) ask() {
+// setRequest sets a random request ID for the following revocations.
+func (p *pair) setRequest() {
 	request := []string{"", "r1", "r2"}[p.rnd.IntN(3)]
 	p.f.AttributeTo(request)
 	p.twin.AttributeTo(request)
 }
 
-// freeze checks the image that was taken some time ago, and takes another, from which a
-// new twin may grow.
+// freeze verifies the earlier frozen copy and takes a new one. It may restore the twin from it.
 func (p *pair) freeze() {
-	if p.image != nil {
-		sameRows(p, "an old image", rows(p, p.image), p.rows)
+	if p.frozen != nil {
+		sameRows(p, "an old frozen copy", rows(p, p.frozen), p.rows)
 	}
-	p.image = p.f.Freeze()
-	p.rows = rows(p, p.image)
+	p.frozen = p.f.Freeze()
+	p.rows = rows(p, p.frozen)
 	z := p.twin.Freeze()
-	if z.Header() != p.image.Header() {
-		p.Fatalf("header %v, and %v on the twin", p.image.Header(), z.Header())
+	if z.Header() != p.frozen.Header() {
+		p.Fatalf("header %v, and %v on the twin", p.frozen.Header(), z.Header())
 	}
-	if a, b := p.image.Requests(), z.Requests(); !slices.Equal(a, b) {
-		p.Fatalf("deaths are named %v, and %v on the twin", a, b)
+	if a, b := p.frozen.Requests(), z.Requests(); !slices.Equal(a, b) {
+		p.Fatalf("requests %v, and %v on the twin", a, b)
 	}
-	if a, b := p.image.PrefixRevocations(), z.PrefixRevocations(); !slices.Equal(a, b) {
-		p.Fatalf("cuts %v, and %v on the twin", a, b)
+	if a, b := p.frozen.PrefixRevocations(), z.PrefixRevocations(); !slices.Equal(a, b) {
+		p.Fatalf("prefix revocations %v, and %v on the twin", a, b)
 	}
 	sameRows(p, "the twin", rows(p, z), p.rows)
 	if p.rnd.IntN(2) == 0 {
-		asks := p.twin.queue.requests.current
-		p.twin = restored(p, p.image)
-		p.twin.AttributeTo(asks)
+		request := p.twin.queue.requests.current
+		p.twin = restored(p, p.frozen)
+		p.twin.AttributeTo(request)
 		sameRows(p, "the restored forest", rows(p, p.twin.Freeze()), p.rows)
 	}
 }
@@ -303,11 +302,11 @@ func TestAgainstModel(t *testing.T) {
 	})
 }
 
-// run makes steps random operations; every so often it looks at everything.
-func run(t *testing.T, seed uint64, steps, reclaims, often int) {
+// run applies random operations and compares the whole state at the given interval.
+func run(t *testing.T, seed uint64, steps, reclaims, interval int) {
 	p := &pair{TB: t, rnd: rand.New(rand.NewPCG(seed, 1)), f: New(), twin: New(), model: model{now: 1}}
-	ops := []func(){p.insert, p.insert, p.insert, p.insert, p.insert, p.insert, p.again, p.revoke, p.revokeOrphan,
-		p.renew, p.charge, p.expire, p.freeze, p.ask}
+	ops := []func(){p.insert, p.insert, p.insert, p.insert, p.insert, p.insert, p.insertDuplicate, p.revoke, p.revokeOrphan,
+		p.renew, p.charge, p.expire, p.freeze, p.setRequest}
 	for range reclaims {
 		ops = append(ops, p.reclaim, p.reclaim)
 	}
@@ -315,15 +314,15 @@ func run(t *testing.T, seed uint64, steps, reclaims, often int) {
 		p.model.now += token.Instant(p.rnd.IntN(4))
 		op := p.insert
 		switch {
-		case p.rnd.IntN(100) == 0 && often == 1 || p.rnd.IntN(1500) == 0:
+		case p.rnd.IntN(100) == 0 && interval == 1 || p.rnd.IntN(1500) == 0:
 			op = p.revokePrefix
-		case (p.f.PrefixRevocationPending() || p.rnd.IntN(40) == 0) && p.rnd.IntN(3) == 0 && often == 1:
-			op = p.cut
-		case often == 1 || p.rnd.IntN(3) == 0:
+		case (p.f.PrefixRevocationPending() || p.rnd.IntN(40) == 0) && p.rnd.IntN(3) == 0 && interval == 1:
+			op = p.revokeInSteps
+		case interval == 1 || p.rnd.IntN(3) == 0:
 			op = ops[p.rnd.IntN(len(ops))]
 		}
 		op()
-		if i%often == 0 {
+		if i%interval == 0 {
 			p.model.compare(t, p.f)
 			check(t, p.f)
 			check(t, p.twin)

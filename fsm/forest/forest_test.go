@@ -19,16 +19,16 @@ type testForest struct {
 	*Forest
 }
 
-// tokenRecord is how a token of a grove is made; an empty path is auth/token/create.
+// tokenRecord describes a token of a testForest. An empty path means auth/token/create.
 type tokenRecord struct {
 	name, parent, path string
 	deadline           token.Instant
 }
 
-func plant(tb testing.TB, seedlings ...tokenRecord) *testForest {
+func newTestForest(tb testing.TB, tokens ...tokenRecord) *testForest {
 	tb.Helper()
 	g := &testForest{TB: tb, Forest: New()}
-	for _, s := range seedlings {
+	for _, s := range tokens {
 		g.insert(s)
 	}
 	return g
@@ -36,7 +36,7 @@ func plant(tb testing.TB, seedlings ...tokenRecord) *testForest {
 
 func (g *testForest) insert(s tokenRecord) {
 	g.Helper()
-	rec := plain(int(s.name[0]), cmp.Or(s.path, "auth/token/create"), s.deadline)
+	rec := plainRecord(int(s.name[0]), cmp.Or(s.path, "auth/token/create"), s.deadline)
 	if _, err := g.Insert(rec, g.ref(s.parent)); err != nil {
 		g.Fatalf("Insert %s: %v", s.name, err)
 	}
@@ -58,7 +58,7 @@ func (g *testForest) nameOf(r Ref) string {
 	return "?"
 }
 
-// alive returns the names of the living, sorted.
+// alive returns the names of the live tokens, sorted.
 func (g *testForest) alive(now token.Instant) string {
 	var s []string
 	for c := 'a'; c <= 'z'; c++ {
@@ -79,118 +79,118 @@ func with(base []tokenRecord, more ...tokenRecord) []tokenRecord {
 	return append(slices.Clone(base), more...)
 }
 
-// deaths are ways to die. want names those who live on at now.
+// deaths are scenarios of revocation and expiry. want names the tokens that are alive at now.
 var deaths = []struct {
-	name  string
-	plant []tokenRecord
-	do    func(*testForest)
-	now   token.Instant
-	want  string
+	name   string
+	tokens []tokenRecord
+	do     func(*testForest)
+	now    token.Instant
+	want   string
 }{
-	{name: "nothing", plant: family, do: func(*testForest) {}, want: "abcdex"},
-	{name: "revoke a root", plant: family, do: func(g *testForest) { g.Revoke(g.ref("a")) }, want: "x"},
-	{name: "revoke in the middle", plant: family, do: func(g *testForest) { g.Revoke(g.ref("b")) }, want: "aex"},
-	{name: "revoke a leaf", plant: family, do: func(g *testForest) { g.Revoke(g.ref("d")) }, want: "abcex"},
-	{name: "revoke twice", plant: family, do: func(g *testForest) {
+	{name: "nothing", tokens: family, do: func(*testForest) {}, want: "abcdex"},
+	{name: "revoke a root", tokens: family, do: func(g *testForest) { g.Revoke(g.ref("a")) }, want: "x"},
+	{name: "revoke in the middle", tokens: family, do: func(g *testForest) { g.Revoke(g.ref("b")) }, want: "aex"},
+	{name: "revoke a leaf", tokens: family, do: func(g *testForest) { g.Revoke(g.ref("d")) }, want: "abcex"},
+	{name: "revoke twice", tokens: family, do: func(g *testForest) {
 		g.Revoke(g.ref("b"))
 		g.Revoke(g.ref("b"))
 	}, want: "aex"},
-	{name: "revoke a child, then its ancestor", plant: family, do: func(g *testForest) {
+	{name: "revoke a child, then its ancestor", tokens: family, do: func(g *testForest) {
 		g.Revoke(g.ref("c"))
 		g.Revoke(g.ref("a"))
 	}, want: "x"},
-	{name: "revoke an ancestor, then its child", plant: family, do: func(g *testForest) {
+	{name: "revoke an ancestor, then its child", tokens: family, do: func(g *testForest) {
 		g.Revoke(g.ref("a"))
 		g.Revoke(g.ref("c"))
 	}, want: "x"},
-	{name: "revoke root, leaves, then what is between", plant: []tokenRecord{
+	{name: "revoke root, leaves, then what is between", tokens: []tokenRecord{
 		{name: "a"}, {name: "b", parent: "a"}, {name: "c", parent: "b"}, {name: "d", parent: "a"}, {name: "e", parent: "d"},
 	}, do: func(g *testForest) { // reclaiming in plain queue order would take six steps
 		for _, name := range []string{"a", "c", "e", "b", "d"} {
 			g.Revoke(g.ref(name))
 		}
 	}, want: ""},
-	{name: "revoke an orphan", plant: family, do: func(g *testForest) { g.RevokeOrphan(g.ref("b")) }, want: "acdex"},
-	{name: "revoke an orphan twice", plant: family, do: func(g *testForest) {
+	{name: "revoke an orphan", tokens: family, do: func(g *testForest) { g.RevokeOrphan(g.ref("b")) }, want: "acdex"},
+	{name: "revoke an orphan twice", tokens: family, do: func(g *testForest) {
 		g.RevokeOrphan(g.ref("b"))
 		g.RevokeOrphan(g.ref("b"))
 	}, want: "acdex"},
-	{name: "orphans survive their former grandparent", plant: family, do: func(g *testForest) {
+	{name: "orphans survive their former grandparent", tokens: family, do: func(g *testForest) {
 		g.RevokeOrphan(g.ref("b"))
 		g.Revoke(g.ref("a"))
 	}, want: "cdx"},
-	{name: "orphans survive a revoke of the dead parent", plant: family, do: func(g *testForest) {
+	{name: "orphans survive a revoke of the dead parent", tokens: family, do: func(g *testForest) {
 		g.RevokeOrphan(g.ref("b"))
 		g.Revoke(g.ref("b"))
 	}, want: "acdex"},
-	{name: "revoke-orphan below a dead ancestor raises nobody", plant: family, do: func(g *testForest) {
+	{name: "revoke-orphan below a dead ancestor revives no token", tokens: family, do: func(g *testForest) {
 		g.Revoke(g.ref("a"))
 		g.RevokeOrphan(g.ref("b"))
 	}, want: "x"},
-	{name: "revoke-orphan of a revoked token raises nobody", plant: family, do: func(g *testForest) {
+	{name: "revoke-orphan of a revoked token revives no token", tokens: family, do: func(g *testForest) {
 		g.Revoke(g.ref("b"))
 		g.RevokeOrphan(g.ref("b"))
 	}, want: "aex"},
-	{name: "revoke-orphan on a dead path raises nobody", plant: with(family, tokenRecord{name: "y", parent: "x"}), do: func(g *testForest) {
+	{name: "revoke-orphan on a dead path revives no token", tokens: with(family, tokenRecord{name: "y", parent: "x"}), do: func(g *testForest) {
 		g.RevokePrefix("auth/ci/")
 		g.RevokeOrphan(g.ref("x"))
 	}, want: "abcde"},
-	{name: "deadline of a root", plant: []tokenRecord{{name: "a", deadline: 9}, {name: "b", parent: "a"}, {name: "c", parent: "b", deadline: 20}}, do: func(*testForest) {}, now: 9, want: ""},
-	{name: "just before the deadline", plant: []tokenRecord{{name: "a", deadline: 9}, {name: "b", parent: "a"}}, do: func(*testForest) {}, now: 8, want: "ab"},
-	{name: "deadline in the middle", plant: []tokenRecord{{name: "a"}, {name: "b", parent: "a", deadline: 9}, {name: "c", parent: "b"}}, do: func(*testForest) {}, now: 9, want: "a"},
-	{name: "renewed in time", plant: []tokenRecord{{name: "a", deadline: 9}, {name: "b", parent: "a"}}, do: func(g *testForest) {
+	{name: "deadline of a root", tokens: []tokenRecord{{name: "a", deadline: 9}, {name: "b", parent: "a"}, {name: "c", parent: "b", deadline: 20}}, do: func(*testForest) {}, now: 9, want: ""},
+	{name: "just before the deadline", tokens: []tokenRecord{{name: "a", deadline: 9}, {name: "b", parent: "a"}}, do: func(*testForest) {}, now: 8, want: "ab"},
+	{name: "deadline in the middle", tokens: []tokenRecord{{name: "a"}, {name: "b", parent: "a", deadline: 9}, {name: "c", parent: "b"}}, do: func(*testForest) {}, now: 9, want: "a"},
+	{name: "renewed in time", tokens: []tokenRecord{{name: "a", deadline: 9}, {name: "b", parent: "a"}}, do: func(g *testForest) {
 		g.Renew(g.ref("a"), 12, 8, 4)
 	}, now: 11, want: "ab"},
-	{name: "renewed for less", plant: []tokenRecord{{name: "a", deadline: 9}, {name: "b", parent: "a"}}, do: func(g *testForest) {
+	{name: "renewed for less", tokens: []tokenRecord{{name: "a", deadline: 9}, {name: "b", parent: "a"}}, do: func(g *testForest) {
 		g.Renew(g.ref("a"), 5, 1, 4)
 	}, now: 5, want: ""},
-	{name: "a revoked token cannot be renewed", plant: []tokenRecord{{name: "a", deadline: 9}}, do: func(g *testForest) {
+	{name: "a revoked token cannot be renewed", tokens: []tokenRecord{{name: "a", deadline: 9}}, do: func(g *testForest) {
 		g.Revoke(g.ref("a"))
 		g.Renew(g.ref("a"), 12, 8, 4)
 	}, now: 8, want: ""},
-	{name: "expired with limit", plant: []tokenRecord{{name: "a", deadline: 9}, {name: "b", deadline: 7}, {name: "c", deadline: 8}}, do: func(g *testForest) {
+	{name: "expired with limit", tokens: []tokenRecord{{name: "a", deadline: 9}, {name: "b", deadline: 7}, {name: "c", deadline: 8}}, do: func(g *testForest) {
 		if n := g.Expire(9, 2); n != 2 || g.NextDeadline() != 9 {
 			g.Fatalf("Expire = %d, next is %d", n, g.NextDeadline())
 		}
 	}, now: 9, want: ""},
-	{name: "expired after its ancestor was revoked", plant: []tokenRecord{{name: "a", deadline: 3}, {name: "b", parent: "a", deadline: 2}, {name: "c", parent: "b"}, {name: "z"}}, do: func(g *testForest) {
+	{name: "expired after its ancestor was revoked", tokens: []tokenRecord{{name: "a", deadline: 3}, {name: "b", parent: "a", deadline: 2}, {name: "c", parent: "b"}, {name: "z"}}, do: func(g *testForest) {
 		g.Revoke(g.ref("a"))
 		g.Expire(5, 10)
 	}, now: 5, want: "z"},
-	{name: "prefix", plant: with(family, tokenRecord{name: "y", parent: "x"}, tokenRecord{name: "z", parent: "a", path: "auth/ci"}), do: func(g *testForest) {
+	{name: "prefix", tokens: with(family, tokenRecord{name: "y", parent: "x"}, tokenRecord{name: "z", parent: "a", path: "auth/ci"}), do: func(g *testForest) {
 		if n := g.RevokePrefix("auth/ci"); n != 2 {
 			g.Fatalf("RevokePrefix named %d", n)
 		}
 	}, want: "abcde"},
-	{name: "prefix that is no path", plant: family, do: func(g *testForest) {
+	{name: "prefix that is no path", tokens: family, do: func(g *testForest) {
 		if n := g.RevokePrefix("auth/ci/login/xy"); n != 0 {
 			g.Fatalf("RevokePrefix named %d", n)
 		}
 	}, want: "abcdex"},
-	{name: "prefix twice", plant: family, do: func(g *testForest) {
+	{name: "prefix twice", tokens: family, do: func(g *testForest) {
 		g.RevokePrefix("auth/ci")
 		if n := g.RevokePrefix("auth/ci"); n != 0 {
 			g.Fatalf("RevokePrefix named %d", n)
 		}
 	}, want: "abcde"},
-	{name: "a new token on a path that was revoked", plant: family, do: func(g *testForest) {
+	{name: "a new token on a path that was revoked", tokens: family, do: func(g *testForest) {
 		g.RevokePrefix("auth/ci")
 		g.insert(tokenRecord{name: "y", path: "auth/ci/login/x"})
 		g.insert(tokenRecord{name: "z", path: "auth/ci/login/x"})
 	}, want: "abcdeyz"},
-	{name: "the same path three times", plant: family, do: func(g *testForest) {
+	{name: "the same path three times", tokens: family, do: func(g *testForest) {
 		g.RevokePrefix("auth/ci")
 		g.insert(tokenRecord{name: "y", path: "auth/ci/login/x"})
 		g.RevokePrefix("auth/ci")
 		g.insert(tokenRecord{name: "z", path: "auth/ci/login/x"})
 	}, want: "abcdez"},
-	{name: "revoked, then its path", plant: family, do: func(g *testForest) {
+	{name: "revoked, then its path", tokens: family, do: func(g *testForest) {
 		g.Revoke(g.ref("x"))
 		if n := g.RevokePrefix("auth/ci"); n != 0 {
 			g.Fatalf("RevokePrefix named %d", n)
 		}
 	}, want: "abcde"},
-	{name: "everything", plant: family, do: func(g *testForest) { g.RevokePrefix("") }, want: ""},
+	{name: "everything", tokens: family, do: func(g *testForest) { g.RevokePrefix("") }, want: ""},
 }
 
 func TestDeath(t *testing.T) {
@@ -198,29 +198,29 @@ func TestDeath(t *testing.T) {
 	for _, c := range deaths {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			g := plant(t, c.plant...)
+			g := newTestForest(t, c.tokens...)
 			c.do(g)
 			verifyDeath(g, c.now, c.want)
 		})
 	}
 }
 
-// verifyDeath wants exactly these alive: at once, after a restore, and while and after
-// the rest is reclaimed.
+// verifyDeath expects exactly the tokens in want to be alive: immediately, after a restore, and
+// after each reclaim step.
 func verifyDeath(g *testForest, now token.Instant, want string) {
 	g.Helper()
 	for _, f := range []*Forest{restored(g, g.Freeze()), g.Forest} {
 		h := &testForest{TB: g.TB, Forest: f}
-		h.see(now, want)
+		h.wantAlive(now, want)
 		h.Expire(now, 100)
-		h.see(now, want)
+		h.wantAlive(now, want)
 		for steps := h.Len(); h.Pending(); steps-- {
 			if steps == 0 {
 				g.Fatal("reclaiming takes more than one step a token")
 			}
 			h.Reclaim(1)
 			check(g, h.Forest)
-			h.see(now, want)
+			h.wantAlive(now, want)
 			h.Forest = restored(g, h.Freeze())
 		}
 		if h.Len() != len(want) {
@@ -229,7 +229,7 @@ func verifyDeath(g *testForest, now token.Instant, want string) {
 	}
 }
 
-func (g *testForest) see(now token.Instant, want string) {
+func (g *testForest) wantAlive(now token.Instant, want string) {
 	g.Helper()
 	check(g, g.Forest)
 	if got := g.alive(now); got != want || g.CountAlive(now) != uint64(len(want)) {
@@ -244,11 +244,11 @@ func (g *testForest) see(now token.Instant, want string) {
 
 func TestInsertRefuses(t *testing.T) {
 	t.Parallel()
-	g := plant(t, with(family, tokenRecord{name: "k", path: "auth/gone"}, tokenRecord{name: "m", deadline: 50})...)
+	g := newTestForest(t, with(family, tokenRecord{name: "k", path: "auth/gone"}, tokenRecord{name: "m", deadline: 50})...)
 	g.Revoke(g.ref("b"))
 	g.RevokePrefix("auth/gone")
 	fresh := func(change func(*token.Record)) *token.Record {
-		rec := plain(500, "auth/token/create", 0)
+		rec := plainRecord(500, "auth/token/create", 0)
 		rec.Created = 50
 		change(rec)
 		return rec
@@ -282,7 +282,7 @@ func TestInsertRefuses(t *testing.T) {
 func TestRecordIsACopy(t *testing.T) {
 	t.Parallel()
 	f := New()
-	rec := plain(1, "auth/token/create", 0)
+	rec := plainRecord(1, "auth/token/create", 0)
 	rec.Meta, rec.BoundCIDRs = map[string]string{"team": "a"}, []string{"10.0.0.0/8"}
 	rec.ExplicitMax, rec.Period, rec.NumUses, rec.UsesLeft, rec.Role = math.MaxInt64, math.MinInt64, math.MaxUint32, 7, "ro"
 	want := *rec
@@ -302,7 +302,7 @@ func TestAccessorsOfAnyLength(t *testing.T) {
 	t.Parallel()
 	f := New()
 	for n := 1; n <= 300; n++ {
-		rec := plain(n, "auth/token/create", 0)
+		rec := plainRecord(n, "auth/token/create", 0)
 		rec.Accessor = token.Accessor(strings.Repeat("x", n))
 		r, err := f.Insert(rec, 0)
 		if err != nil {
@@ -326,7 +326,7 @@ func TestAccessorsOfAnyLength(t *testing.T) {
 
 func TestHasPolicy(t *testing.T) {
 	t.Parallel()
-	g := plant(t, tokenRecord{name: "a"})
+	g := newTestForest(t, tokenRecord{name: "a"})
 	for name, want := range map[string]bool{"default": true, "dev": true, "de": false, "": false, "root": false} {
 		if got := g.Token(g.ref("a")).HasPolicy(name); got != want {
 			t.Errorf("HasPolicy(%q) = %v, want %v", name, got, want)
@@ -337,7 +337,7 @@ func TestHasPolicy(t *testing.T) {
 func TestChargeStopsAtZero(t *testing.T) {
 	t.Parallel()
 	f := New()
-	rec := plain(1, "p", 0)
+	rec := plainRecord(1, "p", 0)
 	rec.NumUses, rec.UsesLeft = 2, 2
 	r, _ := f.Insert(rec, 0)
 	for _, want := range []uint32{1, 0, 0} {
@@ -354,12 +354,13 @@ func TestExpireOrder(t *testing.T) {
 	t.Parallel()
 	f := New()
 	for n := range 3000 {
-		if _, err := f.Insert(plain(n, "p", token.Instant(1+n%7)), 0); err != nil {
+		if _, err := f.Insert(plainRecord(n, "p", token.Instant(1+n%7)), 0); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for n := 0; n < 3000; n += 5 {
-		f.Renew(f.Find(hashOf(n)), token.Instant(n%11), 1, time.Second) // every 55th for ever
+		// 0 for every 55th: no deadline
+		f.Renew(f.Find(hashOf(n)), token.Instant(n%11), 1, time.Second)
 	}
 	var last token.Record
 	for f.NextDeadline() != 0 {
@@ -382,7 +383,7 @@ func TestExpireOrder(t *testing.T) {
 
 func TestLiveViewPaths(t *testing.T) {
 	t.Parallel()
-	g := plant(t, tokenRecord{name: "a", path: "b/c"}, tokenRecord{name: "b", path: "a"}, tokenRecord{name: "c", path: "b"},
+	g := newTestForest(t, tokenRecord{name: "a", path: "b/c"}, tokenRecord{name: "b", path: "a"}, tokenRecord{name: "c", path: "b"},
 		tokenRecord{name: "d", path: "b/c"}, tokenRecord{name: "e", path: "bb"}, tokenRecord{name: "f", path: "b/d"}, tokenRecord{name: "g", path: "b/d", deadline: 5})
 	z := g.Freeze()
 	for prefix, want := range map[string]string{"": "a:b b/c:da b/d:f b:c bb:e", "b/": "b/c:da b/d:f", "b/c": "b/c:da", "c": "", "a": "a:b"} {
@@ -414,12 +415,13 @@ func TestLiveViewPaths(t *testing.T) {
 	}
 }
 
-// TestExpireOrderOfNearHashes: the heap keeps the first bytes of a hash; the others count too.
+// TestExpireOrderOfNearHashes checks the order of hashes that agree in the prefix that the heap
+// stores.
 func TestExpireOrderOfNearHashes(t *testing.T) {
 	t.Parallel()
 	f := New()
 	for _, last := range []byte{5, 2, 9, 1, 7, 3, 8, 4, 6} {
-		rec := plain(int(last), "p", 10)
+		rec := plainRecord(int(last), "p", 10)
 		rec.Hash = token.Hash{0: 1, 31: last}
 		if _, err := f.Insert(rec, 0); err != nil {
 			t.Fatal(err)
@@ -438,7 +440,7 @@ func TestEqualPropertiesAreStoredOnce(t *testing.T) {
 	t.Parallel()
 	f := New()
 	for n := range 50 {
-		rec := plain(n, "p", 0)
+		rec := plainRecord(n, "p", 0)
 		rec.Meta = map[string]string{}
 		for i := range 12 {
 			k := (i*5 + n) % 12

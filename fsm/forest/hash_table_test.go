@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// skews make the hashes of items: even, crowded into few shards, or into few slots.
+// skews are hash distributions: even, concentrated in few shards, or in few slots.
 var skews = map[string]func(rnd *rand.Rand) uint64{
 	"even": func(rnd *rand.Rand) uint64 { return rnd.Uint64() },
 	"deep": func(rnd *rand.Rand) uint64 { return rnd.Uint64() >> rnd.IntN(12) },
@@ -90,7 +90,7 @@ func TestIndexReserve(t *testing.T) {
 	}
 }
 
-// TestIndexDoesNotGrowWithoutNeed: what comes and goes leaves nothing behind.
+// TestIndexDoesNotGrowWithoutNeed checks that deleted slots are reused.
 func TestIndexDoesNotGrowWithoutNeed(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(3, 3))

@@ -8,12 +8,12 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// shaped returns a forest of n tokens, of which token i is a child of parent(i), or an
+// shapedForest returns a forest of n tokens, of which token i is a child of parent(i), or an
 // orphan if that is negative.
-func shaped(tb testing.TB, n int, parent func(int) int) (*Forest, []Ref) {
+func shapedForest(tb testing.TB, n int, parent func(int) int) (*Forest, []Ref) {
 	tb.Helper()
 	f, refs := New(), make([]Ref, n)
-	rec := plain(0, "auth/token/create", 0)
+	rec := plainRecord(0, "auth/token/create", 0)
 	for i := range refs {
 		rec.Hash, rec.Accessor = hashOf(i), accessorOf(i)
 		var p Ref
@@ -33,9 +33,9 @@ func chain(i int) int { return i - 1 }
 func star(i int) int  { return min(i, 1) - 1 }
 
 func TestChainOf200000(t *testing.T) {
-	large(t)
+	largeTest(t)
 	const n = 200_000
-	f, refs := shaped(t, n, chain)
+	f, refs := shapedForest(t, n, chain)
 	last := refs[n-1]
 	if !f.Alive(last, 1) || f.CountAlive(1) != n {
 		t.Fatal("a long chain is not alive")
@@ -61,10 +61,10 @@ func TestChainOf200000(t *testing.T) {
 }
 
 func TestStarOf100000(t *testing.T) {
-	large(t)
+	largeTest(t)
 	const n = 100_000
 	for name, kill := range map[string]func(*Forest, Ref){"revoke": (*Forest).Revoke, "revoke-orphan": (*Forest).RevokeOrphan} {
-		f, refs := shaped(t, n, star)
+		f, refs := shapedForest(t, n, star)
 		kill(f, refs[0])
 		want := uint64(0)
 		if name == "revoke-orphan" {
@@ -88,7 +88,7 @@ func TestStarOf100000(t *testing.T) {
 }
 
 func TestPrefixOf50000Paths(t *testing.T) {
-	large(t)
+	largeTest(t)
 	const n = 60_000
 	f := New()
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -97,7 +97,7 @@ func TestPrefixOf50000Paths(t *testing.T) {
 		if k >= 50_000 {
 			path = fmt.Sprintf("auth/zz/login/u%06d", k)
 		}
-		if _, err := f.Insert(plain(i, path, 0), 0); err != nil {
+		if _, err := f.Insert(plainRecord(i, path, 0), 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -118,10 +118,10 @@ func TestPrefixOf50000Paths(t *testing.T) {
 	}
 }
 
-// TestMemoryComesBack: what a million dead tokens needed is not kept for ever.
-func TestMemoryComesBack(t *testing.T) {
-	large(t)
-	f, refs := shaped(t, 100_000, func(int) int { return -1 })
+// TestMemoryIsReleased checks that the pages and shards of reclaimed tokens are freed.
+func TestMemoryIsReleased(t *testing.T) {
+	largeTest(t)
+	f, refs := shapedForest(t, 100_000, func(int) int { return -1 })
 	for _, r := range refs[1000:] {
 		f.Revoke(r)
 	}
@@ -144,7 +144,7 @@ func TestMemoryComesBack(t *testing.T) {
 	}
 	check(t, f)
 	for n := range 50_000 {
-		if _, err := f.Insert(plain(200_000+n, "p", 0), 0); err != nil {
+		if _, err := f.Insert(plainRecord(200_000+n, "p", 0), 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -152,7 +152,7 @@ func TestMemoryComesBack(t *testing.T) {
 }
 
 func TestRequestsDoNotAllocate(t *testing.T) {
-	f, refs := shaped(t, 5000, func(i int) int { return i/3 - 1 })
+	f, refs := shapedForest(t, 5000, func(i int) int { return i/3 - 1 })
 	f.Revoke(refs[100]) // something is pending, so that Alive walks
 	h, a, now := hashOf(4000), accessorOf(4000), token.Instant(1)
 	r := f.Find(h)
@@ -170,9 +170,9 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 	}
 }
 
-// large runs a test beside others, but not in a short run: under the race detector a hundred
-// thousand tokens take seconds.
-func large(t *testing.T) {
+// largeTest marks a test as parallel and skips it in a short run: under the race detector, 100,000
+// tokens take seconds.
+func largeTest(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("a large forest")

@@ -15,8 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// model is the forest as one would explain it: every token ever made, and death that
-// strikes whole trees at once. It knows nothing of reclaiming.
+// model is a naive forest: a list of tokens with parent pointers, without reclaiming.
 type model struct {
 	now    token.Instant
 	tokens []*modelToken
@@ -41,7 +40,7 @@ func (m *model) living() []*modelToken {
 	return slices.DeleteFunc(slices.Clone(m.tokens), func(t *modelToken) bool { return !m.alive(t) })
 }
 
-// markDead kills what match says, among the living, with all descendants.
+// kill revokes the live tokens that match and returns their number.
 func (m *model) kill(match func(*modelToken) bool) (n int) {
 	for _, t := range m.living() {
 		if match(t) {
@@ -62,7 +61,7 @@ func (m *model) orphan(t *modelToken) {
 	t.killed = true
 }
 
-// forget drops the dead that the forest has reclaimed; it must not have reclaimed others.
+// forget drops the tokens that the forest has reclaimed, and fails if one of them is alive.
 func (m *model) forget(tb testing.TB, f *Forest) {
 	tb.Helper()
 	m.tokens = slices.DeleteFunc(m.tokens, func(t *modelToken) bool {
@@ -78,7 +77,7 @@ func (m *model) hasLinkTo(p *modelToken) bool {
 	return slices.ContainsFunc(m.tokens, func(t *modelToken) bool { return t.parent == p })
 }
 
-// compare fails unless f shows what the model says.
+// compare fails unless f agrees with the model.
 func (m *model) compare(tb testing.TB, f *Forest) {
 	tb.Helper()
 	living := m.living()
@@ -98,7 +97,7 @@ func (m *model) compare(tb testing.TB, f *Forest) {
 		}
 	}
 	m.compareWalks(tb, f, living)
-	m.compareSurvey(tb, f, living)
+	m.compareTreeStats(tb, f, living)
 }
 
 func (m *model) compareWalks(tb testing.TB, f *Forest, living []*modelToken) {
@@ -125,13 +124,12 @@ func (m *model) compareWalks(tb testing.TB, f *Forest, living []*modelToken) {
 	slices.Sort(listed)
 	slices.Sort(byPath)
 	if !slices.Equal(got, want) || !slices.Equal(listed, want) || !slices.Equal(byPath, want) {
-		tb.Fatalf("WalkAlive has %d tokens, a census %d, by path %d, want %d", len(got), len(listed), len(byPath), len(want))
+		tb.Fatalf("WalkAlive has %d tokens, LiveView %d, by path %d, want %d", len(got), len(listed), len(byPath), len(want))
 	}
 }
 
-// compareSurvey fails unless a survey from all living tokens finds the trees of the model, and of
-// how many each branch has.
-func (m *model) compareSurvey(tb testing.TB, f *Forest, living []*modelToken) {
+// compareTreeStats fails unless TreeStats reports the trees and branch sizes of the model.
+func (m *model) compareTreeStats(tb testing.TB, f *Forest, living []*modelToken) {
 	tb.Helper()
 	tokens, children, trees := map[token.Hash]uint64{}, map[token.Hash]uint64{}, uint64(0)
 	for _, t := range living {
@@ -147,7 +145,7 @@ func (m *model) compareSurvey(tb testing.TB, f *Forest, living []*modelToken) {
 	c := f.Freeze().LiveView(m.now)
 	s := c.TreeStats(slices.Collect(c.Tokens), len(living))
 	if s.Tokens != uint64(len(living)) || s.Trees != trees || len(s.Branches) != len(living) {
-		tb.Fatalf("a survey has %d tokens in %d trees, %d branches, want %d in %d", s.Tokens, s.Trees, len(s.Branches), len(living), trees)
+		tb.Fatalf("TreeStats has %d tokens in %d trees, %d branches, want %d in %d", s.Tokens, s.Trees, len(s.Branches), len(living), trees)
 	}
 	last, seen := uint64(math.MaxUint64), map[token.Hash]bool{{}: true}
 	for _, b := range s.Branches {
@@ -170,7 +168,7 @@ func sameRecord(tb testing.TB, got, want token.Record) {
 	}
 }
 
-// rows returns the image as it goes to disk.
+// rows returns the snapshot rows of z.
 func rows(tb testing.TB, z *Frozen) []TokenRow {
 	tb.Helper()
 	var list []TokenRow
@@ -183,7 +181,7 @@ func rows(tb testing.TB, z *Frozen) []TokenRow {
 	return list
 }
 
-// restored returns a forest made from the rows of an image.
+// restored builds a forest from the snapshot rows of z.
 func restored(tb testing.TB, z *Frozen) *Forest {
 	tb.Helper()
 	b := NewBuilder()
@@ -241,8 +239,8 @@ func hashOf(n int) token.Hash {
 
 func accessorOf(n int) token.Accessor { return token.Accessor(fmt.Sprintf("acc%021d", n)) }
 
-// plain returns an unremarkable token.
-func plain(n int, path string, deadline token.Instant) *token.Record {
+// plainRecord returns a token with typical fields.
+func plainRecord(n int, path string, deadline token.Instant) *token.Record {
 	return &token.Record{
 		Hash: hashOf(n), Accessor: accessorOf(n), Type: token.Service, DisplayName: "token",
 		Policies: []string{"default", "dev"}, Path: path, Created: 1, TTL: 32 * 24 * time.Hour,
@@ -250,10 +248,10 @@ func plain(n int, path string, deadline token.Instant) *token.Record {
 	}
 }
 
-// odd returns a token in which every field may have an unusual value.
-func odd(rnd *rand.Rand, n int, now token.Instant) *token.Record {
+// randomRecord returns a token in which every field may have an unusual value.
+func randomRecord(rnd *rand.Rand, n int, now token.Instant) *token.Record {
 	paths := []string{"auth/token/create", "auth/ci/login/a", "auth/ci/login/b", "auth/ci/x", "auth/ci", "auth/cid", "sys/zeta"}
-	rec := plain(n, paths[rnd.IntN(len(paths))], 0)
+	rec := plainRecord(n, paths[rnd.IntN(len(paths))], 0)
 	rec.Created = now
 	if rnd.IntN(8) == 0 {
 		rec.Path = fmt.Sprintf("auth/ci/login/user-%d", rnd.IntN(1000))

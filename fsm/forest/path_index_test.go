@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestOrderAgainstSlice(t *testing.T) {
+func TestPathIndexAgainstSlice(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(5, 5))
 	names := map[uint32]string{}
@@ -33,12 +33,12 @@ func TestOrderAgainstSlice(t *testing.T) {
 			prefix := fmt.Sprintf("%c/%d", 'a'+rnd.IntN(4), rnd.IntN(2))[:1+rnd.IntN(3)]
 			for _, item := range o.removePrefix(prefix) {
 				if !strings.HasPrefix(names[item], prefix) || byName[names[item]] != item {
-					t.Fatalf("cut(%q) took %q", prefix, names[item])
+					t.Fatalf("removePrefix(%q) took %q", prefix, names[item])
 				}
 				delete(byName, names[item])
 			}
 			o.walk(prefix, func(item uint32) bool {
-				t.Fatalf("cut(%q) left %q", prefix, names[item])
+				t.Fatalf("removePrefix(%q) left %q", prefix, names[item])
 				return false
 			})
 		}

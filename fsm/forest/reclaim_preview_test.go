@@ -8,12 +8,12 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// TestPreviewReclaim: who dies with a revocation dies in its name, in however many steps it is
-// removed; what died before or without a request does not.
+// TestPreviewReclaim checks that each death is attributed to its own request, if any, for every
+// step size.
 func TestPreviewReclaim(t *testing.T) {
 	t.Parallel()
 	for limit := 1; limit < 12; limit++ {
-		g := plant(t,
+		g := newTestForest(t,
 			tokenRecord{name: "a"}, tokenRecord{name: "b", parent: "a"}, tokenRecord{name: "c", parent: "b"}, tokenRecord{name: "d", parent: "b"},
 			tokenRecord{name: "e", parent: "a"}, tokenRecord{name: "f", parent: "e"}, tokenRecord{name: "g", parent: "f", deadline: 5},
 			tokenRecord{name: "p", path: "auth/ci/login"}, tokenRecord{name: "q", parent: "p"}, tokenRecord{name: "x"}, tokenRecord{name: "y", parent: "x"}, tokenRecord{name: "z", parent: "y"},
@@ -47,22 +47,22 @@ func TestPreviewReclaim(t *testing.T) {
 	}
 }
 
-// TestReleaseHash: the hash of a dead token can be taken again, and the dead one is removed all the
-// same.
+// TestReleaseHash checks that the hash of a dead token can be reused, and that the dead token is
+// still reclaimed.
 func TestReleaseHash(t *testing.T) {
 	t.Parallel()
-	g := plant(t, tokenRecord{name: "a", deadline: 5}, tokenRecord{name: "b", parent: "a", deadline: 7}, tokenRecord{name: "c", parent: "b"})
+	g := newTestForest(t, tokenRecord{name: "a", deadline: 5}, tokenRecord{name: "b", parent: "a", deadline: 7}, tokenRecord{name: "c", parent: "b"})
 	var removed []token.Hash
 	g.OnRemove(func(h token.Hash) { removed = append(removed, h) })
 	g.Revoke(g.ref("a"))
-	old := g.ref("b") // active, due, and dead
+	old := g.ref("b") // dead, but active and in the deadline heap
 	g.ReleaseHash(old)
 	if len(removed) != 1 || removed[0] != hashOf('b') || g.ref("b") != 0 {
-		t.Errorf("told of %v, and b is still %d", removed, g.ref("b"))
+		t.Errorf("OnRemove received %v, and b is still %d", removed, g.ref("b"))
 	}
 	check(t, g.Forest)
 	sameRows(t, "restored", rows(t, restored(t, g.Freeze()).Freeze()), rows(t, g.Freeze()))
-	rec := plain('b', "auth/token/create", 0)
+	rec := plainRecord('b', "auth/token/create", 0)
 	rec.Accessor = "another"
 	if _, err := g.Insert(rec, 0); err != nil {
 		t.Fatal(err)
@@ -74,10 +74,10 @@ func TestReleaseHash(t *testing.T) {
 	check(t, g.Forest)
 }
 
-// TestBuilderRefusesRequests that name nothing in the queue.
+// TestBuilderRefusesRequests checks that invalid and duplicate request rows are refused.
 func TestBuilderRefusesRequests(t *testing.T) {
 	t.Parallel()
-	g := plant(t, tokenRecord{name: "a"})
+	g := newTestForest(t, tokenRecord{name: "a"})
 	g.Revoke(g.ref("a"))
 	b := NewBuilder()
 	if err := b.Header(g.Freeze().Header()); err != nil {

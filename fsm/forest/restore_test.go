@@ -10,9 +10,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// pendingRows is a small forest with one of everything that a row can say.
+// pendingRows returns the rows of a small forest that uses every field of TokenRow.
 func pendingRows(t *testing.T) (Header, []TokenRow) {
-	g := plant(t, with(family, tokenRecord{name: "y", path: "auth/ci/login/x"}, tokenRecord{name: "z", parent: "y"})...)
+	g := newTestForest(t, with(family, tokenRecord{name: "y", path: "auth/ci/login/x"}, tokenRecord{name: "z", parent: "y"})...)
 	g.RevokeOrphan(g.ref("b"))
 	g.RevokePrefix("auth/ci")
 	g.insert(tokenRecord{name: "k", path: "auth/ci/login/x"})
@@ -35,7 +35,7 @@ func build(h Header, list []TokenRow) (*Forest, error) {
 	return b.Finish()
 }
 
-func TestRowsSayEverything(t *testing.T) {
+func TestRowsEncodePendingWork(t *testing.T) {
 	t.Parallel()
 	h, list := pendingRows(t)
 	if want := (Header{NextSeq: 10, Tokens: 9}); h != want {
@@ -125,7 +125,7 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 		}
 	}
 	f := New()
-	root := plain(0, "p", 0)
+	root := plainRecord(0, "p", 0)
 	root.Hash = rec.Parent
 	parent, err := f.Insert(root, 0)
 	if err != nil {
@@ -142,24 +142,24 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 	sameRecord(t, again.Record(again.Find(rec.Hash)), rec)
 }
 
-// TestImageIsReadWhileTheForestGoesOn is for the race detector, too.
-func TestImageIsReadWhileTheForestGoesOn(t *testing.T) {
+// TestFrozenIsReadDuringWrites is most useful under the race detector.
+func TestFrozenIsReadDuringWrites(t *testing.T) {
 	t.Parallel()
 	f := New()
 	for n := range 5000 {
-		if _, err := f.Insert(plain(n, fmt.Sprint("p", n%50), token.Instant(1000+n)), f.Find(hashOf(n/3))); err != nil {
+		if _, err := f.Insert(plainRecord(n, fmt.Sprint("p", n%50), token.Instant(1000+n)), f.Find(hashOf(n/3))); err != nil {
 			t.Fatal(err)
 		}
 	}
 	want := rows(t, f.Freeze())
 	z := f.Freeze()
 	var wg sync.WaitGroup
-	images := make([][]TokenRow, 2)
-	for i := range images {
+	copies := make([][]TokenRow, 2)
+	for i := range copies {
 		wg.Go(func() {
 			for range 3 {
-				images[i] = nil
-				z.Tokens(func(r TokenRow) error { images[i] = append(images[i], r); return nil })
+				copies[i] = nil
+				z.Tokens(func(r TokenRow) error { copies[i] = append(copies[i], r); return nil })
 			}
 		})
 	}
@@ -174,18 +174,18 @@ func TestImageIsReadWhileTheForestGoesOn(t *testing.T) {
 			f.Reclaim(200)
 			f.Freeze()
 		}
-		f.Insert(plain(10000+n, "q", 0), 0)
+		f.Insert(plainRecord(10000+n, "q", 0), 0)
 	}
 	wg.Wait()
-	for _, got := range images {
-		sameRows(t, "image", got, want)
+	for _, got := range copies {
+		sameRows(t, "frozen", got, want)
 	}
 	check(t, f)
 }
 
 func TestTokensStopsAtAnError(t *testing.T) {
 	t.Parallel()
-	g := plant(t, family...)
+	g := newTestForest(t, family...)
 	want, n := fmt.Errorf("disk full"), 0
 	if err := g.Freeze().Tokens(func(TokenRow) error { n++; return want }); err != want || n != 1 {
 		t.Errorf("Tokens = %v after %d rows", err, n)

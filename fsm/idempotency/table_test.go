@@ -10,8 +10,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// TestBook compares a book with a list that is searched from end to end.
-func TestBook(t *testing.T) {
+// TestTableAgainstList compares a Table with a plain list.
+func TestTableAgainstList(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	b, now := New(), token.Instant(1)
@@ -64,7 +64,7 @@ func TestBook(t *testing.T) {
 		if err := b.Check(now); err != nil {
 			t.Fatalf("step %d: %v", step, err)
 		}
-		compareBook(t, step, b, list)
+		compareTable(t, step, b, list)
 	}
 }
 
@@ -77,7 +77,7 @@ func deadCaller(list []Record, h token.Hash) bool {
 	return false
 }
 
-func compareBook(t *testing.T, step int, b *Table, want []Record) {
+func compareTable(t *testing.T, step int, b *Table, want []Record) {
 	t.Helper()
 	var got []Record
 	for _, r := range b.Freeze() {
@@ -90,7 +90,7 @@ func compareBook(t *testing.T, step int, b *Table, want []Record) {
 	}
 }
 
-// TestGapsAreClosed: callers that come and go leave nothing behind an old record.
+// TestGapsAreClosed checks that short-lived callers do not grow the queue behind an old record.
 func TestGapsAreClosed(t *testing.T) {
 	t.Parallel()
 	b := New()
@@ -111,7 +111,7 @@ func TestGapsAreClosed(t *testing.T) {
 	}
 }
 
-// TestSweepIsBounded: what is over is not found, and leaves in steps.
+// TestSweepIsBounded checks that expired records are invisible immediately and deleted in steps.
 func TestSweepIsBounded(t *testing.T) {
 	t.Parallel()
 	b := New()
@@ -165,28 +165,28 @@ func TestFullCaller(t *testing.T) {
 	}
 	b.bytes = TotalBytes
 	if !b.Full() {
-		t.Error("the book is not full")
+		t.Error("the table is not full")
 	}
 }
 
-// BenchmarkRecord reports what a record occupies, and what Bytes says of it: of callers with one
-// each, and of callers with a thousand.
+// BenchmarkRecord compares the real memory of a record with the estimate of Bytes, for callers with
+// one record and with a thousand.
 func BenchmarkRecord(b *testing.B) {
 	for name, each := range map[string]int{"callers of 1": 1, "callers of 1000": 1000} {
 		b.Run(name, func(b *testing.B) {
 			const n = 20_000
 			for b.Loop() {
 				before := heap()
-				book := New()
+				table := New()
 				for i := range n {
 					c := i / each
-					book.Add(Record{
+					table.Add(Record{
 						Caller: token.Hash{byte(c), byte(c >> 8), byte(c >> 16)}, Accessor: token.Accessor(make([]byte, 24)),
 						Key: Key{byte(i), byte(i >> 8), byte(i >> 16)}, At: 1, Memo: make([]byte, 100), Result: make([]byte, 250),
 					})
 				}
 				b.ReportMetric(float64(heap()-before)/n, "B/record")
-				b.ReportMetric(float64(book.Bytes())/n, "counted-B/record")
+				b.ReportMetric(float64(table.Bytes())/n, "counted-B/record")
 			}
 		})
 	}

@@ -11,7 +11,7 @@ func key(term uint32) Key {
 	return Key{Term: term, Installed: token.Instant(term), Cluster: "c", Seal: SealID{1}, Sealed: []byte{1}}
 }
 
-// TestRing: a ring that is added to is another one.
+// TestRing checks immutability, the lookup by term and the rotation deadline.
 func TestRing(t *testing.T) {
 	t.Parallel()
 	empty := &Ring{}

@@ -16,7 +16,8 @@ func row(id string, n byte) Lease {
 	return Lease{ID: id, Owner: token.Hash{n}, Mount: "m", State: Active, Lifetime: Lifetime{Issued: 1, Expires: 100, TTL: 99, MaxTTL: 99}}
 }
 
-// TestBounds: at each of them nothing new is lent, and what is there can still go.
+// TestBounds checks that Add refuses rows at each bound, and that existing rows can still be
+// revoked.
 func TestBounds(t *testing.T) {
 	t.Parallel()
 	var b Table
@@ -70,8 +71,8 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestImage: an image stays what it was.
-func TestImage(t *testing.T) {
+// TestFrozenIsImmutable checks that later changes do not affect a Frozen.
+func TestFrozenIsImmutable(t *testing.T) {
 	t.Parallel()
 	var b Table
 	for i := range 10 {
@@ -79,7 +80,7 @@ func TestImage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	image := b.Freeze()
+	frozen := b.Freeze()
 	b.OwnerRemoved(token.Hash{1})
 	b.Reclaim(1, 5)
 	b.RevokePrefix("m/", true)
@@ -88,31 +89,32 @@ func TestImage(t *testing.T) {
 		b.Due(1, func(l *Lease) bool { return !b.Finish(l.ID, l.Revocation.Turn) })
 	}
 	n := 0
-	if err := image.Leases(func(l *Lease) error {
+	if err := frozen.Leases(func(l *Lease) error {
 		n++
 		if l.State != Active {
 			return fmt.Errorf("%s is in state %d", l.ID, l.State)
 		}
 		return nil
-	}); err != nil || n != 10 || len(image.RemovedOwners()) != 0 || len(image.PrefixRevocations()) != 0 {
-		t.Errorf("the image has %d leases, %v, %v, %v", n, err, image.RemovedOwners(), image.PrefixRevocations())
+	}); err != nil || n != 10 || len(frozen.RemovedOwners()) != 0 || len(frozen.PrefixRevocations()) != 0 {
+		t.Errorf("the frozen copy has %d leases, %v, %v, %v", n, err, frozen.RemovedOwners(), frozen.PrefixRevocations())
 	}
 	if err := b.Check(1); err != nil || b.Len() != 0 {
 		t.Errorf("%d rows left, %v", b.Len(), err)
 	}
 }
 
-// TestCheckFindsWhatIsWrong: a row that an index does not know, and one that no index should.
-func TestCheckFindsWhatIsWrong(t *testing.T) {
+// TestCheckDetectsDamage checks that Check detects missing and surplus index entries and wrong
+// counters.
+func TestCheckDetectsDamage(t *testing.T) {
 	t.Parallel()
-	for name, spoil := range map[string]func(b *Table, l *Lease){
+	for name, damage := range map[string]func(b *Table, l *Lease){
 		"no deadline":  func(b *Table, l *Lease) { b.due.remove(l.dueKey()) },
 		"no owner":     func(b *Table, l *Lease) { b.owners.remove(string(l.Owner[:])) },
 		"not owned":    func(b *Table, l *Lease) { b.owned.remove(l.ownedKey()) },
 		"in the queue": func(b *Table, l *Lease) { b.queue.put(l.queueKey(), l.ID) },
 		"no row":       func(b *Table, l *Lease) { b.rows.remove(l.ID) },
 		"bytes":        func(b *Table, _ *Lease) { b.usage.bytes++ },
-		"tally":        func(b *Table, _ *Lease) { b.usage.revocations.Parked++ },
+		"revocations":  func(b *Table, _ *Lease) { b.usage.revocations.Parked++ },
 		"mounts":       func(b *Table, _ *Lease) { b.usage.byMount["m"]++ },
 		"counts":       func(b *Table, _ *Lease) { b.usage.byOwner[1]++ },
 		"numbers":      func(b *Table, _ *Lease) { b.next.Seq = 0 },
@@ -122,13 +124,13 @@ func TestCheckFindsWhatIsWrong(t *testing.T) {
 			t.Fatal(err)
 		}
 		l, _ := b.Row("m/1")
-		if spoil(&b, l); b.Check(1) == nil {
+		if damage(&b, l); b.Check(1) == nil {
 			t.Errorf("%s: Check finds nothing", name)
 		}
 	}
 }
 
-func TestBackoffAndShortened(t *testing.T) {
+func TestBackoffAndTruncateError(t *testing.T) {
 	t.Parallel()
 	for failures, want := range map[uint32]time.Duration{0: time.Second, 3: 8 * time.Second, 9: 512 * time.Second, 10: 10 * time.Minute, 1 << 31: 10 * time.Minute} {
 		if got := Backoff(failures, 10*time.Minute); got != want {

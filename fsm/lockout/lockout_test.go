@@ -8,7 +8,7 @@ import (
 
 var rule = Rule{Threshold: 2, Duration: time.Minute, Reset: time.Minute}
 
-// TestTableIsBounded: the ones who failed last are remembered.
+// TestTableIsBounded checks that a full table keeps the most recent failures.
 func TestTableIsBounded(t *testing.T) {
 	t.Parallel()
 	tab := New()
@@ -40,7 +40,7 @@ func TestTableRestores(t *testing.T) {
 		t.Error("a row twice, one out of order or one without failures was taken")
 	}
 	if !again.Locked(User{"m", "a"}, rule, 8) || again.Locked(User{"n", "b"}, rule, 8) || again.Locked(User{"m", "a"}, rule, 7+6e10) {
-		t.Error("who is locked out is not who it was")
+		t.Error("the restored table locks out other users")
 	}
 	if got := again.LockedAt("m", rule, 8); len(got) != 1 || got[0] != "a" {
 		t.Errorf("locked at m: %v", got)
@@ -51,8 +51,7 @@ func TestTableRestores(t *testing.T) {
 	}
 }
 
-// TestLockedUserStaysLocked: names that do not exist fail once each, and cannot push a user out who
-// is locked.
+// TestLockedUserStaysLocked checks that many names that fail once cannot evict a locked-out user.
 func TestLockedUserStaysLocked(t *testing.T) {
 	t.Parallel()
 	tab, alice := New(), User{"m", "alice"}

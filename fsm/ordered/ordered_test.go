@@ -29,11 +29,11 @@ func (n *node[V]) check(t *testing.T) {
 	n.right.check(t)
 }
 
-// TestMap compares a Map with Go's, and wants an image to stay what it was.
+// TestMap compares a Map with a Go map, and checks that an old copy does not change.
 func TestMap(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
-	var m, image Map[int]
+	var m, old Map[int]
 	want := map[string]int{}
 	var frozen map[string]int
 	key := func() string {
@@ -60,13 +60,13 @@ func TestMap(t *testing.T) {
 			want[k] = step
 		}
 		if step == 10_000 {
-			image, frozen = m, maps.Clone(want)
+			old, frozen = m, maps.Clone(want)
 		}
 		if step%50 == 0 {
 			compare(t, m, want)
 		}
 	}
-	compare(t, image, frozen)
+	compare(t, old, frozen)
 }
 
 func compare(t *testing.T, m Map[int], want map[string]int) {

@@ -10,10 +10,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// naive remembers every ban there was.
+// naive keeps all entries for ever.
 type naive []Entry
 
-func (n naive) kills(path string, p Version) bool {
+func (n naive) revokes(path string, p Version) bool {
 	return slices.ContainsFunc(n, func(b Entry) bool { return p.Before(b.Version) && below(path, b.Prefix) })
 }
 
@@ -23,8 +23,8 @@ func below(path, prefix string) bool {
 	return ok && (prefix == "" || rest == "" || rest[0] == '/')
 }
 
-// TestBook: a Book kills what a list of all bans kills.
-func TestBook(t *testing.T) {
+// TestTableAgainstList compares a Table with a list of all entries.
+func TestTableAgainstList(t *testing.T) {
 	t.Parallel()
 	paths := []string{"auth", "auth/ci", "auth/ci/login", "auth/cix", "auth/ci/login/bob", "sys", "authx/ci"}
 	for seed := range uint64(50) {
@@ -42,8 +42,8 @@ func TestBook(t *testing.T) {
 				}
 			}
 			path, at := paths[r.IntN(len(paths))], Version{uint64(r.IntN(2)), uint64(r.IntN(i + 1))}
-			if got, want := b.Revokes(path, at), all.kills(path, at); got != want {
-				t.Fatalf("seed %d step %d: %q of %v killed %v, want %v, by %+v", seed, i, path, at, got, want, b.All())
+			if got, want := b.Revokes(path, at), all.revokes(path, at); got != want {
+				t.Fatalf("seed %d step %d: %q of %v revoked %v, want %v, by %+v", seed, i, path, at, got, want, b.All())
 			}
 		}
 		var back Table
@@ -58,7 +58,7 @@ func TestBook(t *testing.T) {
 	}
 }
 
-// TestFull: what makes room for new bans kills more, never less.
+// TestFull checks that merging the entries of a full table never revives a token.
 func TestFull(t *testing.T) {
 	t.Parallel()
 	var b Table
@@ -68,7 +68,7 @@ func TestFull(t *testing.T) {
 	before := b
 	b.Add(Entry{"auth/last", Version{0, MaxEntries + 1}, 1})
 	if err := b.Check(Version{0, MaxEntries + 1}); err != nil || b.Len() != MaxEntries {
-		t.Fatalf("%d bans, %v, want %d", b.Len(), err, MaxEntries)
+		t.Fatalf("%d entries, %v, want %d", b.Len(), err, MaxEntries)
 	}
 	for _, c := range []struct {
 		path string
@@ -79,7 +79,7 @@ func TestFull(t *testing.T) {
 		{"auth/m5/x", 6, false}, {"auth/last", MaxEntries, true}, {"auth/last", MaxEntries + 1, false},
 	} {
 		if got := b.Revokes(c.path, Version{0, c.at}); got != c.want {
-			t.Errorf("%s of %d killed %v, want %v", c.path, c.at, got, c.want)
+			t.Errorf("%s of %d revoked %v, want %v", c.path, c.at, got, c.want)
 		}
 	}
 	if before.Len() != MaxEntries || before.Revokes("auth/other", Version{0, 1}) {
@@ -87,31 +87,31 @@ func TestFull(t *testing.T) {
 	}
 }
 
-// TestForgotten: a ban is over after its life, and one of a prefix that no path can have is none.
-func TestForgotten(t *testing.T) {
+// TestRetention checks that entries expire after Retention, and that overlong prefixes are ignored.
+func TestRetention(t *testing.T) {
 	t.Parallel()
 	var b Table
 	b.Add(Entry{"a", Version{0, 1}, 1})
 	b.Add(Entry{strings.Repeat("x", MaxPath+1), Version{0, 2}, 2})
 	if b.Len() != 1 {
-		t.Errorf("%d bans, want 1", b.Len())
+		t.Errorf("%d entries, want 1", b.Len())
 	}
 	b.Add(Entry{"b", Version{0, 3}, token.Instant(1).Add(Retention)})
 	if b.Len() != 1 || b.All()[0].Prefix != "b" {
-		t.Errorf("bans %+v, want that of b", b.All())
+		t.Errorf("entries %+v, want that of b", b.All())
 	}
 }
 
-// TestCheck: what no Add leaves behind is found.
+// TestCheck checks that Check and Restore detect invalid entries.
 func TestCheck(t *testing.T) {
 	t.Parallel()
-	for name, bans := range map[string][]Entry{
+	for name, entries := range map[string][]Entry{
 		"after the state": {{"a", Version{0, 9}, 1}},
 		"a slash":         {{"a/", Version{0, 1}, 1}},
 		"too long":        {{strings.Repeat("x", MaxPath+1), Version{0, 1}, 1}},
 	} {
 		var b Table
-		b.put(bans[0])
+		b.put(entries[0])
 		if b.Check(Version{0, 5}) == nil {
 			t.Errorf("%s: not found", name)
 		}
@@ -122,9 +122,9 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestRoomIsMadeWhereMostBansAre: revocations below one mount kill nothing that was issued at
-// others.
-func TestRoomIsMadeWhereMostBansAre(t *testing.T) {
+// TestMergeLargestMount checks that many revocations at one mount do not affect other
+// mounts.
+func TestMergeLargestMount(t *testing.T) {
 	t.Parallel()
 	var b Table
 	at := uint64(0)
@@ -142,7 +142,7 @@ func TestRoomIsMadeWhereMostBansAre(t *testing.T) {
 	}
 	for path, want := range map[string]bool{"auth/victim/login": false, "auth/victim/old/x": true, "auth/mine/0": true, "auth/mine/other": true} {
 		if got := b.Revokes(path, Version{}); got != want {
-			t.Errorf("%s killed %v, want %v", path, got, want)
+			t.Errorf("%s revoked %v, want %v", path, got, want)
 		}
 	}
 }

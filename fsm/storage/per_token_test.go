@@ -8,10 +8,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// TestOwned compares with a map of maps, and wants an image to stay what it was.
-func TestOwned(t *testing.T) {
+// TestPerToken compares a PerToken with a map of maps, and checks that an old copy does not change.
+func TestPerToken(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	var o, image PerToken
+	var o, old PerToken
 	naive := map[token.Hash]map[string]string{}
 	var frozen string
 	for step := range 2000 {
@@ -49,11 +49,11 @@ func TestOwned(t *testing.T) {
 			t.Fatalf("step %d: %d owners, %d entries, %d bytes, want %d, %d, %d", step, o.Len(), o.Entries(), o.Bytes(), owners, entries, bytes)
 		}
 		if step == 1000 {
-			image, frozen = o, dump(o)
+			old, frozen = o, dump(o)
 		}
 	}
-	if frozen == "" || dump(image) != frozen {
-		t.Errorf("an image changed from %s to %s", frozen, dump(image))
+	if frozen == "" || dump(old) != frozen {
+		t.Errorf("an old copy changed from %s to %s", frozen, dump(old))
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestStoreIsAMap compares a Store with a map, and old ones with what they were.
+// TestStoreIsAMap compares a Store with a map, and checks that an old copy does not change.
 func TestStoreIsAMap(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))

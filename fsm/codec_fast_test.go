@@ -16,12 +16,12 @@ import (
 // fastKinds are the commands that are written and read without reflection.
 var fastKinds = []Kind{KindCreateToken, KindUseToken, KindRenewToken, KindRevokeToken}
 
-// scatter sets every field reachable from v to a random value, zero and extreme ones included.
-func scatter(v reflect.Value, r *rand.Rand) {
+// randomize sets every field reachable from v to a random value, zero and extreme ones included.
+func randomize(v reflect.Value, r *rand.Rand) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			scatter(v.Field(i), r)
+			randomize(v.Field(i), r)
 		}
 	case reflect.String:
 		v.SetString(randomText(r))
@@ -36,13 +36,13 @@ func scatter(v reflect.Value, r *rand.Rand) {
 			return
 		}
 		for i := range v.Len() {
-			scatter(v.Index(i), r)
+			randomize(v.Index(i), r)
 		}
 	case reflect.Slice:
 		if n := r.IntN(4); n > 0 {
 			v.Set(reflect.MakeSlice(v.Type(), n, n))
 			for i := range n {
-				scatter(v.Index(i), r)
+				randomize(v.Index(i), r)
 			}
 		}
 	case reflect.Map:
@@ -56,10 +56,10 @@ func scatter(v reflect.Value, r *rand.Rand) {
 	case reflect.Pointer:
 		if r.IntN(2) == 0 {
 			v.Set(reflect.New(v.Type().Elem()))
-			scatter(v.Elem(), r)
+			randomize(v.Elem(), r)
 		}
 	default:
-		panic("scatter: " + v.Kind().String())
+		panic("randomize: " + v.Kind().String())
 	}
 }
 
@@ -79,8 +79,8 @@ func randomNumber(r *rand.Rand) uint64 {
 	return edge[r.IntN(len(edge))]
 }
 
-// TestFastCodec: what is written and read without reflection is byte for byte and field for field
-// what the library writes and reads, and nothing but extremes is left to the library.
+// TestFastCodec checks that the fast codec handles random values without a fallback, with the same
+// bytes and fields as the CBOR library.
 func TestFastCodec(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	rounds := 2000
@@ -90,7 +90,7 @@ func TestFastCodec(t *testing.T) {
 	for round := range rounds {
 		for _, k := range fastKinds {
 			c := commandTypes[k]()
-			scatter(reflect.ValueOf(c).Elem(), r)
+			randomize(reflect.ValueOf(c).Elem(), r)
 			want, err := encMode.Marshal(c)
 			if err != nil {
 				t.Fatal(err)
@@ -105,7 +105,7 @@ func TestFastCodec(t *testing.T) {
 			}
 		}
 		rs := make([]Result, 1+r.IntN(3))
-		scatter(reflect.ValueOf(&rs).Elem(), r)
+		randomize(reflect.ValueOf(&rs).Elem(), r)
 		if len(rs) == 0 {
 			continue
 		}
@@ -123,7 +123,7 @@ func TestFastCodec(t *testing.T) {
 	}
 }
 
-// TestFastCodecGivesUp: odd forms are the library's to take or to refuse.
+// TestFastCodecGivesUp checks that unusual input is left to the CBOR library.
 func TestFastCodecGivesUp(t *testing.T) {
 	for name, body := range map[string][]byte{
 		"a long form of a short number": {0xa1, 0x18, 0x01, 0xa0},
@@ -151,7 +151,7 @@ func TestFastCodecGivesUp(t *testing.T) {
 	}
 }
 
-// FuzzFastCommands: whatever is read without the library, the library reads as the same.
+// FuzzFastCommands checks that the CBOR library agrees on every input that the fast codec accepts.
 func FuzzFastCommands(f *testing.F) {
 	for _, k := range fastKinds {
 		_, body, err := EncodeCommand(filled(k))
@@ -204,7 +204,7 @@ func FuzzFastResults(f *testing.F) {
 	})
 }
 
-// BenchmarkCodec compares a create's way into the log and out of it with the library's.
+// BenchmarkCodec compares the fast codec with the CBOR library for a CreateToken.
 func BenchmarkCodec(b *testing.B) {
 	c := &CreateToken{Caller: Caller{Token: token.Hash{1}, Epoch: 7}, Token: token.Record{
 		Hash: token.Hash{2}, Accessor: "012345678901234567890123", Parent: token.Hash{1}, Type: token.Service, DisplayName: "token-ci",

@@ -11,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// TestTokenRow: a token's row is written and read as the library does it.
+// TestTokenRow checks that the fast codec encodes and decodes token rows like the CBOR library.
 func TestTokenRow(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))
@@ -21,7 +21,7 @@ func TestTokenRow(t *testing.T) {
 	}
 	for round := range rounds {
 		var row, back forest.TokenRow
-		scatter(reflect.ValueOf(&row).Elem(), r)
+		randomize(reflect.ValueOf(&row).Elem(), r)
 		want, err := encMode.Marshal(row)
 		if err != nil {
 			t.Fatal(err)
@@ -38,7 +38,8 @@ func TestTokenRow(t *testing.T) {
 	}
 }
 
-// TestTokenRowLeftToTheLibrary: what is too long for the fast path is the same in both directions.
+// TestTokenRowLeftToTheLibrary checks that a row that is too long for the fast codec survives a
+// round trip.
 func TestTokenRowLeftToTheLibrary(t *testing.T) {
 	t.Parallel()
 	row := forest.TokenRow{Seq: 1, State: forest.Active, Record: token.Record{Policies: make([]string, cbor.MaxElements+1)}}
@@ -52,7 +53,7 @@ func TestTokenRowLeftToTheLibrary(t *testing.T) {
 	}
 }
 
-// TestTokenRowRefuses: what the library refuses is refused.
+// TestTokenRowRefuses checks that malformed rows are refused.
 func TestTokenRowRefuses(t *testing.T) {
 	t.Parallel()
 	for name, body := range map[string][]byte{
@@ -73,12 +74,12 @@ func TestTokenRowRefuses(t *testing.T) {
 	}
 }
 
-// FuzzTokenRow: whatever is read without the library, the library reads as the same.
+// FuzzTokenRow checks that DecodeTokenRow agrees with the CBOR library on any input.
 func FuzzTokenRow(f *testing.F) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for range 20 {
 		var row forest.TokenRow
-		scatter(reflect.ValueOf(&row).Elem(), r)
+		randomize(reflect.ValueOf(&row).Elem(), r)
 		body, err := appendTokenRow(nil, &row)
 		if err != nil {
 			f.Fatal(err)
