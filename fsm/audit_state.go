@@ -9,7 +9,7 @@ import (
 
 // auditState holds the audit devices and the progress of purging dead tokens.
 type auditState struct {
-	audit *audit.Table // never nil
+	table *audit.Table // never nil
 	purge PurgeProgress
 }
 
@@ -30,11 +30,14 @@ func (a auditState) afterRestore() auditState {
 	return a
 }
 
+// defersPurge reports whether dead tokens stay until their deaths are audited.
+func (a *auditState) defersPurge() bool { return len(a.table.Devices) > 0 && a.purge.Steps > 0 }
+
 func (a *auditState) rows(yield func(RowKind, any) error) error {
-	if err := yieldRows(RowAuditDevice, a.audit.Devices, yield); err != nil {
+	if err := yieldRows(RowAuditDevice, a.table.Devices, yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowAuditHeader, a.audit.Headers, yield); err != nil || a.purge.Steps == 0 {
+	if err := yieldRows(RowAuditHeader, a.table.Headers, yield); err != nil || a.purge.Steps == 0 {
 		return err
 	}
 	return yield(RowPurgeProgress, a.purge)
@@ -45,18 +48,18 @@ func (a *auditState) restore(kind RowKind, body []byte) error {
 	switch kind {
 	case RowAuditDevice:
 		return decodeRow(body, func(d audit.Device) error {
-			a.audit = &audit.Table{Devices: append(a.audit.Devices, d), Headers: a.audit.Headers}
+			a.table = &audit.Table{Devices: append(a.table.Devices, d), Headers: a.table.Headers}
 			return nil // Check verifies the order
 		})
 	case RowAuditHeader:
 		return decodeRow(body, func(h audit.Header) error {
-			a.audit = &audit.Table{Devices: a.audit.Devices, Headers: append(a.audit.Headers, h)}
+			a.table = &audit.Table{Devices: a.table.Devices, Headers: append(a.table.Headers, h)}
 			return nil
 		})
 	}
 	return decodeRow(body, func(b PurgeProgress) error {
 		if b.Steps == 0 || a.purge.Steps != 0 {
-			return fmt.Errorf("burials of %d steps after those of %d", b.Steps, a.purge.Steps)
+			return fmt.Errorf("purge progress of %d steps after one of %d", b.Steps, a.purge.Steps)
 		}
 		a.purge = b
 		return nil
@@ -65,8 +68,8 @@ func (a *auditState) restore(kind RowKind, body []byte) error {
 
 // setAudit replaces the table of audit devices. All earlier authorisations become stale.
 func (m *Machine) setAudit(t *audit.Table) Result {
-	m.audit = t
-	return m.bumpEpoch(auditKey)
+	m.audit.table = t
+	return m.rules.bumpEpoch(auditKey)
 }
 
 // EnableAudit adds an audit device. The proposer has generated its salt and has opened the device.
@@ -83,12 +86,12 @@ func (c *EnableAudit) apply(m *Machine, _ *applyContext) Result {
 	switch {
 	case len(c.Device.Path) < 2 || !strings.HasSuffix(c.Device.Path, "/") || c.Device.Type == "":
 		return refuse(Invalid, "an audit device needs a type and a path that ends in a slash")
-	case m.audit.Overlaps(c.Device.Path):
+	case m.audit.table.Overlaps(c.Device.Path):
 		return refuse(Invalid, "path already in use: invalid configuration")
-	case len(m.audit.Devices) >= audit.MaxDevices:
-		return refuse(Invalid, "there are %d audit devices, at most %d are allowed", len(m.audit.Devices), audit.MaxDevices)
+	case len(m.audit.table.Devices) >= audit.MaxDevices:
+		return refuse(Invalid, "there are %d audit devices, at most %d are allowed", len(m.audit.table.Devices), audit.MaxDevices)
 	}
-	return m.setAudit(m.audit.With(c.Device))
+	return m.setAudit(m.audit.table.With(c.Device))
 }
 
 // DisableAudit removes an audit device. A missing one is no error.
@@ -102,7 +105,7 @@ func (c *DisableAudit) caller() Caller { return c.Caller }
 
 // apply returns the Count 1 if there was such a device.
 func (c *DisableAudit) apply(m *Machine, _ *applyContext) Result {
-	t, ok := m.audit.Without(c.Path)
+	t, ok := m.audit.table.Without(c.Path)
 	if !ok {
 		return Result{}
 	}
@@ -121,14 +124,14 @@ func (*PutAuditHeader) Kind() Kind       { return KindPutAuditHeader }
 func (c *PutAuditHeader) caller() Caller { return c.Caller }
 
 func (c *PutAuditHeader) apply(m *Machine, _ *applyContext) Result {
-	_, known := m.audit.Header(c.Header.Name)
+	_, known := m.audit.table.Header(c.Header.Name)
 	switch {
 	case c.Header.Name == "" || c.Header.Name != strings.ToLower(c.Header.Name):
 		return refuse(Invalid, "an audited header needs a name in lower case")
-	case !known && len(m.audit.Headers) >= audit.MaxHeaders:
-		return refuse(Invalid, "%d headers are audited, at most %d are allowed", len(m.audit.Headers), audit.MaxHeaders)
+	case !known && len(m.audit.table.Headers) >= audit.MaxHeaders:
+		return refuse(Invalid, "%d headers are audited, at most %d are allowed", len(m.audit.table.Headers), audit.MaxHeaders)
 	}
-	return m.setAudit(m.audit.WithHeader(c.Header))
+	return m.setAudit(m.audit.table.WithHeader(c.Header))
 }
 
 // DeleteAuditHeader removes a request header from the audit records. A missing one is no error.
@@ -141,7 +144,7 @@ func (*DeleteAuditHeader) Kind() Kind       { return KindDeleteAuditHeader }
 func (c *DeleteAuditHeader) caller() Caller { return c.Caller }
 
 func (c *DeleteAuditHeader) apply(m *Machine, _ *applyContext) Result {
-	t, ok := m.audit.WithoutHeader(c.Name)
+	t, ok := m.audit.table.WithoutHeader(c.Name)
 	if !ok {
 		return Result{}
 	}

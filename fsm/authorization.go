@@ -3,16 +3,53 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
 )
 
-// rules are the policies and roles, which decide the permissions and properties of tokens.
-type rules struct {
+// Rules holds the policies and roles, which decide the permissions and properties of tokens. It
+// also tracks the changes that make an authorisation stale.
+type Rules struct {
 	policies map[string]policy.Policy
 	roles    map[string]role.Role
+	epoch    uint64 // of the last change of a policy, role, mount or audit device
+	changes  changes
+}
+
+func newRules() Rules {
+	return Rules{policies: map[string]policy.Policy{}, roles: map[string]role.Role{}, changes: changes{last: map[string]uint64{}}}
+}
+
+// Policy returns a stored policy. The root policy is not stored.
+func (r *Rules) Policy(name string) (policy.Policy, bool) {
+	p, ok := r.policies[name]
+	return p, ok
+}
+
+// PolicyNames returns the names of all stored policies, sorted.
+func (r *Rules) PolicyNames() []string { return slices.Sorted(maps.Keys(r.policies)) }
+
+// Role returns a token role.
+func (r *Rules) Role(name string) (role.Role, bool) {
+	ro, ok := r.roles[name]
+	return ro, ok
+}
+
+// RoleNames returns the names of all token roles, sorted.
+func (r *Rules) RoleNames() []string { return slices.Sorted(maps.Keys(r.roles)) }
+
+// frozenRules are the snapshot rows of Rules.
+type frozenRules struct {
+	policies []policy.Policy
+	roles    []role.Role
+	changes  []Change
+}
+
+func (r *Rules) freeze() frozenRules {
+	return frozenRules{sortedValues(r.policies), sortedValues(r.roles), r.changes.rows()}
 }
 
 // PutPolicy writes a policy and increments the authorisation epoch.
@@ -31,8 +68,8 @@ func (c *PutPolicy) apply(m *Machine, _ *applyContext) Result {
 	case policy.Root:
 		return refuse(Invalid, "cannot update %q policy", policy.Root)
 	}
-	m.policies[c.Policy.Name] = c.Policy
-	return m.bumpEpoch(policyKey(c.Policy.Name))
+	m.rules.policies[c.Policy.Name] = c.Policy
+	return m.rules.bumpEpoch(policyKey(c.Policy.Name))
 }
 
 // DeletePolicy deletes a policy and increments the authorisation epoch. A missing policy is no
@@ -52,11 +89,11 @@ func (c *DeletePolicy) apply(m *Machine, _ *applyContext) Result {
 	case policy.Default:
 		return refuse(Invalid, "cannot delete default policy")
 	}
-	if _, ok := m.policies[c.Name]; !ok {
+	if _, ok := m.rules.policies[c.Name]; !ok {
 		return Result{}
 	}
-	delete(m.policies, c.Name)
-	return m.bumpEpoch(policyKey(c.Name))
+	delete(m.rules.policies, c.Name)
+	return m.rules.bumpEpoch(policyKey(c.Name))
 }
 
 // PutRole writes a token role and increments the authorisation epoch.
@@ -70,15 +107,15 @@ func (c *PutRole) caller() Caller { return c.Caller }
 
 // stale reports a change of the role, which the proposer read before writing it.
 func (c *PutRole) stale(m *Machine, epoch uint64) bool {
-	return m.changes.changedSince(roleKey(c.Role.Name), epoch)
+	return m.rules.changes.changedSince(roleKey(c.Role.Name), epoch)
 }
 
 func (c *PutRole) apply(m *Machine, _ *applyContext) Result {
 	if c.Role.Name == "" {
 		return refuse(Invalid, "a role needs a name")
 	}
-	m.roles[c.Role.Name] = c.Role
-	return m.bumpEpoch(roleKey(c.Role.Name))
+	m.rules.roles[c.Role.Name] = c.Role
+	return m.rules.bumpEpoch(roleKey(c.Role.Name))
 }
 
 // DeleteRole deletes a token role and increments the authorisation epoch. A missing role is no
@@ -92,11 +129,11 @@ func (*DeleteRole) Kind() Kind       { return KindDeleteRole }
 func (c *DeleteRole) caller() Caller { return c.Caller }
 
 func (c *DeleteRole) apply(m *Machine, _ *applyContext) Result {
-	if _, ok := m.roles[c.Name]; !ok {
+	if _, ok := m.rules.roles[c.Name]; !ok {
 		return Result{}
 	}
-	delete(m.roles, c.Name)
-	return m.bumpEpoch(roleKey(c.Name))
+	delete(m.rules.roles, c.Name)
+	return m.rules.bumpEpoch(roleKey(c.Name))
 }
 
 // maxChanges is the number of policies, roles and mounts whose last change is remembered.
@@ -115,7 +152,7 @@ type Change struct {
 type changes struct {
 	last  map[string]uint64
 	queue []Change // oldest first; an entry is obsolete if last has a later epoch for its key
-	floor uint64   // decisions of an earlier epoch are stale, whatever they rely on
+	floor uint64   // decisions of an earlier epoch are always stale
 }
 
 func policyKey(name string) string { return "p" + name }
@@ -166,9 +203,9 @@ func (c *changes) restore(row Change) error {
 
 // bumpEpoch increments the authorisation epoch and records the changed key. Decisions that relied
 // on that key are stale from now on.
-func (m *Machine) bumpEpoch(key string) Result {
-	m.epoch++
-	m.changes.record(key, m.epoch)
+func (r *Rules) bumpEpoch(key string) Result {
+	r.epoch++
+	r.changes.record(key, r.epoch)
 	return Result{}
 }
 
@@ -180,20 +217,20 @@ type staleChecker interface {
 
 // decisionStale reports whether the authorisation of c at epoch is outdated: one of the caller's
 // policies has changed since, or other state that the command relies on. Unrelated changes do not
-// count, so an administrator who writes many policies does not delay all other requests.
+// count, so writing many policies does not delay all other requests.
 //
 // policies calls changed for each of the caller's policies until one has changed.
 func (m *Machine) decisionStale(c Command, epoch uint64, policies func(changed func(string) bool) bool) bool {
-	if epoch == m.epoch {
+	if epoch == m.rules.epoch {
 		return false
 	}
-	if epoch < m.changes.floor || epoch > m.epoch {
+	if epoch < m.rules.changes.floor || epoch > m.rules.epoch {
 		return true
 	}
-	if m.changes.changedSince(auditKey, epoch) {
+	if m.rules.changes.changedSince(auditKey, epoch) {
 		return true // the proposing node knew other audit devices
 	}
-	if policies(func(p string) bool { return m.changes.changedSince(policyKey(p), epoch) }) {
+	if policies(func(p string) bool { return m.rules.changes.changedSince(policyKey(p), epoch) }) {
 		return true
 	}
 	r, ok := c.(staleChecker)
@@ -201,11 +238,11 @@ func (m *Machine) decisionStale(c Command, epoch uint64, policies func(changed f
 }
 
 // PoliciesChanged reports whether one of the named policies may have changed after epoch.
-func (m *Machine) PoliciesChanged(names []string, epoch uint64) bool {
-	if epoch == m.epoch {
+func (r *Rules) PoliciesChanged(names []string, epoch uint64) bool {
+	if epoch == r.epoch {
 		return false
 	}
-	return epoch < m.changes.floor || epoch > m.epoch || slices.ContainsFunc(names, func(p string) bool { return m.changes.changedSince(policyKey(p), epoch) })
+	return epoch < r.changes.floor || epoch > r.epoch || slices.ContainsFunc(names, func(p string) bool { return r.changes.changedSince(policyKey(p), epoch) })
 }
 
 // conflictChecker is implemented by commands that depend on state that the proposer has read.
@@ -215,7 +252,7 @@ type conflictChecker interface {
 }
 
 // readsChanged reports whether state that c depends on has changed since the proposer read it.
-func (m *Machine) readsChanged(c Command) bool {
+func readsChanged(m *Machine, c Command) bool {
 	r, ok := c.(conflictChecker)
 	return ok && r.conflicts(m)
 }

@@ -10,7 +10,7 @@ func to[T any](v T) *T { return &v }
 
 func TestPutAutopilot(t *testing.T) {
 	b := newFixture(t)
-	if got := b.m.Autopilot(); got != DefaultAutopilot() {
+	if got := b.m.Membership().Autopilot(); got != DefaultAutopilot() {
 		t.Errorf("initial configuration is not the default: %+v", got)
 	}
 	b.wantRefused(Invalid, "min_quorum must be set", &PutAutopilot{Caller: b.as(b.root), CleanupDeadServers: to(true)})
@@ -18,14 +18,14 @@ func TestPutAutopilot(t *testing.T) {
 	b.wantRefused(Invalid, "more than nothing", &PutAutopilot{Caller: b.as(b.root), LastContactThreshold: to(time.Duration(0))})
 	b.wantRefused(Invalid, "more than nothing", &PutAutopilot{Caller: b.as(b.root), DeadServerLastContactThreshold: to(-time.Second)})
 	b.wantRefused(Invalid, "negative", &PutAutopilot{Caller: b.as(b.root), ServerStabilizationTime: to(-time.Second)})
-	if got := b.m.Autopilot(); got != DefaultAutopilot() {
+	if got := b.m.Membership().Autopilot(); got != DefaultAutopilot() {
 		t.Errorf("a refusal changed something: %+v", got)
 	}
 	b.mustApply(&PutAutopilot{Caller: b.as(b.root), CleanupDeadServers: to(true), MinQuorum: to(uint64(3))})
 	b.mustApply(&PutAutopilot{Caller: b.as(b.root), MaxTrailingLogs: to(uint64(7)), ServerStabilizationTime: to(time.Duration(0))})
 	want := DefaultAutopilot()
 	want.CleanupDeadServers, want.MinQuorum, want.MaxTrailingLogs, want.ServerStabilizationTime = true, 3, 7, 0
-	if got := b.m.Autopilot(); got != want {
+	if got := b.m.Membership().Autopilot(); got != want {
 		t.Errorf("got %+v, want %+v: omitted fields must not change", got, want)
 	}
 	b.wantRefused(Invalid, "min_quorum must be set", &PutAutopilot{Caller: b.as(b.root), MinQuorum: to(uint64(0))})
@@ -41,22 +41,22 @@ func TestAdmitNode(t *testing.T) {
 	b.mustApply(admit("n2", "1"))
 	b.mustApply(admit("n1", "1"))
 	b.mustApply(admit("n1", "2"))
-	if got := b.m.Incarnations(); len(got) != 2 || got[0] != (Incarnation{"n1", "2"}) || b.m.Incarnation("n2") != "1" || b.m.Incarnation("n3") != "" {
+	if got := b.m.Membership().Incarnations(); len(got) != 2 || got[0] != (Incarnation{"n1", "2"}) || b.m.Membership().Incarnation("n2") != "1" || b.m.Membership().Incarnation("n3") != "" {
 		t.Errorf("incarnations: %+v", got)
 	}
-	if !b.m.IncarnationReplaced("n1", "1") || b.m.IncarnationReplaced("n1", "2") || b.m.IncarnationReplaced("n1", "3") || b.m.IncarnationReplaced("n2", "1") || b.m.IncarnationReplaced("n3", "1") {
+	if !b.m.Membership().IncarnationReplaced("n1", "1") || b.m.Membership().IncarnationReplaced("n1", "2") || b.m.Membership().IncarnationReplaced("n1", "3") || b.m.Membership().IncarnationReplaced("n2", "1") || b.m.Membership().IncarnationReplaced("n3", "1") {
 		t.Error("only incarnation 1 of n1 must count as replaced: unknown ones may be newer")
 	}
 	b.mustApply(&AnnounceMember{Member: Member{ID: "n1"}, Removed: true})
-	if got := b.m.Incarnation("n1"); got != "" || b.m.IncarnationReplaced("n1", "2") {
+	if got := b.m.Membership().Incarnation("n1"); got != "" || b.m.Membership().IncarnationReplaced("n1", "2") {
 		t.Errorf("a removed node has the incarnation %q, or counts as replaced", got)
 	}
 	b.mustApply(admit("n1", "3"))
-	if !b.m.IncarnationReplaced("n1", "2") || !b.m.IncarnationReplaced("n1", "1") {
+	if !b.m.Membership().IncarnationReplaced("n1", "2") || !b.m.Membership().IncarnationReplaced("n1", "1") {
 		t.Error("incarnations from before the removal do not count as replaced")
 	}
 	b.mustApply(admit("n1", "1"))
-	if b.m.IncarnationReplaced("n1", "1") || !b.m.IncarnationReplaced("n1", "3") {
+	if b.m.Membership().IncarnationReplaced("n1", "1") || !b.m.Membership().IncarnationReplaced("n1", "3") {
 		t.Error("a readmitted data directory counts as replaced")
 	}
 	for i := range 3 * maxFormerIncarnations {

@@ -104,28 +104,28 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 // BatchAlive reports whether a batch token is valid: its deadline has not passed, its parent is
 // alive, and its path was not revoked after it was issued.
 func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
-	now = m.Now(now)
-	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) {
+	now = m.meta.now(now)
+	if b.deadline() <= now || m.keys.revokedPaths.Revokes(b.Path, b.Issued) {
 		return false
 	}
 	if b.Parent == "" {
 		return true
 	}
-	ref := m.forest.FindAccessor(b.Parent)
-	return ref != 0 && m.forest.Alive(ref, now)
+	ref := m.tokens.forest.FindAccessor(b.Parent)
+	return ref != 0 && m.tokens.forest.Alive(ref, now)
 }
 
 // StateVersion returns the current position in the history of the state, which restores divide.
 func (m *Machine) StateVersion() revokedpath.Version {
-	return revokedpath.Version{Restores: m.maintenance.lastRestore.StoreEpoch, Index: m.index}
+	return revokedpath.Version{Restores: m.maintenance.lastRestore.StoreEpoch, Index: m.meta.index}
 }
 
-// revokeBatchTokensBelow revokes the batch tokens that were issued at path or below it.
-func (m *Machine) revokeBatchTokensBelow(path string) {
-	if m.version >= 1 {
-		m.revokedPaths.MergeLargestMount()
+// revokeBatchTokens revokes the batch tokens that e covers.
+func (s *keyState) revokeBatchTokens(e revokedpath.Entry, clusterVersion uint32) {
+	if clusterVersion >= 1 {
+		s.revokedPaths.MergeLargestMount()
 	}
-	m.revokedPaths.Add(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.at})
+	s.revokedPaths.Add(e)
 }
 
 // BatchLogin is a login that issues a batch token. The token is not stored. In one step, apply
@@ -146,12 +146,12 @@ func (c *BatchLogin) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, "the login of a batch token has no other effect")
 	}
 	user := lockout.User{Mount: t.UUID, Alias: c.Alias}
-	if m.lockedNow(t.Mount, user) {
+	if m.mounts.lockouts.lockedNow(m.mounts.byPath[t.Mount], user) {
 		return refuse(Forbidden, "permission denied")
 	}
 	r := t.apply(m, x)
 	if r.Code == 0 {
-		m.failures.Clear(user)
+		m.mounts.lockouts.failures.Clear(user)
 	}
 	return r
 }
@@ -171,7 +171,7 @@ func (c *IssueBatch) caller() Caller { return c.Caller }
 // stale reports a change of the role, of the mount's TTLs or of a policy, all of which shaped the
 // token and its answer.
 func (c *IssueBatch) stale(m *Machine, epoch uint64) bool {
-	return m.changes.changedSince(mountKey(tokenMount), epoch) || (c.Role != "" && m.changes.changedSince(roleKey(c.Role), epoch)) || m.PoliciesChanged(c.Policies, epoch)
+	return m.rules.changes.changedSince(mountKey(tokenMount), epoch) || (c.Role != "" && m.rules.changes.changedSince(roleKey(c.Role), epoch)) || m.rules.PoliciesChanged(c.Policies, epoch)
 }
 
 // apply repeats the checks of the proposer.
@@ -179,7 +179,7 @@ func (c *IssueBatch) apply(m *Machine, x *applyContext) Result {
 	switch {
 	case x.caller == 0:
 		return refuse(Invalid, "a batch token has a creator")
-	case m.forest.Token(x.caller).Limited():
+	case m.tokens.forest.Token(x.caller).Limited():
 		return refuse(Invalid, "restricted use token cannot generate child tokens")
 	}
 	return Result{}
@@ -228,14 +228,14 @@ func (c *ByBatch) afterDecode() error {
 
 // apply applies the wrapped command if the batch token is valid and the authorisation is current.
 func (c *ByBatch) apply(m *Machine, x *applyContext) Result {
-	if !m.BatchAlive(&c.Token, m.at) {
+	if !m.BatchAlive(&c.Token, m.meta.at) {
 		return refuse(Forbidden, "permission denied")
 	}
 	epoch := callerOf(c.command).Epoch
 	if m.decisionStale(c.command, epoch, func(changed func(string) bool) bool { return slices.ContainsFunc(c.Token.Policies, changed) }) {
 		return Result{Stale: true}
 	}
-	if m.readsChanged(c.command) {
+	if readsChanged(m, c.command) {
 		return Result{Stale: true}
 	}
 	return c.command.apply(m, &applyContext{index: x.index, at: x.at})

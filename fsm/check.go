@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/role"
 )
 
 // Check verifies every invariant of the state and returns the first violation. It reads the whole
@@ -21,7 +23,7 @@ func (m *Machine) Check() error {
 // after every log entry.
 func (m *Machine) Checks() []func() error {
 	checks := []func() error{m.checkRest}
-	for _, check := range m.forest.Checks() {
+	for _, check := range m.tokens.forest.Checks() {
 		checks = append(checks, func() error {
 			if err := check(); err != nil {
 				return fmt.Errorf("forest: %w", err)
@@ -34,84 +36,71 @@ func (m *Machine) Checks() []func() error {
 
 // checkRest verifies everything except the forest.
 func (m *Machine) checkRest() error {
-	if !m.Initialized() && (m.forest.Len() > 0 || len(m.policies) > 0 || len(m.roles) > 0) {
+	if !m.Initialized() && (m.tokens.forest.Len() > 0 || len(m.rules.policies) > 0 || len(m.rules.roles) > 0) {
 		return fmt.Errorf("state before the cluster was initialized")
 	}
-	if len(m.changes.last) > maxChanges {
-		return fmt.Errorf("%d changes are remembered, at most %d", len(m.changes.last), maxChanges)
-	}
-	for k, e := range m.changes.last { // order: any failure will do
-		if e > m.epoch || e <= m.changes.floor {
-			return fmt.Errorf("change of %q at epoch %d, the epoch is %d and the floor %d", k, e, m.epoch, m.changes.floor)
+	for _, check := range []func() error{
+		func() error { return m.rules.check(m.Initialized()) },
+		m.dedup.checkSessions,
+		m.membership.enrollment.check,
+		m.maintenance.check,
+		m.audit.table.Check,
+		m.mounts.check,
+		m.dedup.checkAnswers,
+		m.cubbyholes.check,
+		m.leases.check,
+		func() error { return m.keys.check(m.StateVersion()) },
+		m.membership.check,
+	} {
+		if err := check(); err != nil {
+			return err
 		}
 	}
-	if len(m.sessions) > MaxSessions {
-		return fmt.Errorf("%d edge sessions, at most %d", len(m.sessions), MaxSessions)
-	}
-	for id, s := range m.sessions { // order: any failure will do
-		if err := s.check(); err != nil {
-			return fmt.Errorf("edge session %x: %w", id, err)
-		}
-		if s.used > m.at {
-			return fmt.Errorf("edge session %x used after the machine's time", id)
-		}
-	}
-	if _, ok := m.policies[policy.Root]; ok {
-		return fmt.Errorf("the root policy is stored")
-	}
-	if _, ok := m.policies[policy.Default]; m.Initialized() && !ok {
-		return fmt.Errorf("the default policy is missing")
-	}
-	if err := m.enrollment.check(); err != nil {
-		return err
-	}
-	if err := m.maintenance.check(); err != nil {
-		return err
-	}
-	if err := m.audit.Check(); err != nil {
-		return err
-	}
-	if err := m.checkMounts(); err != nil {
-		return err
-	}
-	if err := m.checkAnswers(); err != nil {
-		return err
-	}
-	if err := m.checkCubbyholes(); err != nil {
-		return err
-	}
-	if err := m.checkLeases(); err != nil {
-		return err
-	}
-	if err := m.checkKeyState(); err != nil {
-		return err
-	}
-	if err := m.membership.check(); err != nil {
-		return err
-	}
-	return m.checkNames()
+	return nil
 }
 
-// checkNames verifies that the keys of maps are the names of their values.
-func (m *Machine) checkNames() error {
-	for k, v := range m.policies { // order: any failure will do
-		if v.Name != k {
-			return fmt.Errorf("policy %q is stored as %q", v.Name, k)
+// check verifies the remembered changes and the built-in policies.
+func (r *Rules) check(initialized bool) error {
+	if len(r.changes.last) > maxChanges {
+		return fmt.Errorf("%d changes are remembered, at most %d", len(r.changes.last), maxChanges)
+	}
+	for k, e := range r.changes.last { // order: any failure will do
+		if e > r.epoch || e <= r.changes.floor {
+			return fmt.Errorf("change of %q at epoch %d, the epoch is %d and the floor %d", k, e, r.epoch, r.changes.floor)
 		}
 	}
-	for k, v := range m.roles { // order: any failure will do
-		if v.Name != k {
-			return fmt.Errorf("role %q is stored as %q", v.Name, k)
+	if _, ok := r.policies[policy.Root]; ok {
+		return fmt.Errorf("the root policy is stored")
+	}
+	if _, ok := r.policies[policy.Default]; initialized && !ok {
+		return fmt.Errorf("the default policy is missing")
+	}
+	return cmp.Or(
+		checkNames("policy", r.policies, func(p policy.Policy) string { return p.Name }),
+		checkNames("role", r.roles, func(ro role.Role) string { return ro.Name }),
+	)
+}
+
+func (d *Deduplication) checkSessions() error {
+	if len(d.sessions) > MaxSessions {
+		return fmt.Errorf("%d sessions, at most %d", len(d.sessions), MaxSessions)
+	}
+	for id, s := range d.sessions { // order: any failure will do
+		if err := s.check(); err != nil {
+			return fmt.Errorf("session %x: %w", id, err)
+		}
+		if s.used > d.meta.at {
+			return fmt.Errorf("session %x used after the machine's time", id)
 		}
 	}
-	for k, v := range m.mounts { // order: any failure will do
-		if v.Path != k {
-			return fmt.Errorf("mount %q is stored as %q", v.Path, k)
-		}
-	}
-	for k, v := range m.members { // order: any failure will do
-		if v.ID != k {
-			return fmt.Errorf("member %q is stored as %q", v.ID, k)
+	return nil
+}
+
+// checkNames verifies that the keys of a map are the names of its values.
+func checkNames[V any](kind string, values map[string]V, name func(V) string) error {
+	for k, v := range values { // order: any failure will do
+		if name(v) != k {
+			return fmt.Errorf("%s %q is stored as %q", kind, name(v), k)
 		}
 	}
 	return nil

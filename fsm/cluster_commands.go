@@ -41,17 +41,17 @@ func (c *Initialize) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, "the first token is an orphan with the root policy that never expires")
 	}
 	root.Created, root.Deadline, root.UsesLeft = x.at, 0, 0
-	if _, err := m.forest.Insert(&root, 0); err != nil {
+	if _, err := m.tokens.forest.Insert(&root, 0); err != nil {
 		return refuse(Invalid, "first token: %v", err)
 	}
-	m.identity = Identity{ClusterID: c.ClusterID, ClusterName: c.ClusterName, Salt: c.Salt}
+	m.meta.identity = Identity{ClusterID: c.ClusterID, ClusterName: c.ClusterName, Salt: c.Salt}
 	for _, p := range c.Policies {
-		m.policies[p.Name] = p
+		m.rules.policies[p.Name] = p
 	}
 	for _, mt := range c.Mounts {
-		m.mounts[mt.Path] = mt
+		m.mounts.byPath[mt.Path] = mt
 	}
-	m.epoch++
+	m.rules.epoch++
 	return Result{Token: &root}
 }
 
@@ -74,10 +74,10 @@ func (*ExpireTokens) Kind() Kind { return KindExpireTokens }
 
 func (c *ExpireTokens) apply(m *Machine, x *applyContext) Result {
 	limit := int(c.Limit)
-	if m.version >= 1 {
+	if m.meta.version >= 1 {
 		limit = min(limit, reclaimStep)
 	}
-	return Result{Count: uint64(m.forest.Expire(x.at, limit))}
+	return Result{Count: uint64(m.tokens.forest.Expire(x.at, limit))}
 }
 
 // ClusterVersion is the newest cluster version that this build supports.
@@ -133,16 +133,13 @@ func (*SetClusterVersion) Kind() Kind { return KindSetClusterVersion }
 func (c *SetClusterVersion) afterDecode() error { return checkClusterVersion(c.Version) }
 
 func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
-	m.version = max(m.version, c.Version)
+	m.meta.version = max(m.meta.version, c.Version)
 	return Result{}
 }
 
-// ClusterVersion returns the current cluster version, which every server supports.
-func (m *Machine) ClusterVersion() uint32 { return m.version }
-
 // boundFromVersion returns bound from the given cluster version on, and 0 before.
-func (m *Machine) boundFromVersion(version uint32, bound int) int {
-	if m.version < version {
+func (md *metadata) boundFromVersion(version uint32, bound int) int {
+	if md.version < version {
 		return 0
 	}
 	return bound
@@ -179,11 +176,11 @@ func (s *keyState) restoreRing(r keyring.Ring) error {
 	return nil
 }
 
-func (m *Machine) checkKeyState() error {
-	if err := m.ring.Check(); err != nil {
+func (s *keyState) check(current revokedpath.Version) error {
+	if err := s.ring.Check(); err != nil {
 		return err
 	}
-	return m.revokedPaths.Check(m.StateVersion())
+	return s.revokedPaths.Check(current)
 }
 
 // mergeKeyring selects the keyring after a restore. Keys are never removed, so the present keyring
@@ -202,9 +199,6 @@ func (s *keyState) mergeKeyring(now *keyState, same bool, from revokedpath.Versi
 	return from
 }
 
-// Keyring returns the sealed data keys, never nil. A change replaces the Ring.
-func (m *Machine) Keyring() *keyring.Ring { return m.keyState.ring }
-
 // AddKey adds the data key of the next term to the keyring. The proposer has sealed it; apply sets
 // Key.Installed and Key.Cluster. The result is Stale if another key was added first.
 type AddKey struct {
@@ -216,20 +210,20 @@ func (*AddKey) Kind() Kind       { return KindAddKey }
 func (c *AddKey) caller() Caller { return c.Caller }
 
 // conflicts reports whether the key is not that of the next term.
-func (c *AddKey) conflicts(m *Machine) bool { return c.Key.Term != m.ring.Last().Term+1 }
+func (c *AddKey) conflicts(m *Machine) bool { return c.Key.Term != m.keys.ring.Last().Term+1 }
 
 func (c *AddKey) apply(m *Machine, x *applyContext) Result {
 	k := c.Key
-	k.Installed, k.Cluster = x.at, m.identity.ClusterID
+	k.Installed, k.Cluster = x.at, m.meta.identity.ClusterID
 	switch {
 	case !m.Initialized():
 		return refuse(Invalid, "a keyring needs a cluster")
-	case len(m.ring.Keys) >= keyring.MaxKeys:
+	case len(m.keys.ring.Keys) >= keyring.MaxKeys:
 		return refuse(Invalid, "the keyring has %d terms, and no more are allowed", keyring.MaxKeys)
 	case k.Seal.IsZero() || len(k.Sealed) == 0 || len(k.Sealed) > keyring.MaxSealed:
 		return refuse(Invalid, "a data key is sealed in 1 to %d bytes under a seal key that is named", keyring.MaxSealed)
 	}
-	m.ring = m.ring.With(k)
+	m.keys.ring = m.keys.ring.With(k)
 	return Result{}
 }
 
@@ -246,13 +240,13 @@ func (c *PutKeyRotation) caller() Caller { return c.Caller }
 
 // apply changes nothing if the resulting settings are invalid.
 func (c *PutKeyRotation) apply(m *Machine, _ *applyContext) Result {
-	r := m.ring.Rotation
+	r := m.keys.ring.Rotation
 	setIfPresent(&r.Disabled, c.Disabled)
 	setIfPresent(&r.Interval, c.Interval)
 	setIfPresent(&r.Operations, c.Operations)
 	if err := r.Check(); err != nil {
 		return refuse(Invalid, "%v", err)
 	}
-	m.ring = m.ring.Rotated(r)
+	m.keys.ring = m.keys.ring.Rotated(r)
 	return Result{}
 }

@@ -174,7 +174,7 @@ func DecodeEntry(b []byte) (Entry, error) {
 	return e, r.err
 }
 
-// DecodeGroup reads one group and returns what follows it. The bodies alias b.
+// DecodeGroup reads one group and returns the remaining bytes. The bodies alias b.
 func DecodeGroup(b []byte) (Group, []byte, error) {
 	r := reader{b: b, size: len(b)}
 	g := r.group()

@@ -89,7 +89,8 @@ func (r *Result) Err() error {
 	return &Error{Code: r.Code, Message: r.Message}
 }
 
-// refuse returns the Result of a refused command.
+// refuse returns the Result of a refused command. Sessions and idempotency records store results,
+// so the text is part of the state hash: rewording it needs a new ClusterVersion.
 func refuse(c Code, format string, args ...any) Result {
 	return Result{Code: c, Message: fmt.Sprintf(format, args...)}
 }
@@ -111,7 +112,7 @@ const (
 	// it may have been.
 	NoSession Code = 6
 	// Replayed: the idempotency key was used for the same request before. Nothing was applied now;
-	// Machine.Answer returns the first answer.
+	// Deduplication.Answer returns the first answer.
 	Replayed  Code = 7
 	KeyReused Code = 8 // the idempotency key was used for another request
 	TooMany   Code = 9 // the caller has too many idempotency keys; nothing was applied

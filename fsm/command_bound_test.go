@@ -48,7 +48,7 @@ func newLargeState(t *testing.T) *largeState {
 			Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprintf("%024d", i)), Type: token.Service, Policies: []string{"default"},
 			Path: fmt.Sprintf("auth/crowded/login/%d", i), Created: c.at, TTL: time.Hour, Deadline: c.at.Add(time.Hour), Renewable: true,
 		}
-		if _, err := c.m.forest.Insert(&r, 0); err != nil {
+		if _, err := c.m.tokens.forest.Insert(&r, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -57,19 +57,19 @@ func newLargeState(t *testing.T) *largeState {
 	for i := range million {
 		s = s.Put(fmt.Sprintf("users/%d", i), storage.Entry{Value: value, Version: 1})
 	}
-	c.m.setStorage(c.auth.UUID, s)
-	for i := 0; c.m.answers.Bytes() < idempotency.TotalBytes/10*9; i++ {
+	c.m.mounts.setStorage(c.auth.UUID, s)
+	for i := 0; c.m.dedup.answers.Bytes() < idempotency.TotalBytes/10*9; i++ {
 		h := nthHash(-1 - i)
-		c.m.answers.Add(idempotency.Record{Caller: h, Accessor: token.Accessor(fmt.Sprintf("dead%020d", i)), Key: idempotency.Key{1}, At: c.at, Memo: value})
-		c.m.answers.KeepAfterDeath(h, idempotency.AfterDeath{Deadline: c.at.Add(time.Hour), Path: fmt.Sprint("auth/crowded/login/", i)})
+		c.m.dedup.answers.Add(idempotency.Record{Caller: h, Accessor: token.Accessor(fmt.Sprintf("dead%020d", i)), Key: idempotency.Key{1}, At: c.at, Memo: value})
+		c.m.dedup.answers.KeepAfterDeath(h, idempotency.AfterDeath{Deadline: c.at.Add(time.Hour), Path: fmt.Sprint("auth/crowded/login/", i)})
 	}
 	for i := range lockout.MaxUsers {
-		c.m.failures.Fail(lockout.User{Mount: c.auth.UUID, Alias: fmt.Sprint(i)}, lockout.Rule{Threshold: 5}, c.at)
+		c.m.mounts.lockouts.failures.Fail(lockout.User{Mount: c.auth.UUID, Alias: fmt.Sprint(i)}, lockout.Rule{Threshold: 5}, c.at)
 	}
 	for i := range uint32(MaxSessions - 2) {
 		var id SessionID
 		binary.BigEndian.PutUint32(id[:], i+1)
-		c.m.sessions[id] = &session{node: fmt.Sprint(i), used: c.at, results: map[uint64]Result{}}
+		c.m.dedup.sessions[id] = &session{node: fmt.Sprint(i), used: c.at, results: map[uint64]Result{}}
 	}
 	for c.leases < 20_000 {
 		c.addLeases(1000)
@@ -264,7 +264,7 @@ func TestEveryCommandHasABound(t *testing.T) {
 	if err := c.m.Check(); err != nil {
 		t.Error(err)
 	}
-	if n := c.m.TokenCount(c.at); n > 10 {
+	if n := c.m.Tokens().Count(c.at); n > 10 {
 		t.Errorf("%d tokens live at the end, want those of the last commands", n)
 	}
 }

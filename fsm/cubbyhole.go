@@ -24,46 +24,49 @@ const (
 // cubbyholeOverhead is the approximate memory of an entry or owner in addition to keys and values.
 const cubbyholeOverhead = 512
 
-// cubbyholes holds the private storage of each token, by hash. The storage of a dead token is
+// CubbyholeStore holds the private storage of each token, by hash. The storage of a dead token is
 // inaccessible, and is dropped when the forest removes the token. The proposer encrypts the values
 // with a key derived from the token's ID, which is not in the log, in snapshots or in memory.
-type cubbyholes struct {
+type CubbyholeStore struct {
 	held storage.PerToken
 	// wrapped is the size of the wrapped responses that each token has created, see creatorKey.
 	wrapped map[token.Hash]int
+
+	meta   *metadata
+	tokens *Tokens
 }
 
 // size returns the approximate memory of all cubbyholes.
-func (h *cubbyholes) size() int {
+func (h *CubbyholeStore) size() int {
 	return h.held.Bytes() + cubbyholeOverhead*(h.held.Entries()+h.held.Len())
 }
 
-// full reports whether MaxCubbyholes is reached.
-func (h *cubbyholes) full() bool { return h.size() >= MaxCubbyholes }
+// Full reports whether MaxCubbyholes is reached.
+func (h *CubbyholeStore) Full() bool { return h.size() >= MaxCubbyholes }
 
 // share returns the most that one token may use if all tokens may use most: an eighth of the
 // remaining room, so that few tokens cannot exhaust it.
-func (h *cubbyholes) share(most int) int { return max(0, most-h.size()) / 8 }
+func (h *CubbyholeStore) share(most int) int { return max(0, most-h.size()) / 8 }
 
 // removeToken deletes the cubbyhole of a token.
-func (h *cubbyholes) removeToken(t token.Hash) {
+func (h *CubbyholeStore) removeToken(t token.Hash) {
 	if h.held.Len() > 0 {
 		h.set(t, storage.Store{})
 	}
 }
 
 // set replaces the cubbyhole of a token.
-func (h *cubbyholes) set(t token.Hash, s storage.Store) {
+func (h *CubbyholeStore) set(t token.Hash, s storage.Store) {
 	for _, c := range [...]struct {
 		s    storage.Store
 		sign int
 	}{{h.held.Of(t), -1}, {s, 1}} {
-		maker, ok := creatorOf(c.s)
+		creator, ok := creatorOf(c.s)
 		if !ok {
 			continue
 		}
-		if h.wrapped[maker] += c.sign * sizeOf(c.s); h.wrapped[maker] == 0 {
-			delete(h.wrapped, maker)
+		if h.wrapped[creator] += c.sign * sizeOf(c.s); h.wrapped[creator] == 0 {
+			delete(h.wrapped, creator)
 		}
 	}
 	h.held = h.held.With(t, s)
@@ -74,7 +77,7 @@ func sizeOf(s storage.Store) int { return s.Bytes() + cubbyholeOverhead*(s.Len()
 
 // put writes one entry, unless it would exceed a bound. most bounds all entries of this kind
 // together; 0 means no bound, as at cluster version 0.
-func (h *cubbyholes) put(t token.Hash, path string, e storage.Entry, most int) (r Result, ok bool) {
+func (h *CubbyholeStore) put(t token.Hash, path string, e storage.Entry, most int) (r Result, ok bool) {
 	if err := storage.CheckKey(path); err != nil {
 		return refuse(Invalid, "%v", err), false
 	}
@@ -85,7 +88,7 @@ func (h *cubbyholes) put(t token.Hash, path string, e storage.Entry, most int) (
 		return refuse(Invalid, "a cubbyhole has at most %d entries, and is full", MaxCubbyholeEntries), false
 	case kept.Bytes() > MaxCubbyholeBytes && kept.Bytes() > s.Bytes():
 		return refuse(Invalid, "a cubbyhole has at most %d bytes, with this entry it would have %d", MaxCubbyholeBytes, kept.Bytes()), false
-	case h.full() && (kept.Bytes() > s.Bytes() || kept.Len() > s.Len()):
+	case h.Full() && (kept.Bytes() > s.Bytes() || kept.Len() > s.Len()):
 		return refuse(Unavailable, "the cubbyholes of all tokens have %d MiB, which is all they may have: delete what is not needed, or try again later", MaxCubbyholes>>20), false
 	case most > 0 && kept.Bytes() > h.share(most) && kept.Bytes() > s.Bytes():
 		return refuse(Unavailable, "the cubbyholes of all tokens have %d MiB, and little room is left: write less, delete what is not needed, or try again later", h.size()>>20), false
@@ -94,23 +97,20 @@ func (h *cubbyholes) put(t token.Hash, path string, e storage.Entry, most int) (
 	return Result{}, true
 }
 
-// Cubbyhole returns the encrypted cubbyhole of a token, false if the token is not alive. The Store
+// Get returns the encrypted cubbyhole of a token, false if the token is not alive. The Store
 // may be read without the machine's lock.
-func (m *Machine) Cubbyhole(t token.Hash, now token.Instant) (storage.Store, bool) {
-	if _, alive := m.Lookup(t, now); !alive {
+func (h *CubbyholeStore) Get(t token.Hash, now token.Instant) (storage.Store, bool) {
+	if _, alive := h.tokens.lookup(t, now); !alive {
 		return storage.Store{}, false
 	}
-	return m.cubbyholes.held.Of(t).Delete(creatorKey), true
+	return h.held.Of(t).Delete(creatorKey), true
 }
 
-// Cubbyholes returns the number of tokens with a cubbyhole and the approximate memory of all
+// Usage returns the number of tokens with a cubbyhole and the approximate memory of all
 // cubbyholes.
-func (m *Machine) Cubbyholes() (tokens, bytes int) {
-	return m.cubbyholes.held.Len(), m.cubbyholes.size()
+func (h *CubbyholeStore) Usage() (tokens, bytes int) {
+	return h.held.Len(), h.size()
 }
-
-// CubbyholesFull reports whether MaxCubbyholes is reached.
-func (m *Machine) CubbyholesFull() bool { return m.cubbyholes.full() }
 
 // CubbyholeRow is one entry of a token's cubbyhole.
 type CubbyholeRow struct {
@@ -134,7 +134,7 @@ func cubbyholeRows(held storage.PerToken, yield func(RowKind, any) error) error 
 }
 
 // restore adds the next entry of a snapshot.
-func (h *cubbyholes) restore(row CubbyholeRow) error {
+func (h *CubbyholeStore) restore(row CubbyholeRow) error {
 	s := h.held.Of(row.Token)
 	if s.Find(row.Path).Version != 0 || row.Version == 0 {
 		return fmt.Errorf("entry %q of the cubbyhole of %s, of version %d, after one of version %d", row.Path, row.Token, row.Version, s.Find(row.Path).Version)
@@ -143,30 +143,30 @@ func (h *cubbyholes) restore(row CubbyholeRow) error {
 	return nil
 }
 
-// checkCubbyholes verifies that every cubbyhole belongs to a token and is within its bounds.
-func (m *Machine) checkCubbyholes() error {
+// check verifies that every cubbyhole belongs to a token and is within its bounds.
+func (h *CubbyholeStore) check() error {
 	var wrong error
 	entries, bytes, wrapped := 0, 0, map[token.Hash]int{}
-	m.cubbyholes.held.Walk(func(t token.Hash, s storage.Store) bool {
+	h.held.Walk(func(t token.Hash, s storage.Store) bool {
 		entries, bytes = entries+s.Len(), bytes+s.Bytes()
-		if maker, ok := creatorOf(s); ok {
-			wrapped[maker] += sizeOf(s)
+		if creator, ok := creatorOf(s); ok {
+			wrapped[creator] += sizeOf(s)
 		}
-		if err := checkStore(s, m.index); err != nil {
+		if err := checkStore(s, h.meta.index); err != nil {
 			wrong = errors.Join(wrong, fmt.Errorf("cubbyhole of %s: %w", t, err))
 		}
 		switch {
-		case m.forest.Find(t) == 0:
+		case h.tokens.forest.Find(t) == 0:
 			wrong = errors.Join(wrong, fmt.Errorf("a cubbyhole of token %s, which is gone", t))
 		case s.Len() == 0 || s.Len() > MaxCubbyholeEntries || s.Bytes() > MaxCubbyholeBytes:
 			wrong = errors.Join(wrong, fmt.Errorf("the cubbyhole of %s has %d entries of %d bytes", t, s.Len(), s.Bytes()))
 		}
 		return wrong == nil
 	})
-	if wrong == nil && !maps.Equal(wrapped, m.cubbyholes.wrapped) {
-		wrong = fmt.Errorf("wrapped answers of %d makers, counted those of %d", len(wrapped), len(m.cubbyholes.wrapped))
+	if wrong == nil && !maps.Equal(wrapped, h.wrapped) {
+		wrong = fmt.Errorf("wrapped responses of %d creators, counted those of %d", len(wrapped), len(h.wrapped))
 	}
-	if held := m.cubbyholes.held; wrong == nil && (entries != held.Entries() || bytes != held.Bytes()) {
+	if held := h.held; wrong == nil && (entries != held.Entries() || bytes != held.Bytes()) {
 		wrong = fmt.Errorf("cubbyholes have %d entries of %d bytes, counted %d of %d", entries, bytes, held.Entries(), held.Bytes())
 	}
 	return wrong
@@ -194,7 +194,7 @@ func (c *WriteCubbyhole) apply(m *Machine, x *applyContext) Result {
 	if x.caller == 0 {
 		return refuse(Invalid, "a cubbyhole is that of a token")
 	}
-	r, _ := m.cubbyholes.put(c.Caller.Token, c.Path, storage.Entry{Value: c.Value, Version: x.index}, m.boundFromVersion(1, MaxOwnCubbyholes))
+	r, _ := m.cubbyholes.put(c.Caller.Token, c.Path, storage.Entry{Value: c.Value, Version: x.index}, m.meta.boundFromVersion(1, MaxOwnCubbyholes))
 	return r
 }
 
@@ -235,13 +235,13 @@ func creatorOf(s storage.Store) (token.Hash, bool) {
 // putWrapped stores a wrapped response. All responses that one token has created are bounded
 // together, like its cubbyhole. Otherwise a token that never unwraps its responses could use up the
 // room of all others.
-func (h *cubbyholes) putWrapped(t, maker token.Hash, e storage.Entry, most int) Result {
-	if made := h.wrapped[maker]; maker != (token.Hash{}) && most > 0 && made > 0 && made+len(e.Value) > h.share(most) {
+func (h *CubbyholeStore) putWrapped(t, creator token.Hash, e storage.Entry, most int) Result {
+	if made := h.wrapped[creator]; creator != (token.Hash{}) && most > 0 && made > 0 && made+len(e.Value) > h.share(most) {
 		return refuse(Unavailable, "the wrapped answers that this token has made take %d KiB, and little more room is left for all tokens: unwrap or revoke some, or try again later", made>>10)
 	}
 	r, ok := h.put(t, WrappedResponseKey, e, most)
-	if ok && maker != (token.Hash{}) {
-		h.set(t, h.held.Of(t).Put(creatorKey, storage.Entry{Value: maker[:], Version: e.Version}))
+	if ok && creator != (token.Hash{}) {
+		h.set(t, h.held.Of(t).Put(creatorKey, storage.Entry{Value: creator[:], Version: e.Version}))
 	}
 	return r
 }
@@ -311,7 +311,7 @@ func (c *Wrap) apply(m *Machine, x *applyContext) Result {
 // inner applies the inner command. The result is Stale if a policy that the response mentions has
 // changed.
 func (c *Wrap) inner(m *Machine) Result {
-	if m.namesChanged(c.command, callerOf(c.command).Epoch) {
+	if m.rules.tokenPoliciesChanged(c.command, callerOf(c.command).Epoch) {
 		return Result{Stale: true}
 	}
 	return m.applyCommand(c.command)
@@ -328,7 +328,7 @@ func (c *Wrap) createToken(m *Machine, x *applyContext) Result {
 	if r := create.insert(m, &applyContext{index: x.index, at: x.at}); r.Code != 0 {
 		return r
 	}
-	r := m.cubbyholes.putWrapped(c.Hash, c.Creator, storage.Entry{Value: c.Content, Version: x.index}, m.boundFromVersion(1, MaxCubbyholes))
+	r := m.cubbyholes.putWrapped(c.Hash, c.Creator, storage.Entry{Value: c.Content, Version: x.index}, m.meta.boundFromVersion(1, MaxCubbyholes))
 	if r.Code != 0 {
 		c.removeToken(m)
 	}
@@ -338,8 +338,8 @@ func (c *Wrap) createToken(m *Machine, x *applyContext) Result {
 // removeToken removes the wrapping token without a trace in the audit log, because no client has
 // received it.
 func (c *Wrap) removeToken(m *Machine) {
-	if ref := m.forest.Find(c.Hash); ref != 0 {
-		m.forest.UndoInsert(ref)
+	if ref := m.tokens.forest.Find(c.Hash); ref != 0 {
+		m.tokens.forest.UndoInsert(ref)
 	}
 }
 
@@ -350,12 +350,12 @@ func isWrapping(rec *token.Record) bool {
 
 // Wrapped returns a live wrapping token and its encrypted response. A token with more than one use
 // is refused: it could have written a forged response itself.
-func (m *Machine) Wrapped(h token.Hash, now token.Instant) (rec token.Record, content []byte, ok bool) {
-	rec, ok = m.Lookup(h, now)
+func (h *CubbyholeStore) Wrapped(t token.Hash, now token.Instant) (rec token.Record, content []byte, ok bool) {
+	rec, ok = h.tokens.lookup(t, now)
 	if !ok || !isWrapping(&rec) || rec.NumUses != 1 {
 		return token.Record{}, nil, false
 	}
-	e := m.cubbyholes.held.Of(h).Find(WrappedResponseKey)
+	e := h.held.Of(t).Find(WrappedResponseKey)
 	return rec, e.Value, e.Version != 0
 }
 
@@ -376,17 +376,17 @@ func (c *Unwrap) caller() Caller { return c.Caller }
 // apply revokes the token. If the wrapping token is the caller, the charge of its only use ends it,
 // and its idempotency records stay accessible.
 func (c *Unwrap) apply(m *Machine, x *applyContext) Result {
-	ref := m.findLiveToken(Target{Token: c.Token})
+	ref := m.tokens.findLive(Target{Token: c.Token})
 	if ref == 0 {
 		return refuse(Invalid, NotWrapping)
 	}
-	if rec := m.forest.Record(ref); !isWrapping(&rec) {
+	if rec := m.tokens.forest.Record(ref); !isWrapping(&rec) {
 		return refuse(Invalid, NotWrapping)
 	}
 	m.cubbyholes.removeToken(c.Token) // the dead token itself may stay until its death is audited
 	if ref != x.caller {
-		m.forest.Token(ref).Charge() // recorded as the cause of its death
-		m.forest.Revoke(ref)
+		m.tokens.forest.Token(ref).Charge() // recorded as the cause of its death
+		m.tokens.forest.Revoke(ref)
 	}
 	return Result{Count: 1}
 }

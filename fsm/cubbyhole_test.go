@@ -14,13 +14,13 @@ import (
 // writeCubbyhole writes a cubbyhole entry of a live token.
 func (b *fixture) writeCubbyhole(h token.Hash, path, value string) {
 	b.Helper()
-	held, _ := b.m.Cubbyhole(h, b.at)
+	held, _ := b.m.CubbyholeStore().Get(h, b.at)
 	b.mustApply(&WriteCubbyhole{Caller: b.as(h), Path: path, Value: []byte(value), Replaces: held.Find(path).Version != 0})
 }
 
 func (b *fixture) wantCubbyhole(h token.Hash, want ...string) {
 	b.Helper()
-	held, alive := b.m.Cubbyhole(h, b.at)
+	held, alive := b.m.CubbyholeStore().Get(h, b.at)
 	var got []string
 	held.Walk("", func(key string, e storage.Entry) bool {
 		got = append(got, key+"="+string(e.Value))
@@ -33,7 +33,7 @@ func (b *fixture) wantCubbyhole(h token.Hash, want ...string) {
 
 func (b *fixture) wantCubbyholeCount(want int) {
 	b.Helper()
-	if n, _ := b.m.Cubbyholes(); n != want {
+	if n, _ := b.m.CubbyholeStore().Usage(); n != want {
 		b.Errorf("%d cubbyholes, want %d", n, want)
 	}
 }
@@ -74,7 +74,7 @@ func TestCubbyholeDiesWithItsToken(t *testing.T) {
 		},
 		"by time": func(b *fixture, _, h token.Hash) {
 			b.at = b.at.Add(2 * time.Hour)
-			if _, alive := b.m.Cubbyhole(h, b.at); alive {
+			if _, alive := b.m.CubbyholeStore().Get(h, b.at); alive {
 				b.Error("the cubbyhole of a token past its deadline is found before the token is swept")
 			}
 			b.mustApply(&ExpireTokens{Limit: 10})
@@ -92,7 +92,7 @@ func TestCubbyholeDiesWithItsToken(t *testing.T) {
 			h := b.createToken(parent, func(r *token.Record) { r.NumUses = 3 })
 			b.writeCubbyhole(h, "a", "1")
 			kill(b, parent, h)
-			if held, alive := b.m.Cubbyhole(h, b.at); alive || held.Len() > 0 {
+			if held, alive := b.m.CubbyholeStore().Get(h, b.at); alive || held.Len() > 0 {
 				t.Errorf("alive %v, %d entries", alive, held.Len())
 			}
 			b.mustApply(&Tick{})
@@ -135,7 +135,7 @@ func TestCubbyholeBounds(t *testing.T) {
 
 	// At the total bound, writes that do not grow a cubbyhole still succeed.
 	large := bytes.Repeat([]byte("v"), MaxCubbyholeBytes-10)
-	for i := 0; !b.m.CubbyholesFull(); i++ {
+	for i := 0; !b.m.CubbyholeStore().Full(); i++ {
 		other := b.createToken(b.root, func(r *token.Record) { r.Accessor = token.Accessor(fmt.Sprint("x", i)) })
 		b.m.cubbyholes.held = b.m.cubbyholes.held.With(other, storage.Store{}.Put("k", storage.Entry{Value: large, Version: 1}))
 	}

@@ -12,11 +12,14 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// deduplication makes repeated requests take effect once: proposals of a node within its session,
+// Deduplication makes repeated requests take effect once: proposals of a node within its session,
 // and requests of a client with the same idempotency key.
-type deduplication struct {
+type Deduplication struct {
 	sessions map[SessionID]*session
 	answers  *idempotency.Table
+
+	meta   *metadata
+	tokens *Tokens
 }
 
 // SessionIdle is the time for which a session is kept after its last proposal. No node repeats a
@@ -100,13 +103,13 @@ func (s *session) forget(low uint64, at token.Instant) {
 // applyDeduplicated applies c, or returns the earlier result if seq was applied before.
 func (s *session) applyDeduplicated(seq uint64, m *Machine, c Command) Result {
 	if seq < s.low {
-		return Result{Code: Invalid, Message: "sequence number was answered already", Index: m.index, At: m.at}
+		return Result{Code: Invalid, Message: "sequence number was answered already", Index: m.meta.index, At: m.meta.at}
 	}
 	if r, ok := s.results[seq]; ok {
 		return r
 	}
-	if len(s.results) >= MaxWindow || (m.version >= 1 && s.bytes >= MaxWindowBytes) {
-		return Result{Code: Unavailable, Message: "edge session window is full", Index: m.index, At: m.at}
+	if len(s.results) >= MaxWindow || (m.meta.version >= 1 && s.bytes >= MaxWindowBytes) {
+		return Result{Code: Unavailable, Message: "edge session window is full", Index: m.meta.index, At: m.meta.at}
 	}
 	r := m.applyCommand(c)
 	s.remember(seq, &r)
@@ -146,50 +149,50 @@ func (c *OpenSession) apply(m *Machine, x *applyContext) Result {
 	if c.Session == (SessionID{}) {
 		return refuse(Invalid, "the zero session cannot be opened")
 	}
-	if s := m.sessions[c.Session]; s != nil {
+	if s := m.dedup.sessions[c.Session]; s != nil {
 		s.used = x.at
 		return Result{}
 	}
-	for id, s := range m.sessions { // order: deletes only
+	for id, s := range m.dedup.sessions { // order: deletes only
 		if x.at.Sub(s.used) >= SessionIdle {
-			delete(m.sessions, id)
+			delete(m.dedup.sessions, id)
 		}
 	}
-	if m.version >= 1 {
-		m.evictIdleSessions(c.Node)
+	if m.meta.version >= 1 {
+		m.dedup.evictIdleSessions(c.Node)
 	}
-	if len(m.sessions) >= MaxSessions {
+	if len(m.dedup.sessions) >= MaxSessions {
 		return refuse(Unavailable, "more than %d edge sessions within %s", MaxSessions, SessionIdle)
 	}
-	m.sessions[c.Session] = &session{node: c.Node, used: x.at, results: map[uint64]Result{}}
+	m.dedup.sessions[c.Session] = &session{node: c.Node, used: x.at, results: map[uint64]Result{}}
 	return Result{}
 }
 
 // evictIdleSessions makes room for another session of a node by dropping those that were idle for
 // the longest time.
-func (r *deduplication) evictIdleSessions(node string) {
+func (d *Deduplication) evictIdleSessions(node string) {
 	var own []SessionID
-	for id, s := range r.sessions { // order: sorted below
+	for id, s := range d.sessions { // order: sorted below
 		if s.node == node {
 			own = append(own, id)
 		}
 	}
 	slices.SortFunc(own, func(a, b SessionID) int {
-		if d := r.sessions[a].used.Sub(r.sessions[b].used); d != 0 {
-			return int(min(max(d, -1), 1))
+		if diff := d.sessions[a].used.Sub(d.sessions[b].used); diff != 0 {
+			return int(min(max(diff, -1), 1))
 		}
 		return slices.Compare(a[:], b[:])
 	})
 	for _, id := range own[:max(0, len(own)-MaxNodeSessions+1)] {
-		delete(r.sessions, id)
+		delete(d.sessions, id)
 	}
 }
 
-// sessionImages returns the sessions with their results, sorted by ID.
-func (r *deduplication) sessionImages() []SessionRow {
-	rows := make([]SessionRow, 0, len(r.sessions))
-	for _, id := range slices.SortedFunc(maps.Keys(r.sessions), func(a, b SessionID) int { return slices.Compare(a[:], b[:]) }) {
-		s := r.sessions[id]
+// freezeSessions returns the sessions with their results, sorted by ID.
+func (d *Deduplication) freezeSessions() []SessionRow {
+	rows := make([]SessionRow, 0, len(d.sessions))
+	for _, id := range slices.SortedFunc(maps.Keys(d.sessions), func(a, b SessionID) int { return slices.Compare(a[:], b[:]) }) {
+		s := d.sessions[id]
 		row := SessionRow{Session: id, Node: s.node, Low: s.low, Used: s.used}
 		for seq, res := range s.results { // order: sorted below
 			row.Results = append(row.Results, ResultRow{Seq: seq, Result: res})
@@ -228,21 +231,21 @@ func (f *Frozen) sessionResults(yield func(RowKind, any) error) error {
 	return nil
 }
 
-func (r *deduplication) restoreSession(row SessionRow) error {
+func (d *Deduplication) restoreSession(row SessionRow) error {
 	s := &session{node: row.Node, low: row.Low, used: row.Used, results: make(map[uint64]Result, len(row.Results))}
 	for _, res := range row.Results {
 		s.remember(res.Seq, &res.Result)
 	}
-	return insertUnique(r.sessions, row.Session, s)
+	return insertUnique(d.sessions, row.Session, s)
 }
 
-func (r *deduplication) restoreSessionResult(row SessionResultRow) error {
-	s := r.sessions[row.Session]
+func (d *Deduplication) restoreSessionResult(row SessionResultRow) error {
+	s := d.sessions[row.Session]
 	if s == nil {
-		return fmt.Errorf("result %d of edge session %x, which is not there", row.Seq, row.Session)
+		return fmt.Errorf("result %d of session %x, which is not there", row.Seq, row.Session)
 	}
 	if _, ok := s.results[row.Seq]; ok {
-		return fmt.Errorf("result %d of edge session %x twice", row.Seq, row.Session)
+		return fmt.Errorf("result %d of session %x twice", row.Seq, row.Session)
 	}
 	s.remember(row.Seq, &row.Result)
 	return nil
@@ -294,12 +297,12 @@ func (c *Once) apply(m *Machine, _ *applyContext) Result {
 	if caller.Token.IsZero() {
 		return refuse(Invalid, "an idempotency key needs a caller")
 	}
-	ref := m.forest.Find(caller.Token)
+	ref := m.tokens.forest.Find(caller.Token)
 	var rec token.Record
-	if ref != 0 && m.forest.Alive(ref, m.at) {
-		rec = m.forest.Record(ref)
+	if ref != 0 && m.tokens.forest.Alive(ref, m.meta.at) {
+		rec = m.tokens.forest.Record(ref)
 	}
-	if r := m.findAnswer(caller.Token, c.Key, m.at); r != nil {
+	if r := m.dedup.findAnswer(caller.Token, c.Key, m.meta.at); r != nil {
 		if r.Request != c.Request {
 			return refuse(KeyReused, "this idempotency key was used for another request within the last %s: a new request needs a new key", idempotency.Lifetime)
 		}
@@ -308,23 +311,23 @@ func (c *Once) apply(m *Machine, _ *applyContext) Result {
 	switch {
 	case rec.Accessor == "":
 		return refuse(Forbidden, "permission denied")
-	case m.answers.CallerFull(caller.Token):
+	case m.dedup.answers.CallerFull(caller.Token):
 		return refuse(TooMany, "this token has used %d idempotency keys, or %d MiB of what is remembered for them, within the last %s: wait until the oldest is over, use another token, or send the request without a key",
 			idempotency.MaxKeys, idempotency.CallerBytes>>20, idempotency.Lifetime)
-	case m.version >= 1 && m.answers.OverShare(caller.Token):
+	case m.meta.version >= 1 && m.dedup.answers.OverShare(caller.Token):
 		return refuse(TooMany, "little room is left for what is remembered for idempotency keys, and this token has a large part of it: wait until its oldest key is over (%s), use another token, or send the request without a key", idempotency.Lifetime)
-	case m.answers.Full():
+	case m.dedup.answers.Full():
 		return refuse(Unavailable, "what is remembered for idempotency keys has %d MiB, which is all it may have, within the last %s: send the request without a key, or later", idempotency.TotalBytes>>20, idempotency.Lifetime)
-	case m.namesChanged(c.command, caller.Epoch):
+	case m.rules.tokenPoliciesChanged(c.command, caller.Epoch):
 		return Result{Stale: true}
 	}
-	return m.applyOnce(c, ref, &rec)
+	return c.applyAndRemember(m, ref, &rec)
 }
 
-// applyOnce applies the command that c wraps and remembers its result. rec is the caller, which is
+// applyAndRemember applies the inner command and remembers its result. rec is the caller, which is
 // alive. Stale and unavailable results are not remembered, because nothing was applied.
-func (m *Machine) applyOnce(c *Once, ref forest.Ref, rec *token.Record) Result {
-	x := applyContext{index: m.index, at: m.at}
+func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) Result {
+	x := applyContext{index: m.meta.index, at: m.meta.at}
 	charged, refusal := m.authorizeCaller(c.command, &x)
 	var r Result
 	if refusal != nil {
@@ -332,10 +335,10 @@ func (m *Machine) applyOnce(c *Once, ref forest.Ref, rec *token.Record) Result {
 	} else {
 		r = c.command.apply(m, &x)
 	}
-	if charged != nil && m.refund(ref, &r) {
+	if charged != nil && m.tokens.refund(ref, &r) {
 		charged = nil
 	}
-	r.Index, r.At, r.Caller = m.index, m.at, charged
+	r.Index, r.At, r.Caller = m.meta.index, m.meta.at, charged
 	if r.Stale || r.Code == Unavailable {
 		return r
 	}
@@ -343,23 +346,23 @@ func (m *Machine) applyOnce(c *Once, ref forest.Ref, rec *token.Record) Result {
 	if err != nil {
 		panic(fmt.Sprintf("a result that cannot be encoded: %v", err))
 	}
-	kept := idempotency.Record{Caller: rec.Hash, Accessor: rec.Accessor, Key: c.Key, Request: c.Request, At: m.at, Memo: c.Memo, Result: encoded}
-	if !m.forest.Alive(ref, m.at) {
-		m.answers.Drop(rec.Hash)
+	kept := idempotency.Record{Caller: rec.Hash, Accessor: rec.Accessor, Key: c.Key, Request: c.Request, At: m.meta.at, Memo: c.Memo, Result: encoded}
+	if !m.tokens.forest.Alive(ref, m.meta.at) {
+		m.dedup.answers.Drop(rec.Hash)
 		kept.AfterDeath = &idempotency.AfterDeath{Final: true}
 	}
-	m.answers.Add(kept)
+	m.dedup.answers.Add(kept)
 	if charged != nil {
 		m.revokeIfUsedUp(ref, charged)
 	}
 	return r
 }
 
-// namesChanged reports whether a policy of a new token has changed since epoch. The memo contains
+// tokenPoliciesChanged reports whether a policy of a new token has changed since epoch. The memo contains
 // warnings about policies that do not exist.
-func (m *Machine) namesChanged(c Command, epoch uint64) bool {
+func (r *Rules) tokenPoliciesChanged(c Command, epoch uint64) bool {
 	create, ok := c.(*CreateToken)
-	return ok && m.PoliciesChanged(create.Token.Policies, epoch)
+	return ok && r.PoliciesChanged(create.Token.Policies, epoch)
 }
 
 // Answer is the remembered answer to a request with an idempotency key.
@@ -372,8 +375,8 @@ type Answer struct {
 
 // Answer returns the remembered answer for a key of the caller. It returns false if there is none,
 // or if the caller may no longer receive it.
-func (m *Machine) Answer(caller token.Hash, k idempotency.Key, now token.Instant) (Answer, bool) {
-	r := m.findAnswer(caller, k, m.Now(now))
+func (d *Deduplication) Answer(caller token.Hash, k idempotency.Key, now token.Instant) (Answer, bool) {
+	r := d.findAnswer(caller, k, d.meta.now(now))
 	if r == nil {
 		return Answer{}, false
 	}
@@ -383,28 +386,28 @@ func (m *Machine) Answer(caller token.Hash, k idempotency.Key, now token.Instant
 	}
 	a := Answer{Request: r.Request, Memo: r.Memo, Result: rs[0]}
 	// a restored record may have a later index, from another log
-	a.Result.Index = min(a.Result.Index, m.index)
+	a.Result.Index = min(a.Result.Index, d.meta.index)
 	if r.AfterDeath != nil {
 		a.Caller.BoundCIDRs = r.AfterDeath.BoundCIDRs
 	} else {
-		a.Caller = m.forest.Record(m.forest.Find(caller))
+		a.Caller = d.tokens.forest.Record(d.tokens.forest.Find(caller))
 	}
 	return a, true
 }
 
-// Answers returns the number of remembered answers and their approximate size in memory.
-func (m *Machine) Answers() (n, bytes int) { return m.answers.Len(), m.answers.Bytes() }
+// AnswerUsage returns the number of remembered answers and their approximate size in memory.
+func (d *Deduplication) AnswerUsage() (n, bytes int) { return d.answers.Len(), d.answers.Bytes() }
 
 // findAnswer returns the record of a key if the caller may receive it at now. A dead caller may
 // not, unless its own request ended it. Even then, a later revocation of the caller, an ancestor or
 // its path, or its deadline, makes the record inaccessible.
-func (m *Machine) findAnswer(caller token.Hash, k idempotency.Key, now token.Instant) *idempotency.Record {
-	r := m.answers.Find(caller, k, now)
+func (d *Deduplication) findAnswer(caller token.Hash, k idempotency.Key, now token.Instant) *idempotency.Record {
+	r := d.answers.Find(caller, k, now)
 	if r == nil {
 		return nil
 	}
-	ref := m.forest.Find(caller)
-	alive := ref != 0 && m.forest.Alive(ref, now)
+	ref := d.tokens.forest.Find(caller)
+	alive := ref != 0 && d.tokens.forest.Alive(ref, now)
 	if left := r.AfterDeath; left != nil {
 		switch {
 		case alive: // another token has taken the hash
@@ -416,9 +419,9 @@ func (m *Machine) findAnswer(caller token.Hash, k idempotency.Key, now token.Ins
 		case left.Parent == "":
 			return r
 		}
-		parent := m.forest.FindAccessor(left.Parent)
-		alive = parent != 0 && m.forest.Alive(parent, now)
-	} else if alive && m.forest.Record(ref).Accessor != r.Accessor {
+		parent := d.tokens.forest.FindAccessor(left.Parent)
+		alive = parent != 0 && d.tokens.forest.Alive(parent, now)
+	} else if alive && d.tokens.forest.Record(ref).Accessor != r.Accessor {
 		return nil
 	}
 	if !alive {
@@ -429,29 +432,29 @@ func (m *Machine) findAnswer(caller token.Hash, k idempotency.Key, now token.Ins
 
 // afterDeathOf returns the conditions under which the answers to rec remain accessible after its
 // last use.
-func (m *Machine) afterDeathOf(ref forest.Ref, rec *token.Record) idempotency.AfterDeath {
+func (d *Deduplication) afterDeathOf(ref forest.Ref, rec *token.Record) idempotency.AfterDeath {
 	left := idempotency.AfterDeath{Deadline: rec.Deadline, Path: rec.Path, BoundCIDRs: rec.BoundCIDRs}
-	if parent := m.forest.Parent(ref); parent != 0 {
-		left.Parent = m.forest.Record(parent).Accessor
+	if parent := d.tokens.forest.Parent(ref); parent != 0 {
+		left.Parent = d.tokens.forest.Record(parent).Accessor
 	}
 	return left
 }
 
 // checkAnswers verifies that all results can be decoded, and that the callers of records exist
 // unless the records outlive them.
-func (m *Machine) checkAnswers() error {
-	if err := m.answers.Check(m.at); err != nil {
+func (d *Deduplication) checkAnswers() error {
+	if err := d.answers.Check(d.meta.at); err != nil {
 		return err
 	}
-	for _, r := range m.answers.Freeze() {
+	for _, r := range d.answers.Freeze() {
 		if r == nil {
 			continue
 		}
 		if rs, err := DecodeResults(r.Result); err != nil || len(rs) != 1 {
 			return fmt.Errorf("a remembered answer of %d results: %w", len(rs), err)
 		}
-		ref := m.forest.Find(r.Caller)
-		if r.AfterDeath == nil && (ref == 0 || m.forest.Record(ref).Accessor != r.Accessor) {
+		ref := d.tokens.forest.Find(r.Caller)
+		if r.AfterDeath == nil && (ref == 0 || d.tokens.forest.Record(ref).Accessor != r.Accessor) {
 			return fmt.Errorf("a remembered answer of token %s, which is gone", r.Caller)
 		}
 	}

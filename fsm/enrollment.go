@@ -114,9 +114,9 @@ func (a *enrollment) restoreTrust(t Trust) error {
 }
 
 // JoinToken returns the join token with hash h, used or not, if it has not expired.
-func (m *Machine) JoinToken(h JoinHash, now token.Instant) (JoinToken, bool) {
-	t, ok := m.enrollment.tokens[h]
-	return t, ok && t.Deadline > m.Now(now)
+func (ms *Membership) JoinToken(h JoinHash, now token.Instant) (JoinToken, bool) {
+	t, ok := ms.enrollment.tokens[h]
+	return t, ok && t.Deadline > ms.meta.now(now)
 }
 
 // PutJoinToken adds a join token that is valid for TTL.
@@ -137,14 +137,14 @@ func (c *PutJoinToken) apply(m *Machine, x *applyContext) Result {
 	case c.TTL <= 0 || c.TTL > MaxJoinTTL:
 		return refuse(Invalid, "a join token lives for more than nothing and at most %s", MaxJoinTTL)
 	}
-	m.enrollment.dropExpiredTokens(x.at)
-	if _, ok := m.enrollment.tokens[c.Hash]; ok {
+	m.membership.enrollment.dropExpiredTokens(x.at)
+	if _, ok := m.membership.enrollment.tokens[c.Hash]; ok {
 		return refuse(Invalid, "this join token is there already")
 	}
-	if len(m.enrollment.tokens) >= maxJoinTokens {
+	if len(m.membership.enrollment.tokens) >= maxJoinTokens {
 		return refuse(Invalid, "%d join tokens are open: wait until some are over", maxJoinTokens)
 	}
-	m.enrollment.tokens[c.Hash] = JoinToken{Hash: c.Hash, Deadline: x.at.Add(c.TTL)}
+	m.membership.enrollment.tokens[c.Hash] = JoinToken{Hash: c.Hash, Deadline: x.at.Add(c.TTL)}
 	return Result{}
 }
 
@@ -160,7 +160,7 @@ type UseJoinToken struct {
 func (*UseJoinToken) Kind() Kind { return KindUseJoinToken }
 
 func (c *UseJoinToken) apply(m *Machine, x *applyContext) Result {
-	t, ok := m.enrollment.tokens[c.Hash]
+	t, ok := m.membership.enrollment.tokens[c.Hash]
 	switch {
 	case c.Node == NodeKey{}:
 		return refuse(Invalid, "a join token is used by the key of a node")
@@ -170,12 +170,12 @@ func (c *UseJoinToken) apply(m *Machine, x *applyContext) Result {
 		return refuse(Forbidden, "the join token was used already: each lets one node in; make another with `grove operator join-token` on a member")
 	}
 	t.UsedBy = c.Node
-	m.enrollment.tokens[c.Hash] = t
+	m.membership.enrollment.tokens[c.Hash] = t
 	return Result{}
 }
 
 // Trust returns the certificate authorities that the nodes trust.
-func (m *Machine) Trust() Trust { return m.enrollment.trust }
+func (ms *Membership) Trust() Trust { return ms.enrollment.trust }
 
 // PutTrust is one step of a rotation of the certificate authorities. Its version must be the next
 // one: if two leaders propose the same step, the second proposal is refused.
@@ -186,12 +186,12 @@ type PutTrust struct {
 func (*PutTrust) Kind() Kind { return KindPutTrust }
 
 func (c *PutTrust) apply(m *Machine, _ *applyContext) Result {
-	if c.Trust.Version != m.enrollment.trust.Version+1 {
-		return refuse(Invalid, "the trust is at version %d, this step leads to version %d", m.enrollment.trust.Version, c.Trust.Version)
+	if c.Trust.Version != m.membership.enrollment.trust.Version+1 {
+		return refuse(Invalid, "the trust is at version %d, this step leads to version %d", m.membership.enrollment.trust.Version, c.Trust.Version)
 	}
 	if err := c.Trust.check(); err != nil {
 		return refuse(Invalid, "%v", err)
 	}
-	m.enrollment.trust = c.Trust
+	m.membership.enrollment.trust = c.Trust
 	return Result{}
 }

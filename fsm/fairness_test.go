@@ -19,11 +19,11 @@ func (b *fixture) fillCubbyholes(most int) (tokens int) {
 	value := make([]byte, MaxCubbyholeBytes-100)
 	for ; len(value) > 1000; tokens++ {
 		h := token.Hash{0xee, byte(tokens), byte(tokens >> 8)}
-		if _, err := b.m.forest.Insert(&token.Record{Hash: h, Accessor: token.Accessor(fmt.Sprint("filler", tokens)), Type: token.Service, Path: "x", Created: b.at}, 0); err != nil {
+		if _, err := b.m.tokens.forest.Insert(&token.Record{Hash: h, Accessor: token.Accessor(fmt.Sprint("filler", tokens)), Type: token.Service, Path: "x", Created: b.at}, 0); err != nil {
 			b.Fatal(err)
 		}
 		for len(value) > 1000 {
-			if _, ok := b.m.cubbyholes.put(h, "k", storage.Entry{Value: value, Version: b.m.index}, most); ok {
+			if _, ok := b.m.cubbyholes.put(h, "k", storage.Entry{Value: value, Version: b.m.meta.index}, most); ok {
 				break
 			}
 			value = value[:len(value)/2]
@@ -112,12 +112,12 @@ func TestFewCallersLeaveRoomForIdempotencyKeys(t *testing.T) {
 	for i := range 60 {
 		h := b.createToken(b.root, func(r *token.Record) { r.Accessor = token.Accessor(fmt.Sprint("a", i)) })
 		rec, _ := b.m.Lookup(h, b.at)
-		b.m.answers.Add(idempotency.Record{Caller: h, Accessor: rec.Accessor, Key: idempotency.Key{9}, At: b.at, Memo: memo, Result: result})
-		if b.m.answers.OverShare(h) {
+		b.m.dedup.answers.Add(idempotency.Record{Caller: h, Accessor: rec.Accessor, Key: idempotency.Key{9}, At: b.at, Memo: memo, Result: result})
+		if b.m.dedup.answers.OverShare(h) {
 			break
 		}
 	}
-	if b.m.answers.Full() {
+	if b.m.dedup.answers.Full() {
 		t.Error("the callers have used up everything")
 	}
 	rs := b.applyEntry(b.once(1, &PutRole{Caller: b.as(b.root)}))
@@ -141,7 +141,7 @@ func TestRepeatedRevocationsAreMerged(t *testing.T) {
 	for ; entries < 3*leases/leaseStep; entries++ {
 		b.applyEntry(&RevokePrefix{Caller: b.as(b.root), Prefix: "database/none"}, &RevokePrefix{Caller: b.as(b.root), Prefix: "database"}, &RevokeForce{Caller: b.as(b.root), Prefix: "database"})
 	}
-	if revocations := len(b.m.leases.Freeze().PrefixRevocations()); revocations > 3 {
+	if revocations := len(b.m.leases.table.Freeze().PrefixRevocations()); revocations > 3 {
 		t.Errorf("%d revocations wait after %d times the same revocations, want 3 at most", revocations, entries)
 	}
 	for ; b.m.ReclaimPending(); entries++ {
@@ -150,7 +150,7 @@ func TestRepeatedRevocationsAreMerged(t *testing.T) {
 	if most := 8 * leases / leaseStep; entries > most {
 		t.Errorf("%d entries until nothing is pending, want %d at most", entries, most)
 	}
-	if got := b.m.leases.RevocationCounts().Pending; got != leases {
+	if got := b.m.leases.table.RevocationCounts().Pending; got != leases {
 		t.Errorf("%d leases are being revoked, want %d", got, leases)
 	}
 	if err := b.m.Check(); err != nil {
@@ -189,7 +189,7 @@ func TestListingIsSummedOnce(t *testing.T) {
 	for i := range 5000 {
 		s = s.Put(fmt.Sprint("group/", i), storage.Entry{Version: 1})
 	}
-	b.m.setStorage(mt.UUID, s)
+	b.m.mounts.setStorage(mt.UUID, s)
 	step := b.transaction(mt)
 	step.Listed = []Listing{{Prefix: "group/", Sum: s.SumOf("group/")}}
 	if n := testing.AllocsPerRun(10, func() {

@@ -26,7 +26,7 @@ func (b *fixture) onceAs(key, request byte, c Command) *Once {
 // wantAnswer expects the remembered result r for the caller's key n.
 func (b *fixture) wantAnswer(caller token.Hash, n byte, r Result) {
 	b.Helper()
-	a, ok := b.m.Answer(caller, idempotency.Key{n}, b.at)
+	a, ok := b.m.Deduplication().Answer(caller, idempotency.Key{n}, b.at)
 	if !ok || !reflect.DeepEqual(a.Result, r) || a.Request != (idempotency.Digest{n}) || string(a.Memo) != string([]byte{n, 0x77}) {
 		b.Errorf("key %d: %v %+v, want %+v", n, ok, a, r)
 	}
@@ -34,12 +34,12 @@ func (b *fixture) wantAnswer(caller token.Hash, n byte, r Result) {
 
 func (b *fixture) wantNoAnswer(caller token.Hash, n byte) {
 	b.Helper()
-	if a, ok := b.m.Answer(caller, idempotency.Key{n}, b.at); ok {
+	if a, ok := b.m.Deduplication().Answer(caller, idempotency.Key{n}, b.at); ok {
 		b.Errorf("key %d is answered %+v, want nothing", n, a)
 	}
 }
 
-func (b *fixture) tokenCount() uint64 { return b.m.TokenCount(b.at) }
+func (b *fixture) tokenCount() uint64 { return b.m.Tokens().Count(b.at) }
 
 func TestOnceHappensOnce(t *testing.T) {
 	b := newFixture(t)
@@ -168,7 +168,7 @@ func TestAnswersDieWithTheirCaller(t *testing.T) {
 		if name != "used up" {
 			b.wantNoAnswer(h, 1)
 			b.mustApply(&Tick{})
-			if n, bytes := b.m.Answers(); n != 0 || bytes != 0 {
+			if n, bytes := b.m.Deduplication().AnswerUsage(); n != 0 || bytes != 0 {
 				t.Errorf("%s: %d answers of %d bytes are left", name, n, bytes)
 			}
 		}
@@ -208,7 +208,7 @@ func TestOnceIsBounded(t *testing.T) {
 	b.mustApply(b.once(7, b.createCommand(b.root, nil)))
 	b.at = b.at.Add(idempotency.Lifetime)
 	b.mustApply(&Tick{})
-	if n, bytes := b.m.Answers(); n != 0 || bytes != 0 {
+	if n, bytes := b.m.Deduplication().AnswerUsage(); n != 0 || bytes != 0 {
 		t.Errorf("%d answers of %d bytes after a day", n, bytes)
 	}
 	b.mustApply(b.once(7, &UseToken{Caller: b.as(h)}))

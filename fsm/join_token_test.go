@@ -27,15 +27,15 @@ func TestJoinTokens(t *testing.T) {
 	b.mustApply(use(1, 1))
 	b.mustApply(use(1, 1)) // the answer was lost
 	b.wantRefused(Forbidden, "used already", use(1, 2))
-	if got, ok := b.m.JoinToken(JoinHash{1}, b.at); !ok || got.UsedBy != (NodeKey{1}) {
+	if got, ok := b.m.Membership().JoinToken(JoinHash{1}, b.at); !ok || got.UsedBy != (NodeKey{1}) {
 		t.Errorf("the used token: %+v, %v", got, ok)
 	}
 	b.at = b.at.Add(time.Minute)
 	b.wantRefused(Forbidden, "its time is over", use(1, 1))
-	if _, ok := b.m.JoinToken(JoinHash{1}, b.at); ok {
+	if _, ok := b.m.Membership().JoinToken(JoinHash{1}, b.at); ok {
 		t.Error("a token is there at its deadline")
 	}
-	if _, ok := b.m.JoinToken(JoinHash{2}, b.at.Add(time.Hour)); ok {
+	if _, ok := b.m.Membership().JoinToken(JoinHash{2}, b.at.Add(time.Hour)); ok {
 		t.Error("a reader whose clock is ahead sees a token past its deadline")
 	}
 	b.mustApply(put(1, time.Minute)) // the expired token was dropped
@@ -51,7 +51,7 @@ func TestJoinTokensAreBounded(t *testing.T) {
 	b.wantRefused(Invalid, "are open", one)
 	b.at = b.at.Add(time.Minute)
 	b.mustApply(one)
-	if n := len(b.m.enrollment.tokens); n != 1 {
+	if n := len(b.m.membership.enrollment.tokens); n != 1 {
 		t.Errorf("%d tokens are kept, want the open one", n)
 	}
 }
@@ -70,7 +70,7 @@ func TestTrust(t *testing.T) {
 	b.wantRefused(Invalid, "at version 1", put(1, 1, two)) // the other leader's step
 	b.mustApply(put(2, 1, two))
 	b.mustApply(put(3, 0, one))
-	if got := b.m.Trust(); !reflect.DeepEqual(got, put(3, 0, one).Trust) {
+	if got := b.m.Membership().Trust(); !reflect.DeepEqual(got, put(3, 0, one).Trust) {
 		t.Errorf("trust %+v", got)
 	}
 }

@@ -3,9 +3,7 @@ package fsm
 import (
 	"time"
 
-	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/lease"
-	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -21,10 +19,10 @@ func (c *IssueLease) caller() Caller            { return c.Step.Caller }
 func (c *IssueLease) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
 
 func (c *IssueLease) apply(m *Machine, x *applyContext) Result {
-	if x.caller != 0 && m.forest.Token(x.caller).Limited() && m.forest.Token(x.caller).UsesLeft() == 0 {
+	if x.caller != 0 && m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
 		return refuse(Invalid, lastUse)
 	}
-	return m.addLease(&c.Step, &c.Draft, lease.Active, x)
+	return m.leases.add(&c.Step, &c.Draft, lease.Active, x)
 }
 
 // BeginLease records the intent to create something outside of Grove, before it is created. Unless
@@ -40,10 +38,10 @@ func (c *BeginLease) caller() Caller            { return c.Step.Caller }
 func (c *BeginLease) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
 
 func (c *BeginLease) apply(m *Machine, x *applyContext) Result {
-	if x.caller != 0 && m.forest.Token(x.caller).Limited() && m.forest.Token(x.caller).UsesLeft() <= 1 {
+	if x.caller != 0 && m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() <= 1 {
 		return refuse(Invalid, lastUse)
 	}
-	return m.addLease(&c.Step, &c.Draft, lease.Intended, x)
+	return m.leases.add(&c.Step, &c.Draft, lease.Intended, x)
 }
 
 // CommitLease turns the caller's intent into a lease, after the external thing was created. It
@@ -61,10 +59,10 @@ func (c *CommitLease) apply(m *Machine, x *applyContext) Result {
 	if x.caller == 0 {
 		return refuse(Invalid, "a lease is that of a token")
 	}
-	if m.forest.Token(x.caller).Limited() && m.forest.Token(x.caller).UsesLeft() == 0 {
+	if m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
 		return c.abort(m, lastUse)
 	}
-	l, err := m.leases.Commit(c.ID, c.Caller.Token)
+	l, err := m.leases.table.Commit(c.ID, c.Caller.Token)
 	if err != nil {
 		return c.abort(m, err.Error())
 	}
@@ -73,8 +71,8 @@ func (c *CommitLease) apply(m *Machine, x *applyContext) Result {
 
 // abort revokes the intent, if it still exists, and returns a refusal.
 func (c *CommitLease) abort(m *Machine, why string) Result {
-	if l, ok := m.leases.Row(c.ID); ok && l.State == lease.Intended {
-		m.leases.Revoke(l, m.at, false)
+	if l, ok := m.leases.table.Row(c.ID); ok && l.State == lease.Intended {
+		m.leases.table.Revoke(l, m.meta.at, false)
 	}
 	return Result{Code: Invalid, Message: why}
 }
@@ -89,14 +87,10 @@ func (*AbandonLease) Kind() Kind { return KindAbandonLease }
 
 // apply revokes the intent or lease. A missing or revoked one is no error.
 func (c *AbandonLease) apply(m *Machine, _ *applyContext) Result {
-	m.abandon(c.ID)
-	return Result{}
-}
-
-func (m *Machine) abandon(id string) {
-	if l, ok := m.leases.Row(id); ok && l.State != lease.Revoking {
-		m.leases.Revoke(l, m.at, false)
+	if l, ok := m.leases.table.Row(c.ID); ok && l.State != lease.Revoking {
+		m.leases.table.Revoke(l, m.meta.at, false)
 	}
+	return Result{}
 }
 
 // RenewLease extends a lease, after the external thing was extended.
@@ -114,7 +108,7 @@ func (c *RenewLease) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
 
 // apply extends the lease, but never past its maximum TTL.
 func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
-	l, ok := m.findLiveLease(c.ID, x.at)
+	l, ok := m.leases.findLive(c.ID, x.at)
 	switch {
 	case !ok || l.Mount != c.Step.UUID:
 		return refuse(Invalid, "lease not found")
@@ -124,19 +118,19 @@ func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, "a transaction has one effect")
 	}
 	most := minNonZero(l.MaxTTL, c.MaxTTL)
-	if m.version >= 1 {
+	if m.meta.version >= 1 {
 		most = min(most, MaxLife)
 	}
 	expires := min(c.Expires, l.Issued.Add(most))
 	if expires <= x.at {
 		return refuse(Invalid, "past the max TTL, cannot renew")
 	}
-	after, err := c.Step.storageAfterWrites(m.stores[c.Step.UUID], x.index)
+	after, err := c.Step.storageAfterWrites(m.mounts.stores[c.Step.UUID], x.index)
 	if err != nil {
 		return refuse(Invalid, "%v", err)
 	}
-	m.setStorage(c.Step.UUID, after)
-	m.leases.Renew(l, x.at, expires)
+	m.mounts.setStorage(c.Step.UUID, after)
+	m.leases.table.Renew(l, x.at, expires)
 	return Result{Granted: expires.Sub(x.at)}
 }
 
@@ -151,14 +145,14 @@ func (*RevokeLease) Kind() Kind       { return KindRevokeLease }
 func (c *RevokeLease) caller() Caller { return c.Caller }
 
 func (c *RevokeLease) apply(m *Machine, _ *applyContext) Result {
-	l, ok := m.leases.Row(c.ID)
+	l, ok := m.leases.table.Row(c.ID)
 	switch {
 	case !ok || l.State == lease.Intended:
 		return Result{}
 	case l.State == lease.Revoking:
-		m.leases.RetryNow(l, m.at, false)
+		m.leases.table.RetryNow(l, m.meta.at, false)
 	default:
-		m.leases.Revoke(l, m.at, false)
+		m.leases.table.Revoke(l, m.meta.at, false)
 	}
 	return Result{Count: 1}
 }
@@ -173,11 +167,11 @@ type FinishRevocation struct {
 func (*FinishRevocation) Kind() Kind { return KindFinishRevocation }
 
 func (c *FinishRevocation) apply(m *Machine, _ *applyContext) Result {
-	l, ok := m.leases.Row(c.ID)
-	if !ok || !m.leases.Finish(c.ID, c.Turn) {
+	l, ok := m.leases.table.Row(c.ID)
+	if !ok || !m.leases.table.Finish(c.ID, c.Turn) {
 		return Result{}
 	}
-	m.finishDisabledMount(l.Mount)
+	m.leases.finishDisabledMount(l.Mount)
 	return Result{Count: 1}
 }
 
@@ -197,11 +191,11 @@ type FailRevocation struct {
 func (*FailRevocation) Kind() Kind { return KindFailRevocation }
 
 func (c *FailRevocation) apply(m *Machine, x *applyContext) Result {
-	l, ok := m.leases.Row(c.ID)
-	if !ok || !m.leases.Fail(c.ID, c.Turn, c.Attempts, c.Error, x.at.Add(max(0, c.Wait)), c.Park) {
+	l, ok := m.leases.table.Row(c.ID)
+	if !ok || !m.leases.table.Fail(c.ID, c.Turn, c.Attempts, c.Error, x.at.Add(max(0, c.Wait)), c.Park) {
 		return Result{}
 	}
-	m.finishDisabledMount(l.Mount) // a forced revocation ends with a failure
+	m.leases.finishDisabledMount(l.Mount) // a forced revocation ends with a failure
 	return Result{Count: 1}
 }
 
@@ -217,11 +211,11 @@ func (*RetryRevocation) Kind() Kind       { return KindRetryRevocation }
 func (c *RetryRevocation) caller() Caller { return c.Caller }
 
 func (c *RetryRevocation) apply(m *Machine, _ *applyContext) Result {
-	l, ok := m.leases.Row(c.ID)
+	l, ok := m.leases.table.Row(c.ID)
 	if !ok || l.State != lease.Revoking {
 		return refuse(NotFound, "no revocation of lease %q is under way", c.ID)
 	}
-	m.leases.RetryNow(l, m.at, c.Forced)
+	m.leases.table.RetryNow(l, m.meta.at, c.Forced)
 	return Result{Count: 1}
 }
 
@@ -242,122 +236,9 @@ func (c *EndLeases) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, "the leases of at most %d tokens end together", MaxEnded)
 	}
 	for _, h := range c.Tokens {
-		if ref := m.forest.Find(h); m.isDead(ref, m.at) {
-			m.leases.OwnerRemoved(h)
+		if ref := m.tokens.forest.Find(h); m.tokens.isDead(ref, m.meta.at) {
+			m.leases.table.OwnerRemoved(h)
 		}
 	}
 	return Result{}
 }
-
-func (m *Machine) isDead(ref forest.Ref, now token.Instant) bool {
-	return ref != 0 && !m.forest.Alive(ref, now)
-}
-
-// DeadOwners searches for dead tokens whose leases EndLeases has to end. It inspects at most limit
-// tokens with leases, in the order of their hashes, starting behind after, and returns at most
-// MaxEnded. next is the argument for the following call, zero after the last token. There are none
-// unless deaths wait to be audited.
-func (m *Machine) DeadOwners(now token.Instant, after token.Hash, limit int) (dead []token.Hash, next token.Hash) {
-	if m.version < 1 || !m.defersPurge() || !m.forest.Pending() {
-		return nil, next
-	}
-	now = m.Now(now)
-	m.leases.OwnersAfter(after, func(h token.Hash) bool {
-		if limit == 0 || len(dead) == MaxEnded {
-			next = after
-			return false
-		}
-		limit--
-		if after = h; m.isDead(m.forest.Find(h), now) {
-			dead = append(dead, h)
-		}
-		return true
-	})
-	return dead, next
-}
-
-// LeaseRevocation is a lease to be revoked outside of Grove.
-type LeaseRevocation struct {
-	lease.Lease
-	// Mount is the mount that issued the lease. It may be disabled.
-	Mount mount.Mount
-}
-
-// Revocation returns the revocation of a lease, false if the lease is not being revoked.
-func (m *Machine) Revocation(id string) (LeaseRevocation, bool) {
-	l, ok := m.leases.Row(id)
-	if !ok || l.State != lease.Revoking {
-		return LeaseRevocation{}, false
-	}
-	return m.revocation(l), true
-}
-
-func (m *Machine) revocation(l *lease.Lease) LeaseRevocation {
-	mt, ok := m.disabledMounts[l.Mount]
-	if !ok {
-		mt = m.mountByUUID(l.Mount)
-	}
-	return LeaseRevocation{Lease: *l, Mount: mt}
-}
-
-// MaxRevocations is the largest number of revocations in one page of a list.
-const MaxRevocations = 10_000
-
-// Revocations returns at most limit dead leases that await their revocation and that wanted
-// accepts. They are sorted by ID and start behind after. A lease is included from the death of its
-// token on. Its Turn is 0 until it is in the revocation queue.
-func (m *Machine) Revocations(after string, limit int, now token.Instant, wanted func(*lease.Lease) bool) (rows []LeaseRevocation) {
-	now = m.Now(now)
-	m.leases.Walk("", after, func(l *lease.Lease) bool {
-		if m.awaitsRevocation(l, now) && wanted(l) {
-			rows = append(rows, m.revocation(l))
-		}
-		return len(rows) < limit
-	})
-	return rows
-}
-
-// awaitsRevocation reports whether l is dead and not yet revoked outside of Grove.
-func (m *Machine) awaitsRevocation(l *lease.Lease, now token.Instant) bool {
-	return l.State == lease.Revoking || (l.State == lease.Active && !m.leaseAlive(l, now))
-}
-
-// Unrevoked counts the dead leases below prefix that await their revocation. It stops at the first
-// failed one and returns its error.
-func (m *Machine) Unrevoked(prefix string, now token.Instant) (n int, failed string) {
-	now = m.Now(now)
-	m.leases.Walk(prefix, "", func(l *lease.Lease) bool {
-		if m.awaitsRevocation(l, now) {
-			n++
-			failed = l.Revocation.Error
-		}
-		return failed == ""
-	})
-	return n, failed
-}
-
-// CountRevocations counts the dead leases that await their revocation.
-func (m *Machine) CountRevocations(now token.Instant) lease.RevocationCounts {
-	now = m.Now(now)
-	t := m.leases.RevocationCounts()
-	if due := m.leases.NextDeadline(); m.forest.Pending() || m.leases.Pending() || isPast(due, now) || isPast(m.forest.NextDeadline(), now) {
-		m.leases.Walk("", "", func(l *lease.Lease) bool {
-			if l.State == lease.Active && !m.leaseAlive(l, now) {
-				t.Pending++
-			}
-			return true
-		})
-	}
-	return t
-}
-
-func isPast(deadline, now token.Instant) bool { return deadline != 0 && deadline <= now }
-
-// DueRevocations yields the due revocations of each mount in their order. If yield returns false,
-// it continues with the next mount.
-func (m *Machine) DueRevocations(now token.Instant, yield func(LeaseRevocation) bool) {
-	m.leases.Due(m.Now(now), func(l *lease.Lease) bool { return yield(m.revocation(l)) })
-}
-
-// NextLeaseDeadline returns the earliest deadline of all leases and intents, 0 if there is none.
-func (m *Machine) NextLeaseDeadline() token.Instant { return m.leases.NextDeadline() }

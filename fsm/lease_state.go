@@ -15,12 +15,14 @@ import (
 // dead tokens, revoked prefixes and deadlines. Each takes about ten microseconds.
 const leaseStep = 512
 
-// leaseState holds the leases, and the disabled mounts that they need.
-type leaseState struct {
-	leases lease.Table
-	// disabledMounts are disabled mounts with unrevoked leases, by UUID. The storage of such a
-	// mount is kept, because revoking its leases needs it.
-	disabledMounts map[string]mount.Mount
+// Leases holds the leases of secrets engines and their pending revocations. A lease is alive only
+// while its token is, and keeps the storage of its mount until it is revoked.
+type Leases struct {
+	table lease.Table
+
+	meta   *metadata
+	tokens *Tokens
+	mounts *MountTable
 }
 
 // LeaseDraft is a lease as proposed. Its owner is the caller, and apply sets the times.
@@ -36,9 +38,9 @@ type LeaseDraft struct {
 // lastUse is Vault's error text for a lease that the last use of a token would revoke immediately.
 const lastUse = "Secret cannot be returned; token had one use left, so leased credentials were immediately revoked."
 
-// addLease adds a lease of the caller and writes the storage of the engine.
-func (m *Machine) addLease(step *Transact, d *LeaseDraft, state lease.State, x *applyContext) Result {
-	mt := m.mounts[step.Mount]
+// add adds a lease of the caller and writes the storage of the engine.
+func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *applyContext) Result {
+	mt := ls.mounts.byPath[step.Mount]
 	switch {
 	case x.caller == 0:
 		return refuse(Invalid, "a lease is that of a token")
@@ -49,11 +51,11 @@ func (m *Machine) addLease(step *Transact, d *LeaseDraft, state lease.State, x *
 	case d.TTL <= 0 || d.MaxTTL < d.TTL:
 		return refuse(Invalid, "a lease of %s and at most %s", d.TTL, d.MaxTTL)
 	}
-	after, err := step.storageAfterWrites(m.stores[step.UUID], x.index)
+	after, err := step.storageAfterWrites(ls.mounts.stores[step.UUID], x.index)
 	if err != nil {
 		return refuse(Invalid, "%v", err)
 	}
-	if m.version >= 1 {
+	if ls.meta.version >= 1 {
 		d.TTL, d.MaxTTL = min(d.TTL, MaxLife), min(d.MaxTTL, MaxLife)
 	}
 	l := lease.Lease{
@@ -63,103 +65,94 @@ func (m *Machine) addLease(step *Transact, d *LeaseDraft, state lease.State, x *
 	if state == lease.Intended {
 		l.Until = x.at.Add(lease.IntentLife)
 	}
-	switch err := m.leases.Add(l); err {
+	switch err := ls.table.Add(l); err {
 	case nil:
 	case lease.ErrFull, lease.ErrTooMany:
 		return refuse(Unavailable, "%v", err)
 	default:
 		return refuse(Invalid, "%v", err)
 	}
-	m.setStorage(step.UUID, after)
+	ls.mounts.setStorage(step.UUID, after)
 	return Result{Granted: d.TTL}
 }
 
-// findLiveLease returns the lease with that ID if it is alive at now.
-func (m *Machine) findLiveLease(id string, now token.Instant) (*lease.Lease, bool) {
-	l, ok := m.leases.Row(id)
-	return l, ok && m.leaseAlive(l, now)
+// findLive returns the lease with that ID if it is alive at now.
+func (ls *Leases) findLive(id string, now token.Instant) (*lease.Lease, bool) {
+	l, ok := ls.table.Row(id)
+	return l, ok && ls.alive(l, now)
 }
 
-// leaseAlive reports whether l is a lease that has not expired, and whose ID prefix and token are
+// alive reports whether l is a lease that has not expired, and whose ID prefix and token are
 // not revoked.
-func (m *Machine) leaseAlive(l *lease.Lease, now token.Instant) bool {
-	return m.leases.Holds(l, now) && m.forest.Alive(m.forest.Find(l.Owner), now)
+func (ls *Leases) alive(l *lease.Lease, now token.Instant) bool {
+	return ls.table.Holds(l, now) && ls.tokens.forest.Alive(ls.tokens.forest.Find(l.Owner), now)
 }
 
-// revokeLeasesBelow revokes the leases below path, and the lease with the ID path.
-func (m *Machine) revokeLeasesBelow(path string, forced bool) {
-	if m.leases.Len() == 0 {
+// revokeBelow revokes the leases below path, and the lease with the ID path.
+func (ls *Leases) revokeBelow(path string, forced bool) {
+	if ls.table.Len() == 0 {
 		return
 	}
-	if l, ok := m.leases.Row(path); ok && l.State == lease.Active {
-		m.leases.Revoke(l, m.at, forced)
+	if l, ok := ls.table.Row(path); ok && l.State == lease.Active {
+		ls.table.Revoke(l, ls.meta.at, forced)
 	}
-	if m.version >= 1 {
-		m.leases.RevokePrefixOnce(path+"/", forced)
+	if ls.meta.version >= 1 {
+		ls.table.RevokePrefixOnce(path+"/", forced)
 	} else {
-		m.leases.RevokePrefix(path+"/", forced)
+		ls.table.RevokePrefix(path+"/", forced)
 	}
 }
 
 // finishDisabledMount deletes a disabled mount and its storage after its last lease was revoked.
-func (m *Machine) finishDisabledMount(uuid string) {
-	if _, ok := m.disabledMounts[uuid]; ok && m.leases.OfMount(uuid) == 0 {
-		delete(m.disabledMounts, uuid)
-		m.setStorage(uuid, storage.Store{})
+func (ls *Leases) finishDisabledMount(uuid string) {
+	if _, ok := ls.mounts.disabled[uuid]; ok && ls.table.OfMount(uuid) == 0 {
+		delete(ls.mounts.disabled, uuid)
+		ls.mounts.setStorage(uuid, storage.Store{})
 	}
 }
 
-// revokeLeasesIssuedSince revokes all leases of the present state now that are missing in m, the
+// revokeIssuedSince revokes all leases of the present state now that are missing in ls, the
 // restored snapshot. They were issued after the snapshot.
-func (m *Machine) revokeLeasesIssuedSince(now *Machine) {
+func (ls *Leases) revokeIssuedSince(now *Leases) {
 	known := map[string]bool{}
-	for _, mt := range m.mounts { // order: a set
+	for _, mt := range ls.mounts.byPath { // order: a set
 		known[mt.UUID] = true
 	}
-	m.leases.RevokeUnknown(&now.leases, m.at, func(uuid string) {
-		if _, leaves := m.disabledMounts[uuid]; known[uuid] || leaves {
+	ls.table.RevokeUnknown(&now.table, ls.meta.at, func(uuid string) {
+		if _, disabled := ls.mounts.disabled[uuid]; known[uuid] || disabled {
 			return
 		}
-		mt, ok := now.disabledMounts[uuid]
+		mt, ok := now.mounts.disabled[uuid]
 		if !ok {
-			mt = now.mountByUUID(uuid)
+			mt = now.mounts.mountByUUID(uuid)
 		}
-		m.disabledMounts[uuid] = mt
-		m.setStorage(uuid, now.stores[uuid])
+		ls.mounts.disabled[uuid] = mt
+		ls.mounts.setStorage(uuid, now.mounts.stores[uuid])
 	})
 }
 
-func (e *mountState) mountByUUID(uuid string) mount.Mount {
-	for _, mt := range e.mounts { // order: UUIDs are unique
-		if mt.UUID == uuid {
-			return mt
-		}
-	}
-	return mount.Mount{}
-}
-
-// checkLeases verifies that the owners of leases are tokens and that their mounts exist.
-func (m *Machine) checkLeases() error {
-	if err := m.leases.Check(m.at); err != nil {
+// check verifies that the owners of leases are tokens and that their mounts exist.
+func (ls *Leases) check() error {
+	if err := ls.table.Check(ls.meta.at); err != nil {
 		return err
 	}
-	for h := range m.leases.Owners {
-		if m.forest.Find(h) == 0 {
+	for h := range ls.table.Owners {
+		if ls.tokens.forest.Find(h) == 0 {
 			return fmt.Errorf("leases of token %s, which is gone", h)
 		}
 	}
 	known := map[string]bool{}
-	for _, mt := range m.mounts { // order: a set
+	for _, mt := range ls.mounts.byPath { // order: a set
 		known[mt.UUID] = true
 	}
-	for uuid, mt := range m.disabledMounts { // order: any failure will do
-		if known[uuid] || mt.UUID != uuid || m.leases.OfMount(uuid) == 0 {
-			return fmt.Errorf("mount %s leaves with %d leases, is there: %v", uuid, m.leases.OfMount(uuid), known[uuid])
+	for uuid, mt := range ls.mounts.disabled { // order: any failure will do
+		if known[uuid] || mt.UUID != uuid || ls.table.OfMount(uuid) == 0 {
+			return fmt.Errorf("disabled mount %s has %d leases; also enabled: %v", uuid, ls.table.OfMount(uuid), known[uuid])
 		}
 		known[uuid] = true
 	}
 	var wrong error
-	m.leases.Walk("", "", func(l *lease.Lease) bool {
+	ls.table.Walk("", "", func(l *lease.Lease) bool {
 		if !known[l.Mount] {
 			wrong = fmt.Errorf("lease %s of mount %s, which is gone", l.ID, l.Mount)
 		}
@@ -168,67 +161,67 @@ func (m *Machine) checkLeases() error {
 	return wrong
 }
 
-// frozenLeases is an immutable copy of a leaseState. Making it takes time for the disabled mounts
+// frozenLeases is an immutable copy of a Leases. Making it takes time for the disabled mounts
 // only.
 type frozenLeases struct {
-	leases         *lease.Frozen
+	table          *lease.Frozen
 	disabledMounts []mount.Mount
 }
 
-func (e *leaseState) freeze() frozenLeases {
-	return frozenLeases{e.leases.Freeze(), sortedValues(e.disabledMounts)}
+func (ls *Leases) freeze() frozenLeases {
+	return frozenLeases{ls.table.Freeze(), sortedValues(ls.mounts.disabled)}
 }
 
 // rows yields the snapshot rows, in the order that Table.Restore expects.
 func (f *frozenLeases) rows(yield func(RowKind, any) error) error {
-	if h := f.leases.Header(); h != (lease.Header{}) {
+	if h := f.table.Header(); h != (lease.Header{}) {
 		if err := yield(RowLeases, h); err != nil {
 			return err
 		}
 	}
-	if err := f.leases.Leases(func(l *lease.Lease) error { return yield(RowLease, *l) }); err != nil {
+	if err := f.table.Leases(func(l *lease.Lease) error { return yield(RowLease, *l) }); err != nil {
 		return err
 	}
-	if err := yieldRows(RowRemovedOwner, f.leases.RemovedOwners(), yield); err != nil {
+	if err := yieldRows(RowRemovedOwner, f.table.RemovedOwners(), yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowLeasePrefixRevocation, f.leases.PrefixRevocations(), yield); err != nil {
+	if err := yieldRows(RowLeasePrefixRevocation, f.table.PrefixRevocations(), yield); err != nil {
 		return err
 	}
 	return yieldRows(RowDisabledMount, f.disabledMounts, yield)
 }
 
-func (e *leaseState) restoreLeaseRow(kind RowKind, body []byte) error {
+func (ls *Leases) restore(kind RowKind, body []byte) error {
 	switch kind {
 	case RowLeases:
-		return decodeRow(body, func(h lease.Header) error { return e.leases.Restore(h) })
+		return decodeRow(body, func(h lease.Header) error { return ls.table.Restore(h) })
 	case RowLease:
-		return decodeRow(body, func(l lease.Lease) error { return e.leases.Restore(l) })
+		return decodeRow(body, func(l lease.Lease) error { return ls.table.Restore(l) })
 	case RowRemovedOwner:
-		return decodeRow(body, func(d lease.RemovedOwnerRow) error { return e.leases.Restore(d) })
+		return decodeRow(body, func(d lease.RemovedOwnerRow) error { return ls.table.Restore(d) })
 	case RowLeasePrefixRevocation:
-		return decodeRow(body, func(c lease.PrefixRevocation) error { return e.leases.Restore(c) })
+		return decodeRow(body, func(c lease.PrefixRevocation) error { return ls.table.Restore(c) })
 	}
-	return decodeRow(body, func(mt mount.Mount) error { return insertUnique(e.disabledMounts, mt.UUID, mt) })
+	return decodeRow(body, func(mt mount.Mount) error { return insertUnique(ls.mounts.disabled, mt.UUID, mt) })
 }
 
-// Lease returns the live lease with that ID.
-func (m *Machine) Lease(id string, now token.Instant) (lease.Lease, bool) {
-	l, ok := m.findLiveLease(id, m.Now(now))
+// Get returns the live lease with that ID.
+func (ls *Leases) Get(id string, now token.Instant) (lease.Lease, bool) {
+	l, ok := ls.findLive(id, ls.meta.now(now))
 	if !ok {
 		return lease.Lease{}, false
 	}
 	return *l, true
 }
 
-// LeasesIssuedBefore searches for an unrevoked lease, dead or alive, that a mount issued before the
+// IssuedBefore searches for an unrevoked lease, dead or alive, that a mount issued before the
 // given time. It inspects at most limit leases, in the order of their IDs, starting behind after.
 // If more is true, the search continues behind next.
-func (m *Machine) LeasesIssuedBefore(uuid string, before token.Instant, after string, limit int) (found bool, next string, more bool) {
-	if m.leases.OfMount(uuid) == 0 {
+func (ls *Leases) IssuedBefore(uuid string, before token.Instant, after string, limit int) (found bool, next string, more bool) {
+	if ls.table.OfMount(uuid) == 0 {
 		return false, "", false
 	}
-	m.leases.Walk("", after, func(l *lease.Lease) bool {
+	ls.table.Walk("", after, func(l *lease.Lease) bool {
 		found, next = l.Mount == uuid && l.Issued < before, l.ID
 		limit--
 		more = limit == 0
@@ -237,18 +230,127 @@ func (m *Machine) LeasesIssuedBefore(uuid string, before token.Instant, after st
 	return found, next, more
 }
 
-// CountLeases counts the live leases of each mount, by path. It inspects all leases.
-func (m *Machine) CountLeases(now token.Instant) map[string]int {
-	now = m.Now(now)
+// CountByMount counts the live leases of each mount, by path. It inspects all leases.
+func (ls *Leases) CountByMount(now token.Instant) map[string]int {
+	now = ls.meta.now(now)
 	counts, paths := map[string]int{}, map[string]string{}
-	for _, mt := range m.mounts { // order: fills a map
+	for _, mt := range ls.mounts.byPath { // order: fills a map
 		paths[mt.UUID] = mt.Path
 	}
-	m.leases.Walk("", "", func(l *lease.Lease) bool {
-		if m.leaseAlive(l, now) {
+	ls.table.Walk("", "", func(l *lease.Lease) bool {
+		if ls.alive(l, now) {
 			counts[paths[l.Mount]]++
 		}
 		return true
 	})
 	return counts
 }
+
+// DeadOwners searches for dead tokens whose leases EndLeases has to end. It inspects at most limit
+// tokens with leases, in the order of their hashes, starting behind after, and returns at most
+// MaxEnded. next is the argument for the following call, zero after the last token. There are none
+// unless deaths wait to be audited.
+func (ls *Leases) DeadOwners(now token.Instant, after token.Hash, limit int) (dead []token.Hash, next token.Hash) {
+	if ls.meta.version < 1 || !ls.tokens.audit.defersPurge() || !ls.tokens.forest.Pending() {
+		return nil, next
+	}
+	now = ls.meta.now(now)
+	ls.table.OwnersAfter(after, func(h token.Hash) bool {
+		if limit == 0 || len(dead) == MaxEnded {
+			next = after
+			return false
+		}
+		limit--
+		if after = h; ls.tokens.isDead(ls.tokens.forest.Find(h), now) {
+			dead = append(dead, h)
+		}
+		return true
+	})
+	return dead, next
+}
+
+// LeaseRevocation is a lease to be revoked outside of Grove.
+type LeaseRevocation struct {
+	lease.Lease
+	// Mount is the mount that issued the lease. It may be disabled.
+	Mount mount.Mount
+}
+
+// Revocation returns the revocation of a lease, false if the lease is not being revoked.
+func (ls *Leases) Revocation(id string) (LeaseRevocation, bool) {
+	l, ok := ls.table.Row(id)
+	if !ok || l.State != lease.Revoking {
+		return LeaseRevocation{}, false
+	}
+	return ls.revocation(l), true
+}
+
+func (ls *Leases) revocation(l *lease.Lease) LeaseRevocation {
+	mt, ok := ls.mounts.disabled[l.Mount]
+	if !ok {
+		mt = ls.mounts.mountByUUID(l.Mount)
+	}
+	return LeaseRevocation{Lease: *l, Mount: mt}
+}
+
+// MaxRevocations is the largest number of revocations in one page of a list.
+const MaxRevocations = 10_000
+
+// Revocations returns at most limit dead leases that await their revocation and that wanted
+// accepts. They are sorted by ID and start behind after. A lease is included from the death of its
+// token on. Its Turn is 0 until it is in the revocation queue.
+func (ls *Leases) Revocations(after string, limit int, now token.Instant, wanted func(*lease.Lease) bool) (rows []LeaseRevocation) {
+	now = ls.meta.now(now)
+	ls.table.Walk("", after, func(l *lease.Lease) bool {
+		if ls.awaitsRevocation(l, now) && wanted(l) {
+			rows = append(rows, ls.revocation(l))
+		}
+		return len(rows) < limit
+	})
+	return rows
+}
+
+// awaitsRevocation reports whether l is dead and not yet revoked outside of Grove.
+func (ls *Leases) awaitsRevocation(l *lease.Lease, now token.Instant) bool {
+	return l.State == lease.Revoking || (l.State == lease.Active && !ls.alive(l, now))
+}
+
+// Unrevoked counts the dead leases below prefix that await their revocation. It stops at the first
+// failed one and returns its error.
+func (ls *Leases) Unrevoked(prefix string, now token.Instant) (n int, failed string) {
+	now = ls.meta.now(now)
+	ls.table.Walk(prefix, "", func(l *lease.Lease) bool {
+		if ls.awaitsRevocation(l, now) {
+			n++
+			failed = l.Revocation.Error
+		}
+		return failed == ""
+	})
+	return n, failed
+}
+
+// CountRevocations counts the dead leases that await their revocation.
+func (ls *Leases) CountRevocations(now token.Instant) lease.RevocationCounts {
+	now = ls.meta.now(now)
+	t := ls.table.RevocationCounts()
+	if due := ls.table.NextDeadline(); ls.tokens.forest.Pending() || ls.table.Pending() || isPast(due, now) || isPast(ls.tokens.forest.NextDeadline(), now) {
+		ls.table.Walk("", "", func(l *lease.Lease) bool {
+			if l.State == lease.Active && !ls.alive(l, now) {
+				t.Pending++
+			}
+			return true
+		})
+	}
+	return t
+}
+
+func isPast(deadline, now token.Instant) bool { return deadline != 0 && deadline <= now }
+
+// DueRevocations yields the due revocations of each mount in their order. If yield returns false,
+// it continues with the next mount.
+func (ls *Leases) DueRevocations(now token.Instant, yield func(LeaseRevocation) bool) {
+	ls.table.Due(ls.meta.now(now), func(l *lease.Lease) bool { return yield(ls.revocation(l)) })
+}
+
+// NextDeadline returns the earliest deadline of all leases and intents, 0 if there is none.
+func (ls *Leases) NextDeadline() token.Instant { return ls.table.NextDeadline() }

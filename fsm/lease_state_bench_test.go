@@ -49,7 +49,7 @@ func BenchmarkRevokeTreeWithLeases(b *testing.B) {
 		begin := time.Now()
 		l.apply(revoke)
 		first += time.Since(begin)
-		if n := l.m.CountRevocations(0).Pending; n != 1000 {
+		if n := l.m.Leases().CountRevocations(0).Pending; n != 1000 {
 			b.Fatalf("%d revocations at once, want 1000", n)
 		}
 		begin = time.Now()

@@ -60,7 +60,7 @@ func anyLease(*lease.Lease) bool { return true }
 func (b *fixture) wantLeasesAlive(alive bool, ids ...string) {
 	b.Helper()
 	for _, id := range ids {
-		if _, ok := b.m.Lease(id, b.at); ok != alive {
+		if _, ok := b.m.Leases().Get(id, b.at); ok != alive {
 			b.Errorf("lease %s alive %v, want %v", id, ok, alive)
 		}
 	}
@@ -76,7 +76,7 @@ func (b *fixture) wantDue(want ...string) {
 
 // dueRevocations returns the IDs of the due revocations, in order.
 func (b *fixture) dueRevocations() (ids []string) {
-	b.m.DueRevocations(b.at, func(r LeaseRevocation) bool {
+	b.m.Leases().DueRevocations(b.at, func(r LeaseRevocation) bool {
 		ids = append(ids, r.ID)
 		return true
 	})
@@ -85,7 +85,7 @@ func (b *fixture) dueRevocations() (ids []string) {
 
 func (b *fixture) finishRevocation(id string) {
 	b.Helper()
-	r, ok := b.m.Revocation(id)
+	r, ok := b.m.Leases().Revocation(id)
 	if !ok {
 		b.Fatalf("no revocation of %s", id)
 	}
@@ -95,7 +95,7 @@ func (b *fixture) finishRevocation(id string) {
 // failRevocation records a failed attempt. The next one is due in a minute.
 func (b *fixture) failRevocation(id string, park bool) {
 	b.Helper()
-	r, ok := b.m.Revocation(id)
+	r, ok := b.m.Leases().Revocation(id)
 	if !ok {
 		b.Fatalf("no revocation of %s", id)
 	}
@@ -122,7 +122,7 @@ func TestLeaseDiesWithItsToken(t *testing.T) {
 		"by time": func(b *fixture, _, h token.Hash) {
 			b.at = b.at.Add(50 * time.Minute)
 			b.wantLeasesAlive(false, "hook/leases/1")
-			if n := b.m.CountRevocations(b.at).Pending; n != 1 {
+			if n := b.m.Leases().CountRevocations(b.at).Pending; n != 1 {
 				b.Errorf("%d revocations before the sweep, want 1", n)
 			}
 			b.mustApply(&ExpireTokens{Limit: 10})
@@ -348,7 +348,7 @@ func TestLeaseExpiresAndIsRenewed(t *testing.T) {
 	b.at = start.Add(time.Hour)
 	b.wantLeasesAlive(false, fixed)
 	b.wantLeasesAlive(true, id)
-	if got := b.m.CountRevocations(b.at); got.Pending != 1 {
+	if got := b.m.Leases().CountRevocations(b.at); got.Pending != 1 {
 		t.Errorf("%d revocations before the sweep, want 1", got.Pending)
 	}
 	b.wantRefused(Invalid, "lease not found", renew(fixed, time.Minute))
@@ -372,7 +372,7 @@ func TestLeasesIssuedBefore(t *testing.T) {
 	b.issueLease(a, b.root, "4", "")
 	found := func() (found bool) {
 		for after, more := "", true; more && !found; {
-			found, after, more = b.m.LeasesIssuedBefore(a.UUID, before, after, 2)
+			found, after, more = b.m.Leases().IssuedBefore(a.UUID, before, after, 2)
 		}
 		return found
 	}

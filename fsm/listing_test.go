@@ -15,8 +15,8 @@ func TestFrozenListsAreStable(t *testing.T) {
 	for range 100 {
 		b.createToken(h, nil)
 	}
-	for ref := range b.m.forest.Walk {
-		want = append(want, b.m.forest.Record(ref).Accessor)
+	for ref := range b.m.tokens.forest.Walk {
+		want = append(want, b.m.tokens.forest.Record(ref).Accessor)
 	}
 	slices.Sort(want)
 	f := b.m.Freeze()

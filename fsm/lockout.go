@@ -1,10 +1,18 @@
 package fsm
 
 import (
+	"fmt"
+
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/token"
 )
+
+// Lockouts holds the failed logins of all mounts, and decides which users are locked out.
+type Lockouts struct {
+	failures *lockout.Table
+	meta     *metadata
+}
 
 // RecordLoginFailure counts a failed login. Too many failures lock the user out, as configured for
 // the mount.
@@ -16,22 +24,22 @@ type RecordLoginFailure struct {
 
 func (*RecordLoginFailure) Kind() Kind { return KindRecordLoginFailure }
 
-// apply refuses the failure of a user who is already locked out. Parallel guesses would otherwise
+// apply refuses the failure of a locked-out user. Parallel guesses would otherwise
 // get more answers than sequential ones. It ignores missing mounts and mounts without lockout.
 func (c *RecordLoginFailure) apply(m *Machine, x *applyContext) Result {
 	if c.Alias == "" || len(c.Alias) > lockout.MaxAlias {
 		return refuse(Invalid, "a user's name has 1 to %d bytes, this one has %d", lockout.MaxAlias, len(c.Alias))
 	}
-	mt, ok := m.mountAt(c.Mount, c.UUID)
+	mt, ok := m.mounts.mountAt(c.Mount, c.UUID)
 	if !ok {
 		return Result{}
 	}
 	user := lockout.User{Mount: c.UUID, Alias: c.Alias}
 	rule, on := lockoutRule(&mt)
-	if on && m.version >= 1 && !m.failures.Has(user) {
-		m.failures.MakeRoom()
+	if on && m.meta.version >= 1 && !m.mounts.lockouts.failures.Has(user) {
+		m.mounts.lockouts.failures.MakeRoom()
 	}
-	if on && !m.failures.Fail(user, rule, x.at) {
+	if on && !m.mounts.lockouts.failures.Fail(user, rule, x.at) {
 		return refuse(Forbidden, "permission denied")
 	}
 	return Result{}
@@ -48,7 +56,7 @@ func (*UnlockUser) Kind() Kind       { return KindUnlockUser }
 func (c *UnlockUser) caller() Caller { return c.Caller }
 
 func (c *UnlockUser) apply(m *Machine, _ *applyContext) Result {
-	if m.failures.Clear(lockout.User{Mount: c.UUID, Alias: c.Alias}) {
+	if m.mounts.lockouts.failures.Clear(lockout.User{Mount: c.UUID, Alias: c.Alias}) {
 		return Result{Count: 1}
 	}
 	return Result{}
@@ -61,31 +69,37 @@ func lockoutRule(mt *mount.Mount) (lockout.Rule, bool) {
 }
 
 // Failures returns the users with failed logins, sorted by the time of the last failure.
-func (m *Machine) Failures() []lockout.Failures { return m.failures.All() }
+func (lo *Lockouts) Failures() []lockout.Failures { return lo.failures.All() }
 
-// Failed reports whether the user alias of a mount has failed logins.
-func (m *Machine) Failed(uuid, alias string) bool {
-	return m.failures.Has(lockout.User{Mount: uuid, Alias: alias})
+// HasFailures reports whether the user alias of a mount has failed logins.
+func (lo *Lockouts) HasFailures(uuid, alias string) bool {
+	return lo.failures.Has(lockout.User{Mount: uuid, Alias: alias})
 }
 
 // LockedOut reports whether the user alias is locked out of a mount.
-func (m *Machine) LockedOut(mt *mount.Mount, alias string, now token.Instant) bool {
+func (lo *Lockouts) LockedOut(mt *mount.Mount, alias string, now token.Instant) bool {
 	rule, on := lockoutRule(mt)
-	return on && m.failures.Locked(lockout.User{Mount: mt.UUID, Alias: alias}, rule, m.Now(now))
+	return on && lo.failures.Locked(lockout.User{Mount: mt.UUID, Alias: alias}, rule, lo.meta.now(now))
 }
 
-// lockedNow reports whether a user is locked out of the mount at path.
-func (m *Machine) lockedNow(path string, user lockout.User) bool {
-	mt := m.mounts[path]
+// lockedNow reports whether a user is locked out of a mount.
+func (lo *Lockouts) lockedNow(mt mount.Mount, user lockout.User) bool {
 	rule, on := lockoutRule(&mt)
-	return on && user.Alias != "" && m.failures.Locked(user, rule, m.at)
+	return on && user.Alias != "" && lo.failures.Locked(user, rule, lo.meta.at)
 }
 
-// LockedUsers returns the aliases of the users who are locked out of a mount.
-func (m *Machine) LockedUsers(mt *mount.Mount, now token.Instant) []string {
+// LockedUsers returns the aliases of the locked-out users of a mount.
+func (lo *Lockouts) LockedUsers(mt *mount.Mount, now token.Instant) []string {
 	rule, on := lockoutRule(mt)
 	if !on {
 		return nil
 	}
-	return m.failures.LockedAt(mt.UUID, rule, m.Now(now))
+	return lo.failures.LockedAt(mt.UUID, rule, lo.meta.now(now))
+}
+
+func (lo *Lockouts) restore(f lockout.Failures) error {
+	if !lo.failures.Restore(f) {
+		return fmt.Errorf("failures of %q out of order", f.User.Alias)
+	}
+	return nil
 }

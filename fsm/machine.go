@@ -1,5 +1,5 @@
 // Package fsm is Grove's deterministic state machine. A Machine holds the tokens, everything that
-// decides what tokens may do (policies, roles, mounts, sessions), and the leases of tokens.
+// decides their permissions (policies, roles, mounts, sessions), and the leases of tokens.
 //
 // Contract: the state machine is a value. It uses no I/O, clock, randomness, goroutine, channel,
 // mutex, context or logger. The owner of a Machine holds a lock around it: one writer (Apply) or
@@ -99,8 +99,6 @@ import (
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/idempotency"
-	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -121,42 +119,47 @@ type Identity struct {
 
 // Machine is the replicated state. New makes an empty one; only Apply changes it. A Machine is not
 // safe for concurrent use: its owner holds the lock.
+//
+// Each area of the state has its own type, which an accessor such as Leases returns. Their exported
+// methods only read, and need the same lock. The areas point to each other, so a Machine must not
+// be copied.
 type Machine struct {
-	appliedPosition
-	mountState
-	changes  changes
-	identity Identity
-	forest   *forest.Forest
-	deduplication
-	rules
-	membership
-	keyState
-	maintenance maintenance
-	auditState
+	meta         metadata
+	tokens       Tokens
+	rules        Rules
+	mounts       MountTable
+	cubbyholes   CubbyholeStore
+	leases       Leases
+	dedup        Deduplication
+	membership   Membership
+	maintenance  Maintenance
+	keys         keyState
+	audit        auditState
 	decodeBuffer decodeBuffer
 }
 
-// appliedPosition is the position of a machine in the log, and the values that only grow with it.
-type appliedPosition struct {
-	index uint64        // of the last entry
-	at    token.Instant // the latest time of an entry
-	epoch uint64        // of the last change of a policy, role, mount or audit device
+// metadata holds the identity of the cluster and the machine's position in its log.
+type metadata struct {
+	identity Identity
+	index    uint64        // of the last entry
+	at       token.Instant // the latest time of an entry
 	// version is the cluster version. The behaviour of apply may depend on it; see ClusterVersion.
 	version uint32
 }
 
+// now implements Machine.Now.
+func (md *metadata) now(local token.Instant) token.Instant { return max(md.at, local) }
+
 // New returns the empty machine that every log starts from.
 func New() *Machine {
-	m := &Machine{
-		changes:       changes{last: map[string]uint64{}},
-		deduplication: deduplication{sessions: map[SessionID]*session{}, answers: idempotency.New()},
-		rules:         rules{policies: map[string]policy.Policy{}, roles: map[string]role.Role{}},
-		mountState:    newMountState(),
-		membership:    newMembership(),
-		keyState:      newKeyState(),
-		maintenance:   newMaintenance(),
-		auditState:    auditState{audit: &audit.Table{}},
-	}
+	m := &Machine{rules: newRules(), maintenance: newMaintenance(), keys: newKeyState(), audit: auditState{table: &audit.Table{}}}
+	meta, tokens := &m.meta, &m.tokens
+	m.tokens = Tokens{meta: meta, audit: &m.audit}
+	m.mounts = newMountTable(meta, &m.rules)
+	m.cubbyholes = CubbyholeStore{wrapped: map[token.Hash]int{}, meta: meta, tokens: tokens}
+	m.leases = Leases{meta: meta, tokens: tokens, mounts: &m.mounts}
+	m.dedup = Deduplication{sessions: map[SessionID]*session{}, answers: idempotency.New(), meta: meta, tokens: tokens}
+	m.membership = newMembership(meta)
 	m.setForest(forest.New())
 	return m
 }
@@ -164,11 +167,11 @@ func New() *Machine {
 // setForest gives m its tokens. The idempotency records, cubbyhole and leases of a token are
 // dropped when the forest removes the token.
 func (m *Machine) setForest(f *forest.Forest) {
-	m.forest = f
+	m.tokens.forest = f
 	f.OnRemove(func(h token.Hash) {
-		m.answers.CallerRemoved(h)
+		m.dedup.answers.CallerRemoved(h)
 		m.cubbyholes.removeToken(h)
-		m.leases.OwnerRemoved(h)
+		m.leases.table.OwnerRemoved(h)
 	})
 }
 
@@ -184,8 +187,8 @@ type applyContext struct {
 // A refusal is a Result. An error means that this replica can no longer be trusted, and the node
 // must stop: unknown version, kind or field, corrupt bytes, or an index that was applied before.
 func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
-	if index <= m.index {
-		return nil, fmt.Errorf("entry %d was applied already, the machine is at %d", index, m.index)
+	if index <= m.meta.index {
+		return nil, fmt.Errorf("entry %d was applied already, the machine is at %d", index, m.meta.index)
 	}
 	e, err := DecodeEntry(entry)
 	if err != nil {
@@ -196,23 +199,23 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("entry %d: %w", index, err)
 	}
-	m.index, m.at = index, max(m.at, e.At)
-	m.answers.DropExpired(m.at, sweepStep)
+	m.meta.index, m.meta.at = index, max(m.meta.at, e.At)
+	m.dedup.answers.DropExpired(m.meta.at, sweepStep)
 	results := make([]Result, 0, len(commands))
 	for _, g := range e.Groups {
 		results = m.applyGroup(g, commands[:len(g.Items)], results)
 		commands = commands[len(g.Items):]
 	}
-	m.forest.ApplyPrefixRevocations(reclaimStep)
-	if !m.defersPurge() {
-		m.forest.Reclaim(reclaimStep)
+	m.tokens.forest.ApplyPrefixRevocations(reclaimStep)
+	if !m.audit.defersPurge() {
+		m.tokens.forest.Reclaim(reclaimStep)
 	}
-	m.leases.Reclaim(m.at, leaseStep)
+	m.leases.table.Reclaim(m.meta.at, leaseStep)
 	return results, nil
 }
 
 // Advance records that an entry without commands (a Raft configuration) was passed.
-func (m *Machine) Advance(index uint64) { m.index = max(m.index, index) }
+func (m *Machine) Advance(index uint64) { m.meta.index = max(m.meta.index, index) }
 
 // applyGroup applies the commands of one session, each at most once.
 func (m *Machine) applyGroup(g Group, cs []Command, out []Result) []Result {
@@ -222,14 +225,14 @@ func (m *Machine) applyGroup(g Group, cs []Command, out []Result) []Result {
 		}
 		return out
 	}
-	s := m.sessions[g.Session]
+	s := m.dedup.sessions[g.Session]
 	if s == nil {
 		for range cs {
-			out = append(out, Result{Code: NoSession, Message: "edge session is not open", Index: m.index, At: m.at})
+			out = append(out, Result{Code: NoSession, Message: "edge session is not open", Index: m.meta.index, At: m.meta.at})
 		}
 		return out
 	}
-	s.forget(g.Low, m.at)
+	s.forget(g.Low, m.meta.at)
 	for i, c := range cs {
 		out = append(out, s.applyDeduplicated(g.Items[i].Seq, m, c))
 	}
@@ -239,7 +242,7 @@ func (m *Machine) applyGroup(g Group, cs []Command, out []Result) []Result {
 // applyCommand is the only path to the apply method of a command: check and charge the caller,
 // apply the effect, then revoke a caller that has no uses left.
 func (m *Machine) applyCommand(c Command) Result {
-	x := applyContext{index: m.index, at: m.at}
+	x := applyContext{index: m.meta.index, at: m.meta.at}
 	charged, refusal := m.authorizeCaller(c, &x)
 	var r Result
 	if refusal != nil {
@@ -247,8 +250,8 @@ func (m *Machine) applyCommand(c Command) Result {
 	} else {
 		r = c.apply(m, &x)
 	}
-	r.Index, r.At = m.index, m.at
-	if charged != nil && !m.refund(x.caller, &r) {
+	r.Index, r.At = m.meta.index, m.meta.at
+	if charged != nil && !m.tokens.refund(x.caller, &r) {
 		r.Caller = charged
 		m.revokeIfUsedUp(x.caller, charged)
 	}
@@ -257,11 +260,11 @@ func (m *Machine) applyCommand(c Command) Result {
 
 // refund returns the use to the caller of an unavailable command: it was not applied, and will be
 // sent again. At cluster version 0 the use is lost.
-func (m *Machine) refund(caller forest.Ref, r *Result) bool {
-	if m.version < 1 || r.Code != Unavailable {
+func (ts *Tokens) refund(caller forest.Ref, r *Result) bool {
+	if ts.meta.version < 1 || r.Code != Unavailable {
 		return false
 	}
-	m.forest.Token(caller).Refund()
+	ts.forest.Token(caller).Refund()
 	return true
 }
 
@@ -270,10 +273,10 @@ func (m *Machine) revokeIfUsedUp(ref forest.Ref, charged *token.Record) {
 	if charged.UsesLeft > 0 {
 		return
 	}
-	if m.answers.Len() > 0 && m.forest.Alive(ref, m.at) {
-		m.answers.KeepAfterDeath(charged.Hash, m.afterDeathOf(ref, charged))
+	if m.dedup.answers.Len() > 0 && m.tokens.forest.Alive(ref, m.meta.at) {
+		m.dedup.answers.KeepAfterDeath(charged.Hash, m.dedup.afterDeathOf(ref, charged))
 	}
-	m.forest.Revoke(ref)
+	m.tokens.forest.Revoke(ref)
 }
 
 // authorizeCaller checks the caller of c and charges it if it has limited uses. It returns the
@@ -281,27 +284,27 @@ func (m *Machine) revokeIfUsedUp(ref forest.Ref, charged *token.Record) {
 func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *Result) {
 	caller := callerOf(c)
 	if caller.Token.IsZero() {
-		if m.readsChanged(c) {
+		if readsChanged(m, c) {
 			return nil, &Result{Stale: true}
 		}
 		return nil, nil
 	}
-	ref := m.forest.Find(caller.Token)
-	if ref == 0 || !m.forest.Alive(ref, m.at) {
+	ref := m.tokens.forest.Find(caller.Token)
+	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
 		return nil, &Result{Code: Forbidden, Message: "permission denied"}
 	}
-	if m.decisionStale(c, caller.Epoch, func(changed func(string) bool) bool { return m.forest.Token(ref).AnyPolicy(changed) }) && !ignoresEpoch(c) {
+	if m.decisionStale(c, caller.Epoch, func(changed func(string) bool) bool { return m.tokens.forest.Token(ref).AnyPolicy(changed) }) && !ignoresEpoch(c) {
 		return nil, &Result{Stale: true}
 	}
-	if m.readsChanged(c) {
+	if readsChanged(m, c) {
 		return nil, &Result{Stale: true}
 	}
 	x.caller = ref
-	if !m.forest.Token(ref).Limited() || isUncharged(c) {
+	if !m.tokens.forest.Token(ref).Limited() || isUncharged(c) {
 		return nil, nil
 	}
-	m.forest.Token(ref).Charge()
-	rec := m.forest.Record(ref)
+	m.tokens.forest.Token(ref).Charge()
+	rec := m.tokens.forest.Record(ref)
 	return &rec, nil
 }
 
@@ -325,18 +328,4 @@ func isUncharged(c Command) bool {
 		return true
 	}
 	return false
-}
-
-// findLiveToken returns the live token that t names, 0 if there is none.
-func (m *Machine) findLiveToken(t Target) forest.Ref {
-	var ref forest.Ref
-	if !t.Token.IsZero() {
-		ref = m.forest.Find(t.Token)
-	} else if t.Accessor != "" {
-		ref = m.forest.FindAccessor(t.Accessor)
-	}
-	if ref == 0 || !m.forest.Alive(ref, m.at) {
-		return 0
-	}
-	return ref
 }

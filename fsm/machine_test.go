@@ -135,7 +135,7 @@ func TestExpiryKillsUnreclaimedTree(t *testing.T) {
 	c := b.createToken(p, nil)
 	b.at = b.at.Add(time.Minute)
 	b.wantAlive(false, p, c)
-	if _, ok := b.m.LookupAccessor(b.m.forest.Record(b.m.forest.Find(c)).Accessor, b.at); ok {
+	if _, ok := b.m.LookupAccessor(b.m.tokens.forest.Record(b.m.tokens.forest.Find(c)).Accessor, b.at); ok {
 		t.Error("child of an expired token found by accessor")
 	}
 	b.mustApply(&ExpireTokens{Limit: 10})

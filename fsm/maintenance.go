@@ -16,8 +16,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maintenance holds the schedules of automatic snapshots and the origin of a restored state.
-type maintenance struct {
+// Maintenance holds the schedules of automatic snapshots and the origin of a restored state.
+type Maintenance struct {
 	lastRestore LastRestore
 	schedules   map[string]Schedule
 
@@ -26,9 +26,9 @@ type maintenance struct {
 	majorityHash StateHash // from the last ConfirmCheckpoint
 }
 
-func newMaintenance() maintenance { return maintenance{schedules: map[string]Schedule{}} }
+func newMaintenance() Maintenance { return Maintenance{schedules: map[string]Schedule{}} }
 
-func (u *maintenance) check() error {
+func (u *Maintenance) check() error {
 	if len(u.schedules) > maxSchedules {
 		return fmt.Errorf("%d configurations of automatic snapshots, at most %d", len(u.schedules), maxSchedules)
 	}
@@ -171,11 +171,11 @@ func (c *RecordSnapshot) apply(m *Machine, _ *applyContext) Result {
 }
 
 // Schedules returns the schedules of automatic snapshots, sorted by name.
-func (m *Machine) Schedules() []Schedule { return sortedValues(m.maintenance.schedules) }
+func (u *Maintenance) Schedules() []Schedule { return sortedValues(u.schedules) }
 
 // Schedule returns the schedule with that name.
-func (m *Machine) Schedule(name string) (Schedule, bool) {
-	s, ok := m.maintenance.schedules[name]
+func (u *Maintenance) Schedule(name string) (Schedule, bool) {
+	s, ok := u.schedules[name]
 	return s, ok
 }
 
@@ -215,10 +215,10 @@ func (c *ConfirmCheckpoint) apply(m *Machine, x *applyContext) Result {
 
 // Checkpoint returns the index of the last Checkpoint that this machine has applied, 0 if there was
 // none since the last snapshot.
-func (m *Machine) Checkpoint() uint64 { return m.maintenance.checkpoint }
+func (u *Maintenance) Checkpoint() uint64 { return u.checkpoint }
 
 // MajorityHash returns the hash of the last ConfirmCheckpoint that this machine has applied.
-func (m *Machine) MajorityHash() StateHash { return m.maintenance.majorityHash }
+func (u *Maintenance) MajorityHash() StateHash { return u.majorityHash }
 
 // LastRestore describes the last restore of a snapshot.
 type LastRestore struct {
@@ -232,22 +232,22 @@ type LastRestore struct {
 }
 
 // LastRestore returns the last restore, zero if there was none.
-func (m *Machine) LastRestore() LastRestore { return m.maintenance.lastRestore }
+func (u *Maintenance) LastRestore() LastRestore { return u.lastRestore }
 
 // Restored returns the time of the last restore, 0 if there was none, and whether the snapshot came
 // from another cluster.
 func (m *Machine) Restored() (at token.Instant, foreign bool) {
 	l := &m.maintenance.lastRestore
-	return l.Restored, l.Restored != 0 && l.Cluster != m.identity.ClusterID
+	return l.Restored, l.Restored != 0 && l.Cluster != m.meta.identity.ClusterID
 }
 
-// maintenanceRows are the snapshot rows of a maintenance.
+// maintenanceRows are the snapshot rows of a Maintenance.
 type maintenanceRows struct {
 	lastRestore []LastRestore // at most one
 	schedules   []Schedule
 }
 
-func (u *maintenance) freeze() maintenanceRows {
+func (u *Maintenance) freeze() maintenanceRows {
 	r := maintenanceRows{schedules: sortedValues(u.schedules)}
 	if u.lastRestore.StoreEpoch != 0 {
 		r.lastRestore = []LastRestore{u.lastRestore}
@@ -262,12 +262,12 @@ func (r *maintenanceRows) yield(yield func(RowKind, any) error) error {
 	return yieldRows(RowSchedule, r.schedules, yield)
 }
 
-func (u *maintenance) restoreSchedule(s Schedule) error { return insertUnique(u.schedules, s.Name, s) }
+func (u *Maintenance) restoreSchedule(s Schedule) error { return insertUnique(u.schedules, s.Name, s) }
 
 // setLastRestore sets the last restore from its only row.
-func (u *maintenance) setLastRestore(l LastRestore) error {
+func (u *Maintenance) setLastRestore(l LastRestore) error {
 	if u.lastRestore.StoreEpoch != 0 || l.StoreEpoch == 0 {
-		return fmt.Errorf("a lineage of store epoch %d after one of %d", l.StoreEpoch, u.lastRestore.StoreEpoch)
+		return fmt.Errorf("a last restore of store epoch %d after one of %d", l.StoreEpoch, u.lastRestore.StoreEpoch)
 	}
 	u.lastRestore = l
 	return nil
@@ -290,29 +290,29 @@ type RestoreReport struct {
 	Applied uint64 `json:"applied"`
 }
 
-// OriginMismatch returns the reason why the snapshot m does not come from the cluster with the
+// OriginMismatch returns the reason why the snapshot does not come from the cluster with the
 // state now, "" if it does.
-func (m *Machine) OriginMismatch(now *Machine) string {
+func OriginMismatch(snapshot, now *Machine) string {
 	switch {
-	case !m.Initialized():
+	case !snapshot.Initialized():
 		return "it is of a cluster that was never initialized"
-	case m.identity.ClusterID != now.identity.ClusterID:
-		return "it is of cluster " + m.identity.ClusterID + ", this is cluster " + now.identity.ClusterID
-	case m.identity.Salt != now.identity.Salt:
+	case snapshot.meta.identity.ClusterID != now.meta.identity.ClusterID:
+		return "it is of cluster " + snapshot.meta.identity.ClusterID + ", this is cluster " + now.meta.identity.ClusterID
+	case snapshot.meta.identity.Salt != now.meta.identity.Salt:
 		return "its token hashes were made with another salt: since it was taken, a snapshot of another cluster was restored here"
 	}
 	return ""
 }
 
 // CountUnrevocableLeases returns how many leases of the present state could no longer be revoked if
-// the snapshot m replaced it: MergeClusterState would drop the keys that encrypt them.
-func (m *Machine) CountUnrevocableLeases(now *Machine) (n int) {
-	last := now.ring.Last() // keys are never removed: a ring with the last key has all of them
-	if k, _ := m.ring.Key(last.Term); m.OriginMismatch(now) == "" || len(m.ring.Keys) == 0 || reflect.DeepEqual(k, last) {
+// the snapshot replaced it: MergeClusterState would drop the keys that encrypt them.
+func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
+	last := now.keys.ring.Last() // keys are never removed: a ring with the last key has all of them
+	if k, _ := snapshot.keys.ring.Key(last.Term); OriginMismatch(snapshot, now) == "" || len(snapshot.keys.ring.Keys) == 0 || reflect.DeepEqual(k, last) {
 		return 0
 	}
-	now.leases.Walk("", "", func(l *lease.Lease) bool {
-		if _, known := m.leases.Row(l.ID); !known {
+	now.leases.table.Walk("", "", func(l *lease.Lease) bool {
+		if _, known := snapshot.leases.table.Row(l.ID); !known {
 			n++
 		}
 		return true
@@ -338,29 +338,31 @@ func (m *Machine) CountUnrevocableLeases(now *Machine) (n int) {
 // issued since are invalid. Storage entries with a later version, from the log of another cluster,
 // get the present index as their version, so that the next write has a newer one.
 func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
-	c := RestoreReport{Cluster: m.identity.ClusterID, Index: m.index, At: m.at}
-	from := m.keyState.mergeKeyring(&now.keyState, m.OriginMismatch(now) == "", m.StateVersion())
-	m.appliedPosition = appliedPosition{now.index, max(m.at, now.at), max(m.epoch, now.epoch) + 1, now.version}
-	m.changes = changes{last: map[string]uint64{}, floor: m.epoch}
-	m.identity.ClusterID, m.identity.ClusterName = now.identity.ClusterID, now.identity.ClusterName
-	m.sessions, m.membership, m.auditState = maps.Clone(now.sessions), now.membership.clone(), now.auditState.afterRestore()
+	c := RestoreReport{Cluster: m.meta.identity.ClusterID, Index: m.meta.index, At: m.meta.at}
+	from := m.keys.mergeKeyring(&now.keys, OriginMismatch(m, now) == "", m.StateVersion())
+	m.meta.index, m.meta.at, m.meta.version = now.meta.index, max(m.meta.at, now.meta.at), now.meta.version
+	m.rules.epoch = max(m.rules.epoch, now.rules.epoch) + 1
+	m.rules.changes = changes{last: map[string]uint64{}, floor: m.rules.epoch}
+	m.meta.identity.ClusterID, m.meta.identity.ClusterName = now.meta.identity.ClusterID, now.meta.identity.ClusterName
+	m.dedup.sessions, m.membership, m.audit = maps.Clone(now.dedup.sessions), now.membership.clone(&m.meta), now.audit.afterRestore()
 	c.StoreEpoch = max(m.maintenance.lastRestore.StoreEpoch, now.maintenance.lastRestore.StoreEpoch) + 1
-	m.maintenance = maintenance{schedules: maps.Clone(now.maintenance.schedules)}
-	m.maintenance.lastRestore = LastRestore{StoreEpoch: c.StoreEpoch, Restored: m.at, Snapshot: c.At, Cluster: c.Cluster}
-	m.revokedPaths.AddLostRange(revokedpath.LostRange{From: from, To: m.StateVersion(), At: m.at})
-	m.mountState.capVersions(m.index)
-	c.Tokens, c.Returned = m.countMissingFrom(now, m.at)
-	_, c.Lost = now.countMissingFrom(m, m.at)
-	m.revokeLeasesIssuedSince(now)
+	m.maintenance = Maintenance{schedules: maps.Clone(now.maintenance.schedules)}
+	m.maintenance.lastRestore = LastRestore{StoreEpoch: c.StoreEpoch, Restored: m.meta.at, Snapshot: c.At, Cluster: c.Cluster}
+	m.keys.revokedPaths.AddLostRange(revokedpath.LostRange{From: from, To: m.StateVersion(), At: m.meta.at})
+	m.mounts.capVersions(m.meta.index)
+	m.cubbyholes.held = m.cubbyholes.held.CapVersions(m.meta.index)
+	c.Tokens, c.Returned = m.tokens.countMissingFrom(&now.tokens, m.meta.at)
+	_, c.Lost = now.tokens.countMissingFrom(&m.tokens, m.meta.at)
+	m.leases.revokeIssuedSince(&now.leases)
 	return c
 }
 
-// countMissingFrom counts the tokens of m that are alive at the given time, and those of them that
+// countMissingFrom counts the tokens that are alive at the given time, and those of them that
 // are not alive in other.
-func (m *Machine) countMissingFrom(other *Machine, at token.Instant) (all, missing uint64) {
-	m.forest.WalkAlive(at, func(ref forest.Ref) bool {
+func (ts *Tokens) countMissingFrom(other *Tokens, at token.Instant) (all, missing uint64) {
+	ts.forest.WalkAlive(at, func(ref forest.Ref) bool {
 		all++
-		if there := other.forest.Find(m.forest.Token(ref).Hash()); there == 0 || !other.forest.Alive(there, at) {
+		if there := other.forest.Find(ts.forest.Token(ref).Hash()); there == 0 || !other.forest.Alive(there, at) {
 			missing++
 		}
 		return true
@@ -374,9 +376,6 @@ func (m *Machine) countMissingFrom(other *Machine, at token.Instant) (all, missi
 func (f *Frozen) Portable() *Frozen {
 	p := *f
 	p.header = HeaderRow{Salt: f.header.Salt, Forest: f.header.Forest}
-	p.sessions, p.memberRows, p.changes, p.maintenance, p.auditState, p.keys = nil, memberRows{}, nil, maintenanceRows{}, auditState{audit: &audit.Table{}}, newKeyState()
+	p.sessions, p.membership, p.rules.changes, p.maintenance, p.audit, p.keys = nil, memberRows{}, nil, maintenanceRows{}, auditState{table: &audit.Table{}}, newKeyState()
 	return &p
 }
-
-// Header returns the first snapshot row.
-func (f *Frozen) Header() HeaderRow { return f.header }

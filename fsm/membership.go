@@ -16,40 +16,52 @@ type Member struct {
 	Hostname    string `cbor:"5,keyasint,omitempty"`
 }
 
-// membership holds the addresses of the members, the autopilot configuration, and the data
+// Membership holds the addresses of the members, the autopilot configuration, and the data
 // directory that belongs to each node ID.
-type membership struct {
+type Membership struct {
 	members      map[string]Member
 	autopilot    Autopilot
 	set          bool                   // autopilot was configured, and is not the default
 	incarnations map[string]nodeHistory // by node ID
 	enrollment   enrollment
+
+	meta *metadata
 }
 
-func newMembership() membership {
-	return membership{members: map[string]Member{}, autopilot: DefaultAutopilot(), incarnations: map[string]nodeHistory{}, enrollment: newEnrollment()}
+func newMembership(meta *metadata) Membership {
+	return Membership{members: map[string]Member{}, autopilot: DefaultAutopilot(), incarnations: map[string]nodeHistory{}, enrollment: newEnrollment(), meta: meta}
 }
 
-// clone copies everything that apply may change.
-func (ms *membership) clone() membership {
+// Get returns the announced addresses of a node.
+func (ms *Membership) Get(id string) (Member, bool) {
+	mb, ok := ms.members[id]
+	return mb, ok
+}
+
+// All returns all announced nodes, sorted by ID.
+func (ms *Membership) All() []Member { return sortedValues(ms.members) }
+
+// clone copies everything that apply may change, for the machine with the given metadata.
+func (ms *Membership) clone(meta *metadata) Membership {
 	c := *ms
+	c.meta = meta
 	c.members, c.incarnations, c.enrollment.tokens = maps.Clone(ms.members), maps.Clone(ms.incarnations), maps.Clone(ms.enrollment.tokens)
 	return c
 }
 
-func (ms *membership) check() error {
+func (ms *Membership) check() error {
 	for node, l := range ms.incarnations { // order: any failure will do
 		if node == "" || l.current == "" && len(l.former) == 0 || len(l.former) > maxFormerIncarnations || slices.Contains(l.former, l.current) {
-			return fmt.Errorf("node %q has birth %q, and had %q", node, l.current, l.former)
+			return fmt.Errorf("node %q has incarnation %q and former ones %q", node, l.current, l.former)
 		}
 	}
 	if err := ms.autopilot.check(); err != nil {
 		return fmt.Errorf("autopilot: %w", err)
 	}
-	return nil
+	return checkNames("member", ms.members, func(mb Member) string { return mb.ID })
 }
 
-// memberRows are the snapshot rows of a membership.
+// memberRows are the snapshot rows of a Membership.
 type memberRows struct {
 	members      []Member
 	autopilot    []Autopilot
@@ -58,7 +70,7 @@ type memberRows struct {
 	trust        []Trust
 }
 
-func (ms *membership) rows() memberRows {
+func (ms *Membership) rows() memberRows {
 	return memberRows{members: sortedValues(ms.members), autopilot: ms.autopilotRows(), incarnations: ms.incarnationRows(), joins: ms.enrollment.rows(), trust: ms.enrollment.trustRows()}
 }
 
@@ -76,10 +88,10 @@ func (c *AnnounceMember) apply(m *Machine, _ *applyContext) Result {
 	case c.Member.ID == "":
 		return refuse(Invalid, "a member needs an id")
 	case c.Removed:
-		delete(m.members, c.Member.ID)
+		delete(m.membership.members, c.Member.ID)
 		m.membership.clearIncarnation(c.Member.ID)
 	default:
-		m.members[c.Member.ID] = c.Member
+		m.membership.members[c.Member.ID] = c.Member
 	}
 	return Result{}
 }
@@ -126,7 +138,7 @@ func (a *Autopilot) check() error {
 }
 
 // Autopilot returns the autopilot configuration.
-func (m *Machine) Autopilot() Autopilot { return m.membership.autopilot }
+func (ms *Membership) Autopilot() Autopilot { return ms.autopilot }
 
 // PutAutopilot changes the autopilot configuration. Nil fields stay as they are.
 type PutAutopilot struct {
@@ -165,7 +177,7 @@ func setIfPresent[T any](dst, to *T) {
 }
 
 // autopilotRows returns the configuration as a list of at most one row.
-func (ms *membership) autopilotRows() []Autopilot {
+func (ms *Membership) autopilotRows() []Autopilot {
 	if !ms.set {
 		return nil
 	}
@@ -173,7 +185,7 @@ func (ms *membership) autopilotRows() []Autopilot {
 }
 
 // restore sets the autopilot configuration from its only row.
-func (ms *membership) restore(a Autopilot) error {
+func (ms *Membership) restore(a Autopilot) error {
 	if ms.set {
 		return fmt.Errorf("a second configuration of the autopilot")
 	}
@@ -219,14 +231,14 @@ type nodeHistory struct {
 const maxFormerIncarnations = 16
 
 // setIncarnation assigns a node ID to a data directory.
-func (ms *membership) setIncarnation(b Incarnation) {
+func (ms *Membership) setIncarnation(b Incarnation) {
 	l := ms.incarnations[b.Node].withoutCurrent()
 	l.current, l.former = b.ID, slices.DeleteFunc(l.former, func(old string) bool { return old == b.ID })
 	ms.incarnations[b.Node] = l
 }
 
 // clearIncarnation releases a node ID.
-func (ms *membership) clearIncarnation(node string) {
+func (ms *Membership) clearIncarnation(node string) {
 	if l, ok := ms.incarnations[node]; ok {
 		ms.incarnations[node] = l.withoutCurrent()
 	}
@@ -243,12 +255,12 @@ func (l nodeHistory) withoutCurrent() nodeHistory {
 }
 
 // Incarnation returns the ID of the data directory that belongs to a node ID, "" if none is known.
-func (m *Machine) Incarnation(node string) string { return m.membership.incarnations[node].current }
+func (ms *Membership) Incarnation(node string) string { return ms.incarnations[node].current }
 
 // Incarnations returns the current data directories of all nodes, sorted by node ID.
-func (m *Machine) Incarnations() []Incarnation {
+func (ms *Membership) Incarnations() []Incarnation {
 	var all []Incarnation
-	for _, r := range m.membership.incarnationRows() {
+	for _, r := range ms.incarnationRows() {
 		if r.ID != "" {
 			all = append(all, Incarnation{Node: r.Node, ID: r.ID})
 		}
@@ -256,11 +268,11 @@ func (m *Machine) Incarnations() []Incarnation {
 	return all
 }
 
-// IncarnationReplaced reports whether node has moved from the data directory birth to another one.
+// IncarnationReplaced reports whether node has moved from the data directory id to another one.
 // It is false for directories that this replica does not know.
-func (m *Machine) IncarnationReplaced(node, birth string) bool {
-	l := m.membership.incarnations[node]
-	return l.current != "" && l.current != birth && slices.Contains(l.former, birth)
+func (ms *Membership) IncarnationReplaced(node, id string) bool {
+	l := ms.incarnations[node]
+	return l.current != "" && l.current != id && slices.Contains(l.former, id)
 }
 
 // IncarnationRow is a nodeHistory in a snapshot.
@@ -271,7 +283,7 @@ type IncarnationRow struct {
 }
 
 // incarnationRows returns all histories, sorted by node ID.
-func (ms *membership) incarnationRows() []IncarnationRow {
+func (ms *Membership) incarnationRows() []IncarnationRow {
 	rows := make([]IncarnationRow, 0, len(ms.incarnations))
 	for _, node := range slices.Sorted(maps.Keys(ms.incarnations)) {
 		l := ms.incarnations[node]

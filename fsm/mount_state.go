@@ -10,7 +10,6 @@ import (
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
 // MaxMounts is the largest number of mounts.
@@ -19,36 +18,59 @@ const MaxMounts = 1 << 14
 // maxMountPath is the largest length of a mount's path, in bytes.
 const maxMountPath = 512
 
-// mountState holds the mounts, their storage and failed logins, the cubbyholes and the leases.
-type mountState struct {
-	mounts map[string]mount.Mount   // by path
-	stores map[string]storage.Store // by the UUID of the mount, without empty ones
+// MountTable holds the mounts with their storage and failed logins.
+type MountTable struct {
+	byPath map[string]mount.Mount
+	// disabled are the disabled mounts with unrevoked leases, by UUID. Their storage is kept,
+	// because revoking the leases needs it.
+	disabled map[string]mount.Mount
+	stores   map[string]storage.Store // by the UUID of the mount, without empty ones
 	// listingSums caches the digests of listings that transactions have relied on, by the UUID of
 	// the mount and the prefix. A change of the storage clears them. They are not part of the
 	// state.
 	listingSums map[string]map[string]storage.Sum
-	failures    *lockout.Table
-	cubbyholes  cubbyholes
-	leaseState
+	lockouts    Lockouts
+
+	meta  *metadata
+	rules *Rules
 }
 
-func newMountState() mountState {
-	return mountState{
-		mounts: map[string]mount.Mount{}, stores: map[string]storage.Store{}, listingSums: map[string]map[string]storage.Sum{}, failures: lockout.New(),
-		cubbyholes: cubbyholes{wrapped: map[token.Hash]int{}}, leaseState: leaseState{disabledMounts: map[string]mount.Mount{}},
+func newMountTable(meta *metadata, rules *Rules) MountTable {
+	return MountTable{
+		byPath: map[string]mount.Mount{}, disabled: map[string]mount.Mount{},
+		stores: map[string]storage.Store{}, listingSums: map[string]map[string]storage.Sum{},
+		lockouts: Lockouts{failures: lockout.New(), meta: meta}, meta: meta, rules: rules,
 	}
+}
+
+// Get returns the mount at path, which ends in a slash.
+func (t *MountTable) Get(path string) (mount.Mount, bool) {
+	mt, ok := t.byPath[path]
+	return mt, ok
+}
+
+// All returns all mounts, sorted by path.
+func (t *MountTable) All() []mount.Mount { return sortedValues(t.byPath) }
+
+func (t *MountTable) mountByUUID(uuid string) mount.Mount {
+	for _, mt := range t.byPath { // order: UUIDs are unique
+		if mt.UUID == uuid {
+			return mt
+		}
+	}
+	return mount.Mount{}
 }
 
 // setStorage replaces the storage of a mount.
-func (e *mountState) setStorage(uuid string, s storage.Store) {
-	if e.stores[uuid] == s {
+func (t *MountTable) setStorage(uuid string, s storage.Store) {
+	if t.stores[uuid] == s {
 		return
 	}
-	delete(e.listingSums, uuid)
+	delete(t.listingSums, uuid)
 	if s.Len() == 0 {
-		delete(e.stores, uuid)
+		delete(t.stores, uuid)
 	} else {
-		e.stores[uuid] = s
+		t.stores[uuid] = s
 	}
 }
 
@@ -58,44 +80,43 @@ const maxSums = 16
 
 // listingSum returns the digest of the names directly below a prefix of a mount's storage. It is
 // cached because many logins rely on the same listing, which may be long.
-func (e *mountState) listingSum(uuid, prefix string) storage.Sum {
-	if sum, ok := e.listingSums[uuid][prefix]; ok {
+func (t *MountTable) listingSum(uuid, prefix string) storage.Sum {
+	if sum, ok := t.listingSums[uuid][prefix]; ok {
 		return sum
 	}
-	if e.listingSums[uuid] == nil || len(e.listingSums[uuid]) >= maxSums {
-		e.listingSums[uuid] = map[string]storage.Sum{}
+	if t.listingSums[uuid] == nil || len(t.listingSums[uuid]) >= maxSums {
+		t.listingSums[uuid] = map[string]storage.Sum{}
 	}
-	sum := e.stores[uuid].SumOf(prefix)
-	e.listingSums[uuid][prefix] = sum
+	sum := t.stores[uuid].SumOf(prefix)
+	t.listingSums[uuid][prefix] = sum
 	return sum
 }
 
 // capVersions lowers the versions of storage entries that are above index.
-func (e *mountState) capVersions(index uint64) {
-	for uuid, s := range e.stores { // order: the stores are independent
-		e.stores[uuid] = s.CapVersions(index)
+func (t *MountTable) capVersions(index uint64) {
+	for uuid, s := range t.stores { // order: the stores are independent
+		t.stores[uuid] = s.CapVersions(index)
 	}
-	e.cubbyholes.held = e.cubbyholes.held.CapVersions(index)
 }
 
-// removeMount deletes a mount with its storage and failed logins, but not its tokens and leases.
+// remove deletes a mount with its storage and failed logins, but not its tokens and leases.
 // The storage stays as long as there are leases, because revoking them needs it.
-func (e *mountState) removeMount(mt *mount.Mount) {
-	delete(e.mounts, mt.Path)
-	if e.leases.OfMount(mt.UUID) > 0 {
-		e.disabledMounts[mt.UUID] = *mt
+func (t *MountTable) remove(mt *mount.Mount, hasLeases bool) {
+	delete(t.byPath, mt.Path)
+	if hasLeases {
+		t.disabled[mt.UUID] = *mt
 	} else {
-		e.setStorage(mt.UUID, storage.Store{})
+		t.setStorage(mt.UUID, storage.Store{})
 	}
-	e.failures.ClearMount(mt.UUID)
+	t.lockouts.failures.ClearMount(mt.UUID)
 }
 
-// checkMounts verifies that the paths of mounts do not overlap, and that storage and failed logins
+// check verifies that the paths of mounts do not overlap, and that storage and failed logins
 // belong to a mount.
-func (m *Machine) checkMounts() error {
+func (t *MountTable) check() error {
 	known := map[string]bool{}
 	last := ""
-	for _, mt := range m.Mounts() {
+	for _, mt := range t.All() {
 		if last != "" && mount.Conflict(last, mt.Path) {
 			return fmt.Errorf("mounts at %q and %q", last, mt.Path)
 		}
@@ -104,20 +125,20 @@ func (m *Machine) checkMounts() error {
 		}
 		known[mt.UUID], last = true, mt.Path
 	}
-	for uuid := range m.disabledMounts { // order: a set
+	for uuid := range t.disabled { // order: a set
 		known[uuid] = true
 	}
-	for uuid, s := range m.stores { // order: any failure will do
-		if err := checkStore(s, m.index); err != nil || !known[uuid] || s.Len() == 0 {
+	for uuid, s := range t.stores { // order: any failure will do
+		if err := checkStore(s, t.meta.index); err != nil || !known[uuid] || s.Len() == 0 {
 			return fmt.Errorf("storage of mount %q, known %v, with %d entries: %w", uuid, known[uuid], s.Len(), err)
 		}
 	}
-	for _, f := range m.failures.All() {
-		if !known[f.User.Mount] || f.Last > m.at || f.Count == 0 {
-			return fmt.Errorf("%d failures of %q at mount %q, known %v, at %d, the machine is at %d", f.Count, f.User.Alias, f.User.Mount, known[f.User.Mount], f.Last, m.at)
+	for _, f := range t.lockouts.failures.All() {
+		if !known[f.User.Mount] || f.Last > t.meta.at || f.Count == 0 {
+			return fmt.Errorf("%d failures of %q at mount %q, known %v, at %d, the machine is at %d", f.Count, f.User.Alias, f.User.Mount, known[f.User.Mount], f.Last, t.meta.at)
 		}
 	}
-	return nil
+	return checkNames("mount", t.byPath, func(mt mount.Mount) string { return mt.Path })
 }
 
 func checkStore(s storage.Store, index uint64) error {
@@ -136,22 +157,22 @@ func checkStore(s storage.Store, index uint64) error {
 	return wrong
 }
 
-// MountOf returns the mount that contains path. There is at most one.
-func (m *Machine) MountOf(path string) (mount.Mount, bool) {
+// Containing returns the mount that contains path. There is at most one.
+func (t *MountTable) Containing(path string) (mount.Mount, bool) {
 	for i := 0; i < len(path); i++ {
 		if path[i] != '/' {
 			continue
 		}
-		if mt, ok := m.mounts[path[:i+1]]; ok {
+		if mt, ok := t.byPath[path[:i+1]]; ok {
 			return mt, true
 		}
 	}
 	return mount.Mount{}, false
 }
 
-// MountByAccessor returns the mount with that accessor.
-func (m *Machine) MountByAccessor(accessor string) (mount.Mount, bool) {
-	for _, mt := range m.mounts { // order: accessors are random, and no two mounts share one
+// ByAccessor returns the mount with that accessor.
+func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
+	for _, mt := range t.byPath { // order: accessors are random, and no two mounts share one
 		if mt.Accessor == accessor {
 			return mt, true
 		}
@@ -160,20 +181,20 @@ func (m *Machine) MountByAccessor(accessor string) (mount.Mount, bool) {
 }
 
 // mountAt returns the mount at path if it has that UUID.
-func (m *Machine) mountAt(path, uuid string) (mount.Mount, bool) {
-	mt, ok := m.mounts[path]
+func (t *MountTable) mountAt(path, uuid string) (mount.Mount, bool) {
+	mt, ok := t.byPath[path]
 	return mt, ok && mt.UUID == uuid
 }
 
-// MountUnchanged reports whether the mount with that UUID is still at path, and neither it nor the
+// Unchanged reports whether the mount with that UUID is still at path, and neither it nor the
 // audit devices have changed after epoch.
-func (m *Machine) MountUnchanged(path, uuid string, epoch uint64) bool {
-	_, ok := m.mountAt(path, uuid)
-	return ok && epoch >= m.changes.floor && epoch <= m.epoch && !m.changes.changedSince(mountKey(path), epoch) && !m.changes.changedSince(auditKey, epoch)
+func (t *MountTable) Unchanged(path, uuid string, epoch uint64) bool {
+	_, ok := t.mountAt(path, uuid)
+	return ok && epoch >= t.rules.changes.floor && epoch <= t.rules.epoch && !t.rules.changes.changedSince(mountKey(path), epoch) && !t.rules.changes.changedSince(auditKey, epoch)
 }
 
 // Storage returns the storage of a mount. It may be read without the machine's lock.
-func (m *Machine) Storage(uuid string) storage.Store { return m.stores[uuid] }
+func (t *MountTable) Storage(uuid string) storage.Store { return t.stores[uuid] }
 
 // shortPath returns the path of a mount without "auth/", as the API shows it.
 func shortPath(path string) string { return strings.TrimPrefix(path, "auth/") }
@@ -191,27 +212,27 @@ func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
 	if c.Mount.Type == "" || c.Mount.UUID == "" || c.Mount.Accessor == "" {
 		return refuse(Invalid, "a mount needs a type, a UUID and an accessor")
 	}
-	if r, ok := m.checkMountPath(c.Mount.Path, ""); !ok {
+	if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
 		return r
 	}
-	for _, mt := range m.mounts { // order: one match is enough
+	for _, mt := range m.mounts.byPath { // order: one match is enough
 		if mt.UUID == c.Mount.UUID || mt.Accessor == c.Mount.Accessor {
 			return refuse(Invalid, "this UUID or accessor is that of another mount")
 		}
 	}
-	if _, leaves := m.disabledMounts[c.Mount.UUID]; leaves {
+	if _, disabled := m.mounts.disabled[c.Mount.UUID]; disabled {
 		return refuse(Invalid, "this UUID is that of another mount")
 	}
-	if len(m.mounts)+len(m.disabledMounts) >= MaxMounts {
+	if len(m.mounts.byPath)+len(m.mounts.disabled) >= MaxMounts {
 		return refuse(Invalid, "%d mounts are there, and no more are allowed: disable some first", MaxMounts)
 	}
-	m.mounts[c.Mount.Path] = c.Mount
-	return m.bumpEpoch(mountKey(c.Mount.Path))
+	m.mounts.byPath[c.Mount.Path] = c.Mount
+	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
-// checkMountPath refuses an invalid or reserved path, and one that overlaps with a mount other than
+// checkPath refuses an invalid or reserved path, and one that overlaps with a mount other than
 // that at except.
-func (m *Machine) checkMountPath(path, except string) (r Result, ok bool) {
+func (t *MountTable) checkPath(path, except string) (r Result, ok bool) {
 	switch {
 	case len(path) > maxMountPath:
 		return refuse(Invalid, "a mount's path has at most %d bytes, this one has %d", maxMountPath, len(path)), false
@@ -223,7 +244,7 @@ func (m *Machine) checkMountPath(path, except string) (r Result, ok bool) {
 			return refuse(Invalid, "nothing can be mounted at %q: %s belongs to the server", path, p), false
 		}
 	}
-	for _, mt := range m.Mounts() {
+	for _, mt := range t.All() {
 		if mt.Path != except && mount.Conflict(mt.Path, path) {
 			return refuse(Invalid, "path is already in use at %s", shortPath(mt.Path)), false
 		}
@@ -242,19 +263,19 @@ func (c *TuneMount) caller() Caller { return c.Caller }
 
 // stale reports a change of the mount, which the proposer read before writing it.
 func (c *TuneMount) stale(m *Machine, epoch uint64) bool {
-	return m.changes.changedSince(mountKey(c.Mount.Path), epoch)
+	return m.rules.changes.changedSince(mountKey(c.Mount.Path), epoch)
 }
 
 func (c *TuneMount) apply(m *Machine, _ *applyContext) Result {
-	old, ok := m.mountAt(c.Mount.Path, c.Mount.UUID)
+	old, ok := m.mounts.mountAt(c.Mount.Path, c.Mount.UUID)
 	if !ok {
 		return refuse(NotFound, "no mount at %s", shortPath(c.Mount.Path))
 	}
 	if old.Type != c.Mount.Type || old.Accessor != c.Mount.Accessor {
 		return refuse(Invalid, "type and accessor of a mount do not change")
 	}
-	m.mounts[c.Mount.Path] = c.Mount
-	return m.bumpEpoch(mountKey(c.Mount.Path))
+	m.mounts.byPath[c.Mount.Path] = c.Mount
+	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
 // DisableMount removes a mount. In the same step it revokes the tokens that were issued below its
@@ -272,13 +293,13 @@ func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
 	if c.Path == tokenMount {
 		return refuse(Invalid, "token credential backend cannot be disabled")
 	}
-	mt, ok := m.mounts[c.Path]
+	mt, ok := m.mounts.byPath[c.Path]
 	if !ok {
 		return Result{}
 	}
-	m.revokeLeasesBelow(strings.TrimSuffix(c.Path, "/"), false)
-	m.removeMount(&mt)
-	r := m.bumpEpoch(mountKey(c.Path))
+	m.leases.revokeBelow(strings.TrimSuffix(c.Path, "/"), false)
+	m.mounts.remove(&mt, m.leases.table.OfMount(mt.UUID) > 0)
+	r := m.rules.bumpEpoch(mountKey(c.Path))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.Path, "/"))
 	return r
 }
@@ -295,7 +316,7 @@ func (*MoveMount) Kind() Kind       { return KindMoveMount }
 func (c *MoveMount) caller() Caller { return c.Caller }
 
 func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
-	mt, ok := m.mounts[c.From]
+	mt, ok := m.mounts.byPath[c.From]
 	switch {
 	case !ok:
 		return refuse(Invalid, "no matching mount at %q", c.From)
@@ -304,15 +325,15 @@ func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
 	case mt.Auth() != strings.HasPrefix(c.To, "auth/"):
 		return refuse(Invalid, "an auth mount stays below auth/, and nothing else goes there: from %q to %q", c.From, c.To)
 	}
-	if r, ok := m.checkMountPath(c.To, c.From); !ok {
+	if r, ok := m.mounts.checkPath(c.To, c.From); !ok {
 		return r
 	}
-	m.revokeLeasesBelow(strings.TrimSuffix(c.From, "/"), false)
-	delete(m.mounts, c.From)
+	m.leases.revokeBelow(strings.TrimSuffix(c.From, "/"), false)
+	delete(m.mounts.byPath, c.From)
 	mt.Path = c.To
-	m.mounts[c.To] = mt
-	m.bumpEpoch(mountKey(c.From))
-	r := m.bumpEpoch(mountKey(c.To))
+	m.mounts.byPath[c.To] = mt
+	m.rules.bumpEpoch(mountKey(c.From))
+	r := m.rules.bumpEpoch(mountKey(c.To))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.From, "/"))
 	return r
 }
@@ -328,22 +349,22 @@ func (c *PutMount) caller() Caller { return c.Caller }
 
 // stale reports a change of the mount, which the proposer read before writing it.
 func (c *PutMount) stale(m *Machine, epoch uint64) bool {
-	return m.changes.changedSince(mountKey(c.Mount.Path), epoch)
+	return m.rules.changes.changedSince(mountKey(c.Mount.Path), epoch)
 }
 
 func (c *PutMount) apply(m *Machine, _ *applyContext) Result {
 	if !strings.HasSuffix(c.Mount.Path, "/") || c.Mount.Type == "" {
 		return refuse(Invalid, "a mount needs a type and a path that ends in a slash")
 	}
-	if old, ok := m.mounts[c.Mount.Path]; ok && old.UUID != c.Mount.UUID {
+	if old, ok := m.mounts.byPath[c.Mount.Path]; ok && old.UUID != c.Mount.UUID {
 		return refuse(Invalid, "another mount is at %s", shortPath(c.Mount.Path))
 	} else if !ok {
-		if r, ok := m.checkMountPath(c.Mount.Path, ""); !ok {
+		if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
 			return r
 		}
 	}
-	m.mounts[c.Mount.Path] = c.Mount
-	return m.bumpEpoch(mountKey(c.Mount.Path))
+	m.mounts.byPath[c.Mount.Path] = c.Mount
+	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
 // StorageRow is one entry of a mount's storage.
@@ -354,18 +375,16 @@ type StorageRow struct {
 	Version uint64 `cbor:"4,keyasint"`
 }
 
-// frozenMounts is an immutable copy of a mountState. Making it takes time for mounts and failures,
+// frozenMounts is an immutable copy of a MountTable. Making it takes time for mounts and failures,
 // but not for storage entries.
 type frozenMounts struct {
-	mounts     []mount.Mount
-	stores     map[string]storage.Store
-	failures   []lockout.Failures
-	cubbyholes storage.PerToken
-	leases     frozenLeases
+	mounts   []mount.Mount
+	stores   map[string]storage.Store
+	failures []lockout.Failures
 }
 
-func (e *mountState) freeze() frozenMounts {
-	return frozenMounts{sortedValues(e.mounts), maps.Clone(e.stores), e.failures.All(), e.cubbyholes.held, e.leaseState.freeze()}
+func (t *MountTable) freeze() frozenMounts {
+	return frozenMounts{sortedValues(t.byPath), maps.Clone(t.stores), t.lockouts.Failures()}
 }
 
 // storageRows yields the storage entries of all mounts, sorted by UUID and key.
@@ -384,18 +403,11 @@ func (f *frozenMounts) storageRows(yield func(RowKind, any) error) error {
 }
 
 // restoreStorage adds the next storage entry of a snapshot.
-func (e *mountState) restoreStorage(row StorageRow) error {
-	s := e.stores[row.Mount]
+func (t *MountTable) restoreStorage(row StorageRow) error {
+	s := t.stores[row.Mount]
 	if s.Find(row.Key).Version != 0 || row.Version == 0 {
 		return fmt.Errorf("entry %q of mount %s of version %d, after one of version %d", row.Key, row.Mount, row.Version, s.Find(row.Key).Version)
 	}
-	e.stores[row.Mount] = s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version})
-	return nil
-}
-
-func (e *mountState) restoreFailures(f lockout.Failures) error {
-	if !e.failures.Restore(f) {
-		return fmt.Errorf("failures of %q out of order", f.User.Alias)
-	}
+	t.stores[row.Mount] = s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version})
 	return nil
 }

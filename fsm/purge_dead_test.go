@@ -21,7 +21,7 @@ func newAuditedFixture(t *testing.T) *fixture {
 
 // deaths returns the pending deaths, also as a sorted text of "accessor reason request".
 func (b *fixture) deaths(limit int) (PendingDeaths, string) {
-	d := b.m.PendingDeaths(limit)
+	d := b.m.Tokens().PendingDeaths(limit)
 	var out []string
 	for _, x := range d.Dead {
 		out = append(out, strings.TrimSpace(fmt.Sprint(string(x.Token.Accessor), " ", x.Reason, " ", x.Request)))
@@ -52,7 +52,7 @@ func TestDeathsWaitForPurge(t *testing.T) {
 	limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = 3 })       // H
 	b.mustApply(b.forRequest("r1", &RevokeToken{Caller: b.as(limited), Target: Target{Token: parent}}))
 	b.wantAlive(false, parent, child)
-	if n := b.m.forest.Token(b.m.forest.Find(limited)).UsesLeft(); n != 2 {
+	if n := b.m.tokens.forest.Token(b.m.tokens.forest.Find(limited)).UsesLeft(); n != 2 {
 		t.Errorf("%d uses left: a revocation that names its request is not charged", n)
 	}
 	b.mustApply(&UseToken{Caller: b.as(used)})
@@ -78,14 +78,14 @@ func TestDeathsWaitForPurge(t *testing.T) {
 		}
 		all += len(d.Dead)
 		b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps})
-		before := b.m.forest.Len()
+		before := b.m.tokens.forest.Len()
 		b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps}) // duplicate from another node
-		if b.m.forest.Len() != before {
+		if b.m.tokens.forest.Len() != before {
 			t.Fatal("a second PurgeDead has removed unaudited tokens")
 		}
 	}
-	if all != 6 || b.m.forest.Len() != 2 {
-		t.Errorf("%d deaths, want 6; %d tokens are left, want 2", all, b.m.forest.Len())
+	if all != 6 || b.m.tokens.forest.Len() != 2 {
+		t.Errorf("%d deaths, want 6; %d tokens are left, want 2", all, b.m.tokens.forest.Len())
 	}
 }
 
@@ -99,7 +99,7 @@ func TestReclaimWithoutAudit(t *testing.T) {
 	}
 	gone := func(what string) {
 		t.Helper()
-		if n := b.m.forest.Len(); n != 1 {
+		if n := b.m.tokens.forest.Len(); n != 1 {
 			t.Errorf("%s: %d tokens, want 1", what, n)
 		}
 	}
@@ -109,7 +109,7 @@ func TestReclaimWithoutAudit(t *testing.T) {
 	b.mustApply(&EnableAudit{Caller: b.as(b.root), Device: device})
 	die()
 	gone("a log of before the first PurgeDead")
-	if d := b.m.PendingDeaths(9); d.Begun {
+	if d := b.m.Tokens().PendingDeaths(9); d.Begun {
 		t.Error("begun without a PurgeDead")
 	}
 	b.mustApply(&PurgeDead{})
@@ -166,7 +166,7 @@ func TestLeasesEndBeforeAudit(t *testing.T) {
 	var dead []token.Hash
 	for after, more := (token.Hash{}), true; more; more = !after.IsZero() {
 		var some []token.Hash
-		some, after = b.m.DeadOwners(b.at, after, 1)
+		some, after = b.m.Leases().DeadOwners(b.at, after, 1)
 		dead = append(dead, some...)
 	}
 	if !slices.Equal(dead, []token.Hash{child}) {
@@ -174,7 +174,7 @@ func TestLeasesEndBeforeAudit(t *testing.T) {
 	}
 	b.mustApply(&EndLeases{Tokens: []token.Hash{child, lives, parent, {9}}})
 	b.wantDue(id)
-	if l, _ := b.m.leases.Row(intent); !l.OwnerRemoved {
+	if l, _ := b.m.leases.table.Row(intent); !l.OwnerRemoved {
 		t.Error("an intent of the dead token can still be committed")
 	}
 	b.snapshotAndRestore()

@@ -49,11 +49,11 @@ func TestMergeFromLongerLog(t *testing.T) {
 	b.wantStorage(mt, "users/amy=1", "users/bob=1")
 	b.wantCubbyhole(b.root, "x=y")
 	b.wantWrapped(w.Hash, true)
-	if a, ok := b.m.Answer(b.root, idempotency.Key{1}, b.at); !ok || a.Result.Index != b.index || !reflect.DeepEqual(a.Result.Token, made.Token) {
+	if a, ok := b.m.Deduplication().Answer(b.root, idempotency.Key{1}, b.at); !ok || a.Result.Index != b.index || !reflect.DeepEqual(a.Result.Token, made.Token) {
 		t.Errorf("the remembered answer is %+v, %v, want it at index %d: its client may wait for that", a.Result, ok, b.index)
 	}
 	read := b.login(mt, "amy")
-	read.Reads = []Read{{Key: "users/amy", Version: b.m.Storage(mt.UUID).Find("users/amy").Version}}
+	read.Reads = []Read{{Key: "users/amy", Version: b.m.MountTable().Storage(mt.UUID).Find("users/amy").Version}}
 	late := *read
 	b.mustApply(read)
 	b.mustApply(b.transaction(mt, put("users/amy", "2")))
@@ -68,13 +68,13 @@ func TestMergeOlderSnapshot(t *testing.T) {
 	b := newFixture(t)
 	mt := b.enableAuthMount("a")
 	b.mustApply(b.transaction(mt, put("k", "old")))
-	past, old := b.clone(), b.m.Storage(mt.UUID).Find("k")
+	past, old := b.clone(), b.m.MountTable().Storage(mt.UUID).Find("k")
 	b.mustApply(b.transaction(mt, put("k", "new")))
 	late := b.transaction(mt)
-	late.Reads = []Read{{Key: "k", Version: b.m.Storage(mt.UUID).Find("k").Version}}
+	late.Reads = []Read{{Key: "k", Version: b.m.MountTable().Storage(mt.UUID).Find("k").Version}}
 	past.MergeClusterState(b.m)
 	b.m = past
-	if got := b.m.Storage(mt.UUID).Find("k"); !reflect.DeepEqual(got, old) {
+	if got := b.m.MountTable().Storage(mt.UUID).Find("k"); !reflect.DeepEqual(got, old) {
 		t.Errorf("the entry is %+v, want %+v", got, old)
 	}
 	b.wantStale(late)
@@ -90,17 +90,17 @@ func TestCountUnrevocableLeases(t *testing.T) {
 	key := func(cluster string, term uint32) keyring.Key {
 		return keyring.Key{Term: term, Cluster: cluster, Seal: keyring.SealID{1}, Sealed: []byte(cluster)}
 	}
-	now.m.ring, other.m.ring = now.m.ring.With(key("now", 1)), other.m.ring.With(key("other", 1))
+	now.m.keys.ring, other.m.keys.ring = now.m.keys.ring.With(key("now", 1)), other.m.keys.ring.With(key("other", 1))
 	now.issueLease(now.enableLeaseMount("hook/"), now.root, "leases/1", "")
-	now.m.identity.ClusterID = "now"
-	if n := other.m.CountUnrevocableLeases(now.m); n != 1 {
+	now.m.meta.identity.ClusterID = "now"
+	if n := CountUnrevocableLeases(other.m, now.m); n != 1 {
 		t.Errorf("%d leases are unrevocable, want 1", n)
 	}
-	if n := now.clone().CountUnrevocableLeases(now.m); n != 0 {
+	if n := CountUnrevocableLeases(now.clone(), now.m); n != 0 {
 		t.Errorf("%d leases are unrevocable by a snapshot of the cluster itself", n)
 	}
-	now.m.ring = other.m.ring // as after an earlier restore
-	if n := other.m.CountUnrevocableLeases(now.m); n != 0 {
+	now.m.keys.ring = other.m.keys.ring // as after an earlier restore
+	if n := CountUnrevocableLeases(other.m, now.m); n != 0 {
 		t.Errorf("%d leases are unrevocable by a snapshot with the same keys", n)
 	}
 }

@@ -55,24 +55,24 @@ func TestResultsCountOnce(t *testing.T) {
 	b.mustApply(&FinishRevocation{ID: id, Turn: 1}) // not revoked: no effect
 	b.wantLeasesAlive(true, id)
 	b.mustApply(&RevokeLease{Caller: b.as(b.root), ID: id})
-	r, _ := b.m.Revocation(id)
+	r, _ := b.m.Leases().Revocation(id)
 	turn := r.Revocation.Turn
 	fail := &FailRevocation{ID: id, Turn: turn, Error: strings.Repeat("é", lease.MaxError), Wait: time.Minute}
 	if b.mustApply(fail).Count != 1 || b.mustApply(fail).Count != 0 {
 		t.Error("a failure that came twice counted twice, or not at all")
 	}
 	b.mustApply(&FinishRevocation{ID: id, Turn: turn + 1})
-	r, ok := b.m.Revocation(id)
+	r, ok := b.m.Leases().Revocation(id)
 	if v := r.Revocation; !ok || v.Attempts != 1 || len(v.Error) > lease.MaxError || v.Next != b.at.Add(time.Minute) {
 		t.Errorf("after one failure %+v", v)
 	}
-	if got := b.m.CountRevocations(b.at); got != (lease.RevocationCounts{Retrying: 1}) {
+	if got := b.m.Leases().CountRevocations(b.at); got != (lease.RevocationCounts{Retrying: 1}) {
 		t.Errorf("counts %+v, want one that is retried", got)
 	}
 	b.mustApply(&FinishRevocation{ID: id, Turn: turn})
 	b.mustApply(&FinishRevocation{ID: id, Turn: turn})
 	b.wantRefused(NotFound, "no revocation", &RetryRevocation{Caller: b.as(b.root), ID: id})
-	if got := b.m.CountRevocations(b.at); got != (lease.RevocationCounts{}) {
+	if got := b.m.Leases().CountRevocations(b.at); got != (lease.RevocationCounts{}) {
 		t.Errorf("counts %+v, want nothing", got)
 	}
 }
@@ -91,7 +91,7 @@ func TestPrefixRevokesLeasesImmediately(t *testing.T) {
 	other := b.issueLease(mt, b.root, "ab/1", "")
 	b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "hook/a/"})
 	b.wantLeasesAlive(false, ids...)
-	if got := b.m.CountRevocations(b.at); got.Pending != n {
+	if got := b.m.Leases().CountRevocations(b.at); got.Pending != n {
 		t.Errorf("%d revocations, want %d", got.Pending, n)
 	}
 	if !b.m.ReclaimPending() {
@@ -126,7 +126,7 @@ func TestRevokeForce(t *testing.T) {
 	b.wantDue(alive)
 	b.failRevocation(alive, false)
 	b.wantDue()
-	if n := len(b.m.Revocations("", 10, b.at, anyLease)); n != 0 {
+	if n := len(b.m.Leases().Revocations("", 10, b.at, anyLease)); n != 0 {
 		t.Errorf("%d revocations are left", n)
 	}
 }
@@ -140,7 +140,7 @@ func TestDisabledMountKeepsStorageForRevocations(t *testing.T) {
 	one, two := b.issueLease(mt, b.root, "leases/1", ""), b.issueLease(mt, b.root, "leases/2", "")
 	b.mustApply(&DisableMount{Caller: b.as(b.root), Path: "hook/"})
 	b.wantLeasesAlive(false, one, two)
-	if _, there := b.m.Mount("hook/"); there {
+	if _, there := b.m.MountTable().Get("hook/"); there {
 		t.Error("the mount is still there")
 	}
 	again := b.enableLeaseMount("hook/")
@@ -148,7 +148,7 @@ func TestDisabledMountKeepsStorageForRevocations(t *testing.T) {
 	b.snapshotAndRestore()
 	b.wantDue(one, two)
 	b.wantStorage(mt, "config=secret")
-	if r, _ := b.m.Revocation(one); r.Mount.UUID != mt.UUID || r.Mount.Type != "webhook" {
+	if r, _ := b.m.Leases().Revocation(one); r.Mount.UUID != mt.UUID || r.Mount.Type != "webhook" {
 		t.Errorf("revocation of mount %+v", r.Mount)
 	}
 	b.finishRevocation(one)
@@ -187,7 +187,7 @@ func TestListingLeases(t *testing.T) {
 			t.Errorf("below %q: %q, want %q", prefix, got, want)
 		}
 	}
-	if got := b.m.CountLeases(b.at); len(got) != 1 || got["hook/"] != 4 {
+	if got := b.m.Leases().CountByMount(b.at); len(got) != 1 || got["hook/"] != 4 {
 		t.Errorf("counts %v, want 4 of hook/", got)
 	}
 	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
@@ -195,7 +195,7 @@ func TestListingLeases(t *testing.T) {
 		t.Errorf("after the token's death %q", got)
 	}
 	b.mustApply(&Tick{})
-	rows := b.m.Revocations("hook/a/1", 3, b.at, anyLease)
+	rows := b.m.Leases().Revocations("hook/a/1", 3, b.at, anyLease)
 	var ids []string
 	for _, r := range rows {
 		ids = append(ids, r.ID)
@@ -248,7 +248,7 @@ func TestTreeWithLeasesDiesInOneStep(t *testing.T) {
 	}
 	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: parent}})
 	b.wantLeasesAlive(false, ids...)
-	if n := b.m.CountRevocations(b.at).Pending; n != len(ids) {
+	if n := b.m.Leases().CountRevocations(b.at).Pending; n != len(ids) {
 		t.Errorf("%d revocations, want %d", n, len(ids))
 	}
 	if got := len(b.dueRevocations()); got != leaseStep {

@@ -41,12 +41,12 @@ func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
 	if r := b.openSession(1<<22, "healthy"); r.Code != 0 {
 		t.Errorf("a healthy node: %s", r.Message)
 	}
-	if got := len(b.m.sessions); got != MaxNodeSessions+1 {
+	if got := len(b.m.dedup.sessions); got != MaxNodeSessions+1 {
 		t.Errorf("%d sessions, want %d of the one node and 1 of the other", got, MaxNodeSessions)
 	}
 	latest := SessionID{}
 	binary.BigEndian.PutUint32(latest[:], 1<<21+19)
-	if b.m.sessions[latest] == nil {
+	if b.m.dedup.sessions[latest] == nil {
 		t.Error("the session that the node uses is gone")
 	}
 }
@@ -56,7 +56,7 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	b.openSession(1, "n1")
-	s := b.m.sessions[SessionID{0, 0, 0, 1}]
+	s := b.m.dedup.sessions[SessionID{0, 0, 0, 1}]
 	text, seq := string(make([]byte, 1<<20)), uint64(0) // shared to save memory
 	for ; s.bytes < MaxWindowBytes; seq++ {
 		s.remember(seq, &Result{Message: text})
@@ -83,10 +83,10 @@ func TestLargeTokensAreBounded(t *testing.T) {
 	}
 	b.wantRefused(Invalid, "at most", b.createCommand(b.root, large(MaxTokenBytes)))
 	n := 0
-	for ; b.m.forest.ExcessBytes() < MaxLargeTokens; n++ {
+	for ; b.m.tokens.forest.ExcessBytes() < MaxLargeTokens; n++ {
 		rec := token.Record{Hash: token.Hash{0xee, byte(n)}, Accessor: token.Accessor(rune(0x400 + n)), Type: token.Service, Path: "x", Created: b.at}
 		rec.DisplayName = string(make([]byte, MaxTokenBytes-n))
-		if _, err := b.m.forest.Insert(&rec, 0); err != nil {
+		if _, err := b.m.tokens.forest.Insert(&rec, 0); err != nil {
 			t.Fatal(err)
 		}
 	}

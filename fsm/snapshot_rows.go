@@ -2,12 +2,15 @@ package fsm
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -98,18 +101,18 @@ type SessionResultRow struct {
 // Frozen is an immutable copy of a Machine at one log index. Any goroutine may read it while the
 // machine continues.
 type Frozen struct {
-	memberRows
 	header      HeaderRow
-	sessions    []SessionRow
-	policies    []policy.Policy
-	roles       []role.Role
-	mounts      frozenMounts
-	changes     []Change
 	forest      *forest.Frozen
+	rules       frozenRules
+	mounts      frozenMounts
+	cubbyholes  storage.PerToken
+	leases      frozenLeases
+	sessions    []SessionRow
+	answers     []*idempotency.Record
+	membership  memberRows
 	maintenance maintenanceRows
-	auditState
-	answers []*idempotency.Record
-	keys    keyState
+	keys        keyState
+	audit       auditState
 }
 
 // Freeze returns an immutable copy. It takes time for the pages of the forest and for everything
@@ -117,21 +120,21 @@ type Frozen struct {
 func (m *Machine) Freeze() *Frozen {
 	f := &Frozen{
 		header: HeaderRow{
-			Index: m.index, At: m.at, Epoch: m.epoch,
-			ClusterID: m.identity.ClusterID, ClusterName: m.identity.ClusterName, Salt: m.identity.Salt,
-			Floor: m.changes.floor, Version: m.version,
+			Index: m.meta.index, At: m.meta.at, Epoch: m.rules.epoch,
+			ClusterID: m.meta.identity.ClusterID, ClusterName: m.meta.identity.ClusterName, Salt: m.meta.identity.Salt,
+			Floor: m.rules.changes.floor, Version: m.meta.version,
 		},
-		policies:    sortedValues(m.policies),
-		roles:       sortedValues(m.roles),
-		mounts:      m.mountState.freeze(),
-		memberRows:  m.membership.rows(),
-		changes:     m.changes.rows(),
-		forest:      m.forest.Freeze(),
+		rules:       m.rules.freeze(),
+		cubbyholes:  m.cubbyholes.held,
+		leases:      m.leases.freeze(),
+		mounts:      m.mounts.freeze(),
+		membership:  m.membership.rows(),
+		forest:      m.tokens.forest.Freeze(),
 		maintenance: m.maintenance.freeze(),
-		auditState:  m.auditState,
-		answers:     m.answers.Freeze(),
-		keys:        m.keyState,
-		sessions:    m.deduplication.sessionImages(),
+		audit:       m.audit,
+		answers:     m.dedup.answers.Freeze(),
+		keys:        m.keys,
+		sessions:    m.dedup.freezeSessions(),
 	}
 	f.header.Forest = f.forest.Header()
 	return f
@@ -139,6 +142,9 @@ func (m *Machine) Freeze() *Frozen {
 
 // Index returns the log index of the copy.
 func (f *Frozen) Index() uint64 { return f.header.Index }
+
+// Header returns the first snapshot row.
+func (f *Frozen) Header() HeaderRow { return f.header }
 
 // Rows yields every row in canonical order: equal states yield equal rows on every replica. It
 // stops at the first error of yield and returns it.
@@ -176,34 +182,34 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.sessionRows(yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowPolicy, f.policies, yield); err != nil {
+	if err := yieldRows(RowPolicy, f.rules.policies, yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowRole, f.roles, yield); err != nil {
+	if err := yieldRows(RowRole, f.rules.roles, yield); err != nil {
 		return err
 	}
 	if err := yieldRows(RowMount, f.mounts.mounts, yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowMember, f.members, yield); err != nil {
+	if err := yieldRows(RowMember, f.membership.members, yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowChange, f.changes, yield); err != nil {
+	if err := yieldRows(RowChange, f.rules.changes, yield); err != nil {
 		return err
 	}
 	if err := f.forest.Tokens(tokens); err != nil {
 		return err
 	}
-	if err := yieldRows(RowJoinToken, f.joins, yield); err != nil {
+	if err := yieldRows(RowJoinToken, f.membership.joins, yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowTrust, f.trust, yield); err != nil {
+	if err := yieldRows(RowTrust, f.membership.trust, yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowAutopilot, f.autopilot, yield); err != nil {
+	if err := yieldRows(RowAutopilot, f.membership.autopilot, yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowIncarnation, f.incarnations, yield); err != nil {
+	if err := yieldRows(RowIncarnation, f.membership.incarnations, yield); err != nil {
 		return err
 	}
 	if err := f.mounts.storageRows(yield); err != nil {
@@ -212,7 +218,7 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := yieldRows(RowFailures, f.mounts.failures, yield); err != nil {
 		return err
 	}
-	if err := f.auditState.rows(yield); err != nil {
+	if err := f.audit.rows(yield); err != nil {
 		return err
 	}
 	if err := yieldRows(RowRequest, f.forest.Requests(), yield); err != nil {
@@ -221,7 +227,7 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.maintenance.yield(yield); err != nil {
 		return err
 	}
-	if err := cubbyholeRows(f.mounts.cubbyholes, yield); err != nil {
+	if err := cubbyholeRows(f.cubbyholes, yield); err != nil {
 		return err
 	}
 	for _, r := range f.answers {
@@ -235,7 +241,7 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.keys.rows(yield); err != nil {
 		return err
 	}
-	if err := f.mounts.leases.rows(yield); err != nil {
+	if err := f.leases.rows(yield); err != nil {
 		return err
 	}
 	if err := f.sessionResults(yield); err != nil {
@@ -278,7 +284,7 @@ type Restorer struct {
 // NewRestorer returns an empty Restorer.
 func NewRestorer() *Restorer {
 	m := New()
-	m.forest = nil
+	m.tokens.forest = nil
 	return &Restorer{machine: m, forest: forest.NewBuilder()}
 }
 
@@ -329,36 +335,39 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 			if err := checkClusterVersion(h.Version); err != nil {
 				return err
 			}
-			m.appliedPosition, m.changes.floor = appliedPosition{h.Index, h.At, h.Epoch, h.Version}, h.Floor
-			m.identity = Identity{ClusterID: h.ClusterID, ClusterName: h.ClusterName, Salt: h.Salt}
+			m.meta.index, m.meta.at, m.meta.version = h.Index, h.At, h.Version
+			m.rules.epoch, m.rules.changes.floor = h.Epoch, h.Floor
+			m.meta.identity = Identity{ClusterID: h.ClusterID, ClusterName: h.ClusterName, Salt: h.Salt}
 			return r.forest.Header(h.Forest)
 		})
 	case RowSession:
-		return decodeRow(body, m.restoreSession)
+		return decodeRow(body, m.dedup.restoreSession)
 	case RowPolicy:
-		return decodeRow(body, func(p policy.Policy) error { return insertUnique(m.policies, p.Name, p) })
+		return decodeRow(body, func(p policy.Policy) error { return insertUnique(m.rules.policies, p.Name, p) })
 	case RowRole:
-		return decodeRow(body, func(ro role.Role) error { return insertUnique(m.roles, ro.Name, ro) })
+		return decodeRow(body, func(ro role.Role) error { return insertUnique(m.rules.roles, ro.Name, ro) })
 	case RowMount:
-		return decodeRow(body, func(mt mount.Mount) error { return insertUnique(m.mounts, mt.Path, mt) })
+		return decodeRow(body, func(mt mount.Mount) error { return insertUnique(m.mounts.byPath, mt.Path, mt) })
 	case RowMember:
-		return decodeRow(body, func(mb Member) error { return insertUnique(m.members, mb.ID, mb) })
+		return decodeRow(body, func(mb Member) error { return insertUnique(m.membership.members, mb.ID, mb) })
 	case RowChange:
-		return decodeRow(body, m.changes.restore)
+		return decodeRow(body, m.rules.changes.restore)
 	case RowJoinToken:
-		return decodeRow(body, func(t JoinToken) error { return insertUnique(m.enrollment.tokens, t.Hash, t) })
+		return decodeRow(body, func(t JoinToken) error { return insertUnique(m.membership.enrollment.tokens, t.Hash, t) })
 	case RowTrust:
-		return decodeRow(body, m.enrollment.restoreTrust)
+		return decodeRow(body, m.membership.enrollment.restoreTrust)
 	case RowAutopilot:
 		return decodeRow(body, m.membership.restore)
 	case RowIncarnation:
-		return decodeRow(body, func(b IncarnationRow) error { return insertUnique(m.incarnations, b.Node, nodeHistory{b.ID, b.Former}) })
+		return decodeRow(body, func(b IncarnationRow) error {
+			return insertUnique(m.membership.incarnations, b.Node, nodeHistory{b.ID, b.Former})
+		})
 	case RowStorage:
-		return decodeRow(body, m.restoreStorage)
+		return decodeRow(body, m.mounts.restoreStorage)
 	case RowFailures:
-		return decodeRow(body, m.restoreFailures)
+		return decodeRow(body, m.mounts.lockouts.restore)
 	case RowAuditDevice, RowAuditHeader, RowPurgeProgress:
-		return m.auditState.restore(kind, body)
+		return m.audit.restore(kind, body)
 	case RowRequest:
 		return decodeRow(body, r.forest.Request)
 	case RowLastRestore:
@@ -368,19 +377,19 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 	case RowCubbyhole:
 		return decodeRow(body, m.cubbyholes.restore)
 	case RowAnswer:
-		return decodeRow(body, m.answers.Restore)
+		return decodeRow(body, m.dedup.answers.Restore)
 	case RowKeyring:
-		return decodeRow(body, m.restoreRing)
+		return decodeRow(body, m.keys.restoreRing)
 	case RowRevokedPath:
-		return decodeRow(body, m.revokedPaths.Restore)
+		return decodeRow(body, m.keys.revokedPaths.Restore)
 	case RowLostRange:
-		return decodeRow(body, m.revokedPaths.RestoreLostRange)
+		return decodeRow(body, m.keys.revokedPaths.RestoreLostRange)
 	case RowLeases, RowLease, RowRemovedOwner, RowLeasePrefixRevocation, RowDisabledMount:
-		return m.restoreLeaseRow(kind, body)
+		return m.leases.restore(kind, body)
 	case RowPathPrefixRevocation:
 		return decodeRow(body, r.forest.AddPrefixRevocation)
 	case RowSessionResult:
-		return decodeRow(body, m.restoreSessionResult)
+		return decodeRow(body, m.dedup.restoreSessionResult)
 	}
 	return fmt.Errorf("unknown kind")
 }
@@ -426,7 +435,7 @@ func (r *Restorer) Link() (*Machine, []func() error, error) {
 		return nil, nil, fmt.Errorf("restoring the forest: %w", err)
 	}
 	r.machine.setForest(f)
-	if err := r.machine.leases.BuildIndexes(); err != nil {
+	if err := r.machine.leases.table.BuildIndexes(); err != nil {
 		return nil, nil, fmt.Errorf("restoring leases: %w", err)
 	}
 	checks := r.machine.Checks()
@@ -439,4 +448,13 @@ func (r *Restorer) Link() (*Machine, []func() error, error) {
 		}
 	}
 	return r.machine, checks, nil
+}
+
+// sortedValues returns the values of a map in the order of its keys.
+func sortedValues[V any](src map[string]V) []V {
+	vs := make([]V, 0, len(src))
+	for _, k := range slices.Sorted(maps.Keys(src)) {
+		vs = append(vs, src[k])
+	}
+	return vs
 }

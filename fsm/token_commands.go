@@ -39,7 +39,7 @@ func (c *CreateToken) caller() Caller { return c.Caller }
 
 // stale reports a change of the role or of the mount's TTLs, which shaped the token.
 func (c *CreateToken) stale(m *Machine, epoch uint64) bool {
-	return m.changes.changedSince(mountKey(tokenMount), epoch) || (c.Token.Role != "" && m.changes.changedSince(roleKey(c.Token.Role), epoch))
+	return m.rules.changes.changedSince(mountKey(tokenMount), epoch) || (c.Token.Role != "" && m.rules.changes.changedSince(roleKey(c.Token.Role), epoch))
 }
 
 // apply repeats all checks of the proposer, whose replica may have been behind.
@@ -56,13 +56,13 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	if r, ok := checkRecord(&rec); !ok {
 		return r
 	}
-	if r, ok := m.checkPrivileges(c, x); !ok {
+	if r, ok := m.tokens.checkPrivileges(c, x); !ok {
 		return r
 	}
-	if r, ok := m.checkRoom(&rec); !ok {
+	if r, ok := m.tokens.checkRoom(&rec); !ok {
 		return r
 	}
-	if m.version >= 1 {
+	if m.meta.version >= 1 {
 		rec.TTL, rec.Period, rec.ExplicitMax = min(rec.TTL, MaxLife), min(rec.Period, MaxLife), min(rec.ExplicitMax, MaxLife)
 	}
 	var parent forest.Ref
@@ -70,15 +70,15 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 		parent = x.caller
 	}
 	rec.Created, rec.UsesLeft, rec.LeaseTTL, rec.Renewed, rec.Deadline = x.at, rec.NumUses, rec.TTL, 0, deadlineOf(&rec, x.at)
-	m.releaseDeadHash(rec.Hash, rec.Accessor)
-	switch _, err := m.forest.Insert(&rec, parent); {
+	m.tokens.releaseDeadHash(rec.Hash, rec.Accessor)
+	switch _, err := m.tokens.forest.Insert(&rec, parent); {
 	case errors.Is(err, forest.ErrDuplicateHash):
 		return refuse(Invalid, "cannot create a token with a duplicate ID")
 	case err != nil:
 		return refuse(Invalid, "cannot create the token: %v", err)
 	}
-	if m.answers.Len() > 0 {
-		m.answers.Drop(rec.Hash) // records of an earlier token with this hash
+	if m.dedup.answers.Len() > 0 {
+		m.dedup.answers.Drop(rec.Hash) // records of an earlier token with this hash
 	}
 	return Result{Token: &rec}
 }
@@ -125,14 +125,14 @@ func hasAdjacentDuplicate(s []string) bool {
 
 // checkRoom returns a refusal and false if the token is too large, or if it is large and all large
 // tokens together have reached MaxLargeTokens.
-func (m *Machine) checkRoom(rec *token.Record) (r Result, ok bool) {
-	if m.version < 1 || rec.Size() <= forest.LargeProperties {
+func (ts *Tokens) checkRoom(rec *token.Record) (r Result, ok bool) {
+	if ts.meta.version < 1 || rec.Size() <= forest.LargeProperties {
 		return r, true
 	}
 	if rec.Size() > MaxTokenBytes {
 		return refuse(Invalid, "a token has at most %d bytes of metadata, policies and names, this one has %d", MaxTokenBytes, rec.Size()), false
 	}
-	if m.forest.ExcessBytes() >= MaxLargeTokens {
+	if ts.forest.ExcessBytes() >= MaxLargeTokens {
 		return refuse(Unavailable, "tokens with more than %d bytes of metadata, policies and names have %d MiB, which is all they may have: use less, or try again later", forest.LargeProperties, MaxLargeTokens>>20), false
 	}
 	return r, true
@@ -140,21 +140,21 @@ func (m *Machine) checkRoom(rec *token.Record) (r Result, ok bool) {
 
 // checkPrivileges returns a refusal and false if the token would have more privileges than its
 // caller may grant.
-func (m *Machine) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok bool) {
+func (ts *Tokens) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok bool) {
 	root := c.Token.HasPolicy(policy.Root)
 	switch {
 	case x.caller == 0 && !c.Token.Orphan():
 		r = refuse(Invalid, "a token without a caller has no parent")
-	case x.caller == 0 && root && !(m.version >= 1 && c.Elevated && c.Token.TTL > 0):
+	case x.caller == 0 && root && !(ts.meta.version >= 1 && c.Elevated && c.Token.TTL > 0):
 		r = refuse(Invalid, "root tokens may not be created without parent token being root")
 	case x.caller == 0:
 		return r, true
 	case !c.Token.Orphan() && c.Token.Parent != c.Caller.Token:
 		r = refuse(Invalid, "the parent of a token is its creator")
-	case m.forest.Token(x.caller).Limited():
+	case ts.forest.Token(x.caller).Limited():
 		r = refuse(Invalid, "restricted use token cannot generate child tokens")
-	case m.forest.Token(x.caller).HasPolicy(policy.Root):
-		if !root || c.Token.TTL > 0 || m.forest.Record(x.caller).TTL == 0 {
+	case ts.forest.Token(x.caller).HasPolicy(policy.Root):
+		if !root || c.Token.TTL > 0 || ts.forest.Record(x.caller).TTL == 0 {
 			return r, true
 		}
 		r = refuse(Invalid, "expiring root tokens cannot create non-expiring root tokens")
@@ -164,7 +164,7 @@ func (m *Machine) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok
 		return r, true
 	default:
 		for _, p := range c.Token.Policies {
-			if !m.forest.Token(x.caller).HasPolicy(p) {
+			if !ts.forest.Token(x.caller).HasPolicy(p) {
 				return refuse(Invalid, "child policies must be subset of parent"), false
 			}
 		}
@@ -178,19 +178,19 @@ func (m *Machine) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok
 //
 // While deaths wait to be audited, and always from cluster version 1 on, the dead token stays under
 // another hash. It keeps its accessor, which no other token gets, because accessors are random.
-func (m *Machine) releaseDeadHash(h token.Hash, a token.Accessor) {
-	if m.defersPurge() || m.version >= 1 {
-		if ref := m.forest.Find(h); ref != 0 && !m.forest.Alive(ref, m.at) {
-			m.forest.ReleaseHash(ref)
+func (ts *Tokens) releaseDeadHash(h token.Hash, a token.Accessor) {
+	if ts.audit.defersPurge() || ts.meta.version >= 1 {
+		if ref := ts.forest.Find(h); ref != 0 && !ts.forest.Alive(ref, ts.meta.at) {
+			ts.forest.ReleaseHash(ref)
 		}
 		return
 	}
-	for _, ref := range []forest.Ref{m.forest.Find(h), m.forest.FindAccessor(a)} {
-		if ref == 0 || m.forest.Alive(ref, m.at) {
+	for _, ref := range []forest.Ref{ts.forest.Find(h), ts.forest.FindAccessor(a)} {
+		if ref == 0 || ts.forest.Alive(ref, ts.meta.at) {
 			continue
 		}
-		m.forest.Expire(m.at, m.forest.Len())
-		m.forest.Reclaim(m.forest.Len())
+		ts.forest.Expire(ts.meta.at, ts.forest.Len())
+		ts.forest.Reclaim(ts.forest.Len())
 		return
 	}
 }
@@ -226,25 +226,25 @@ func (c *RenewToken) caller() Caller { return c.Caller }
 
 // stale reports a change of the role or of the mount's TTLs, which determine the new deadline.
 func (c *RenewToken) stale(m *Machine, epoch uint64) bool {
-	if m.changes.changedSince(mountKey(tokenMount), epoch) {
+	if m.rules.changes.changedSince(mountKey(tokenMount), epoch) {
 		return true
 	}
-	ref := m.findLiveToken(c.Target)
+	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
 		return false
 	}
-	role := m.forest.Record(ref).Role
-	return role != "" && m.changes.changedSince(roleKey(role), epoch)
+	role := m.tokens.forest.Record(ref).Role
+	return role != "" && m.rules.changes.changedSince(roleKey(role), epoch)
 }
 
 // apply follows Vault's CalculateTTL: a period overrides the increment, the increment overrides the
 // last granted TTL, and the deadline never exceeds the creation time plus the effective maximum.
 func (c *RenewToken) apply(m *Machine, x *applyContext) Result {
-	ref := m.findLiveToken(c.Target)
+	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
 		return refuse(NotFound, "token not found")
 	}
-	rec := m.forest.Record(ref)
+	rec := m.tokens.forest.Record(ref)
 	t := TTLRules{
 		Increment: c.Increment, TTL: rec.LeaseTTL, Period: rec.Period, ExplicitMax: rec.ExplicitMax,
 		Default: c.DefaultTTL, Max: c.MaxTTL, Created: rec.Created,
@@ -252,23 +252,23 @@ func (c *RenewToken) apply(m *Machine, x *applyContext) Result {
 	if rec.Role != "" {
 		t.Period, t.ExplicitMax = c.Period, minNonZero(rec.ExplicitMax, c.ExplicitMax)
 	}
-	return m.renew(ref, &rec, t, x)
+	return m.tokens.renew(ref, &rec, t, x)
 }
 
 // renew sets the deadline of a live token by the given rules.
-func (m *Machine) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *applyContext) Result {
+func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *applyContext) Result {
 	if !rec.Renewable || rec.Deadline == 0 {
 		return refuse(Invalid, "lease is not renewable")
 	}
-	if m.version >= 1 {
+	if ts.meta.version >= 1 {
 		t = t.Bounded()
 	}
 	g, ok := t.Resolve(x.at)
 	if !ok {
 		return refuse(Invalid, "past the max TTL, cannot renew")
 	}
-	m.forest.Renew(ref, g.Until, x.at, g.TTL)
-	*rec = m.forest.Record(ref)
+	ts.forest.Renew(ref, g.Until, x.at, g.TTL)
+	*rec = ts.forest.Record(ref)
 	return Result{Token: rec, Granted: g.TTL, Asked: g.Asked, Max: g.Max}
 }
 

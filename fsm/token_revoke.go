@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -19,12 +20,12 @@ func (*RevokeToken) Kind() Kind       { return KindRevokeToken }
 func (c *RevokeToken) caller() Caller { return c.Caller }
 
 func (c *RevokeToken) apply(m *Machine, _ *applyContext) Result {
-	ref := m.findLiveToken(c.Target)
+	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
-		m.answers.DropDeadCaller(c.Target.Token, c.Target.Accessor)
+		m.dedup.answers.DropDeadCaller(c.Target.Token, c.Target.Accessor)
 		return Result{}
 	}
-	m.forest.Revoke(ref)
+	m.tokens.forest.Revoke(ref)
 	return Result{Count: 1}
 }
 
@@ -38,11 +39,11 @@ func (*RevokeOrphan) Kind() Kind       { return KindRevokeOrphan }
 func (c *RevokeOrphan) caller() Caller { return c.Caller }
 
 func (c *RevokeOrphan) apply(m *Machine, _ *applyContext) Result {
-	ref := m.findLiveToken(c.Target)
+	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
 		return refuse(NotFound, "token to revoke not found")
 	}
-	m.forest.RevokeOrphan(ref)
+	m.tokens.forest.RevokeOrphan(ref)
 	return Result{Count: 1}
 }
 
@@ -63,7 +64,7 @@ func (c *RevokePrefix) apply(m *Machine, _ *applyContext) Result {
 	if path == "" {
 		return refuse(Invalid, "a prefix is needed; the empty one would revoke every token")
 	}
-	m.revokeLeasesBelow(path, false)
+	m.leases.revokeBelow(path, false)
 	return Result{Count: m.revokeTokensBelow(path)}
 }
 
@@ -82,19 +83,19 @@ func (c *RevokeForce) apply(m *Machine, _ *applyContext) Result {
 	if path == "" {
 		return refuse(Invalid, "a prefix is needed; the empty one would revoke every token")
 	}
-	m.revokeLeasesBelow(path, true)
+	m.leases.revokeBelow(path, true)
 	return Result{Count: m.revokeTokensBelow(path)}
 }
 
 // revokeTokensBelow revokes the tokens, with their descendants, and the batch tokens that were
 // issued at path or below it. It also makes the idempotency records of used-up tokens inaccessible.
 func (m *Machine) revokeTokensBelow(path string) uint64 {
-	m.answers.DropDeadCallersBelow(path)
-	m.revokeBatchTokensBelow(path)
-	if m.version >= 1 {
-		return m.forest.RevokeBelowWithin(path, reclaimStep)
+	m.dedup.answers.DropDeadCallersBelow(path)
+	m.keys.revokeBatchTokens(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.meta.at}, m.meta.version)
+	if m.meta.version >= 1 {
+		return m.tokens.forest.RevokeBelowWithin(path, reclaimStep)
 	}
-	return m.forest.RevokeBelow(path)
+	return m.tokens.forest.RevokeBelow(path)
 }
 
 // RevokesOtherTokens reports whether c may revoke tokens other than its caller.
@@ -121,17 +122,14 @@ func (*PurgeDead) Kind() Kind { return KindPurgeDead }
 
 func (c *PurgeDead) apply(m *Machine, _ *applyContext) Result {
 	switch {
-	case m.purge.Steps == 0:
-		m.purge.Steps = 1
-	case c.After == m.purge.Steps && m.defersPurge():
-		m.purge.Steps += uint64(c.Steps)
-		m.forest.Reclaim(int(min(c.Steps, reclaimStep)))
+	case m.audit.purge.Steps == 0:
+		m.audit.purge.Steps = 1
+	case c.After == m.audit.purge.Steps && m.audit.defersPurge():
+		m.audit.purge.Steps += uint64(c.Steps)
+		m.tokens.forest.Reclaim(int(min(c.Steps, reclaimStep)))
 	}
 	return Result{}
 }
-
-// defersPurge reports whether dead tokens stay until their deaths are audited.
-func (m *Machine) defersPurge() bool { return len(m.audit.Devices) > 0 && m.purge.Steps > 0 }
 
 // TokenDeath describes the death of one token.
 type TokenDeath struct {
@@ -172,15 +170,15 @@ type PendingDeaths struct {
 
 // PendingDeaths returns the deaths to be audited next: at most those that limit reclaim steps
 // remove.
-func (m *Machine) PendingDeaths(limit int) PendingDeaths {
-	d := PendingDeaths{Begun: m.purge.Steps > 0, After: m.purge.Steps}
-	if !m.defersPurge() || !m.forest.Pending() {
+func (ts *Tokens) PendingDeaths(limit int) PendingDeaths {
+	d := PendingDeaths{Begun: ts.audit.purge.Steps > 0, After: ts.audit.purge.Steps}
+	if !ts.audit.defersPurge() || !ts.forest.Pending() {
 		return d
 	}
-	dying, steps := m.forest.PreviewReclaim(min(limit, reclaimStep))
+	dying, steps := ts.forest.PreviewReclaim(min(limit, reclaimStep))
 	d.Steps, d.Dead = uint32(steps), make([]TokenDeath, len(dying))
 	for i, t := range dying {
-		d.Dead[i] = newTokenDeath(m.forest.Record(t.Ref), t)
+		d.Dead[i] = newTokenDeath(ts.forest.Record(t.Ref), t)
 	}
 	return d
 }
@@ -218,7 +216,7 @@ func (c *ForRequest) afterDecode() error {
 }
 
 func (c *ForRequest) apply(m *Machine, _ *applyContext) Result {
-	m.forest.AttributeTo(c.Request)
-	defer m.forest.AttributeTo("")
+	m.tokens.forest.AttributeTo(c.Request)
+	defer m.tokens.forest.AttributeTo("")
 	return m.applyCommand(c.command)
 }

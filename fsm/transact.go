@@ -87,12 +87,12 @@ func (c *Transact) caller() Caller { return c.Caller }
 // conflicts reports whether the mount, or an entry or listing that the engine has read, has
 // changed.
 func (c *Transact) conflicts(m *Machine) bool {
-	if !m.MountUnchanged(c.Mount, c.UUID, c.Caller.Epoch) {
+	if !m.mounts.Unchanged(c.Mount, c.UUID, c.Caller.Epoch) {
 		return true
 	}
-	s := m.stores[c.UUID]
+	s := m.mounts.stores[c.UUID]
 	return slices.ContainsFunc(c.Reads, func(r Read) bool { return s.Find(r.Key).Version != r.Version }) ||
-		slices.ContainsFunc(c.Listed, func(l Listing) bool { return m.listingSum(c.UUID, l.Prefix) != l.Sum })
+		slices.ContainsFunc(c.Listed, func(l Listing) bool { return m.mounts.listingSum(c.UUID, l.Prefix) != l.Sum })
 }
 
 // apply checks everything before the first change, so that a refusal has no effect.
@@ -100,7 +100,7 @@ func (c *Transact) apply(m *Machine, x *applyContext) Result {
 	if c.Login != nil && c.Renew != nil {
 		return refuse(Invalid, "a transaction has one effect")
 	}
-	after, err := c.storageAfterWrites(m.stores[c.UUID], x.index)
+	after, err := c.storageAfterWrites(m.mounts.stores[c.UUID], x.index)
 	if err != nil {
 		return refuse(Invalid, "%v", err)
 	}
@@ -112,7 +112,7 @@ func (c *Transact) apply(m *Machine, x *applyContext) Result {
 		r = c.Renew.apply(m, x)
 	}
 	if r.Code == 0 {
-		m.setStorage(c.UUID, after)
+		m.mounts.setStorage(c.UUID, after)
 	}
 	return r
 }
@@ -155,7 +155,7 @@ func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.St
 // login creates the token.
 func (c *Transact) login(m *Machine, x *applyContext) Result {
 	user := lockout.User{Mount: c.UUID, Alias: c.Login.Alias}
-	if m.lockedNow(c.Mount, user) {
+	if m.mounts.lockouts.lockedNow(m.mounts.byPath[c.Mount], user) {
 		return refuse(Forbidden, "permission denied")
 	}
 	create := CreateToken{Token: c.Login.Token}
@@ -169,18 +169,18 @@ func (c *Transact) login(m *Machine, x *applyContext) Result {
 	}
 	r := create.insert(m, &applyContext{index: x.index, at: x.at})
 	if r.Code == 0 {
-		m.failures.Clear(user)
+		m.mounts.lockouts.failures.Clear(user)
 	}
 	return r
 }
 
 func (c *Renewal) apply(m *Machine, x *applyContext) Result {
-	ref := m.findLiveToken(c.Target)
+	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
 		return refuse(NotFound, "token not found")
 	}
-	rec := m.forest.Record(ref)
-	return m.renew(ref, &rec, TTLRules{
+	rec := m.tokens.forest.Record(ref)
+	return m.tokens.renew(ref, &rec, TTLRules{
 		Increment: c.Increment, TTL: c.TTL, Period: c.Period, ExplicitMax: minNonZero(rec.ExplicitMax, c.ExplicitMax),
 		Default: c.DefaultTTL, Max: c.MaxTTL, Created: rec.Created,
 	}, x)

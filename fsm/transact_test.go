@@ -41,7 +41,7 @@ func (b *fixture) login(mt mount.Mount, user string) *Transact {
 func (b *fixture) wantStorage(mt mount.Mount, want ...string) {
 	b.Helper()
 	var got []string
-	b.m.Storage(mt.UUID).Walk("", func(key string, e storage.Entry) bool {
+	b.m.MountTable().Storage(mt.UUID).Walk("", func(key string, e storage.Entry) bool {
 		got = append(got, key+"="+string(e.Value))
 		return true
 	})
@@ -54,7 +54,7 @@ func TestTransactIsStaleAfterChange(t *testing.T) {
 	b := newFixture(t)
 	mt, other := b.enableAuthMount("a"), b.enableAuthMount("b")
 	b.mustApply(b.transaction(mt, put("users/amy", "1"), put("users/bob", "1")))
-	version := b.m.Storage(mt.UUID).Find("users/amy").Version
+	version := b.m.MountTable().Storage(mt.UUID).Find("users/amy").Version
 	listed := Listing{Prefix: "users/", Sum: storage.SumNames([]string{"amy", "bob"})}
 	reader := func() *Transact {
 		c := b.transaction(mt, put("x", "y"))
@@ -139,7 +139,7 @@ func TestTransactFullMount(t *testing.T) {
 	for i := range storage.MaxBytes/storage.MaxValue - 1 {
 		full = full.Put(fmt.Sprintf("0/%d", i), storage.Entry{Value: shared, Version: 1})
 	}
-	b.m.stores[mt.UUID] = full
+	b.m.mounts.stores[mt.UUID] = full
 	b.wantRefused(Invalid, "is full", b.transaction(mt, put("x", string(shared))))
 	b.mustApply(b.transaction(mt, put("x", "fits")))
 	b.mustApply(b.transaction(mt, Write{Kind: WriteDeletePrefix, Key: "0/"}))
@@ -200,7 +200,7 @@ func TestDisableMountRemovesItsState(t *testing.T) {
 	b.wantAlive(true, theirs, orphan)
 	b.wantStorage(mt)
 	b.wantStorage(other, "users/amy=1")
-	if n := len(b.m.Failures()); n != 0 {
+	if n := len(b.m.Lockouts().Failures()); n != 0 {
 		t.Errorf("%d users have failures, want none", n)
 	}
 	b.wantStale(late)
@@ -234,13 +234,13 @@ func TestMountTable(t *testing.T) {
 	b.mustApply(&MoveMount{Caller: b.as(b.root), From: mt.Path, To: "auth/a/"})
 	b.wantAlive(false, token)
 	b.wantStorage(mt, "k=v")
-	if at, ok := b.m.MountOf("auth/a/login/amy"); !ok || at.UUID != mt.UUID || at.Path != "auth/a/" {
+	if at, ok := b.m.MountTable().Containing("auth/a/login/amy"); !ok || at.UUID != mt.UUID || at.Path != "auth/a/" {
 		t.Errorf("auth/a/login/amy lies in %+v %v", at, ok)
 	}
-	if at, ok := b.m.MountOf("auth/ab/login"); ok {
+	if at, ok := b.m.MountTable().Containing("auth/ab/login"); ok {
 		t.Errorf("auth/ab/login lies in %+v", at)
 	}
-	moved, _ := b.m.Mount("auth/a/")
+	moved, _ := b.m.MountTable().Get("auth/a/")
 	moved.Description = "x"
 	b.mustApply(&TuneMount{Caller: b.as(b.root), Mount: moved})
 	moved.UUID = "other"
@@ -260,7 +260,7 @@ func TestLockOut(t *testing.T) {
 	b.mustApply(fail)
 	b.mustApply(b.login(mt, "bob"))
 	b.mustApply(fail)
-	if got := b.m.LockedUsers(&mt, b.at); len(got) != 1 || got[0] != "amy" {
+	if got := b.m.Lockouts().LockedUsers(&mt, b.at); len(got) != 1 || got[0] != "amy" {
 		t.Errorf("locked %v, want amy", got)
 	}
 	b.wantRefused(Forbidden, "permission denied", b.login(mt, "amy"))

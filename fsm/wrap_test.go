@@ -24,7 +24,7 @@ func (b *fixture) wrap(inner Command) *Wrap {
 // wantWrapped checks whether h holds a wrapped response.
 func (b *fixture) wantWrapped(h token.Hash, want bool) {
 	b.Helper()
-	if _, content, ok := b.m.Wrapped(h, b.at); ok != want || want && string(content) != "sealed" {
+	if _, content, ok := b.m.CubbyholeStore().Wrapped(h, b.at); ok != want || want && string(content) != "sealed" {
 		b.Errorf("token %s… wraps %q, %v, want %v", h.String()[:4], content, ok, want)
 	}
 }
