@@ -358,8 +358,8 @@ func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) R
 	return r
 }
 
-// tokenPoliciesChanged reports whether a policy of a new token has changed since epoch. The memo contains
-// warnings about policies that do not exist.
+// tokenPoliciesChanged reports whether a policy of a new token has changed since epoch. The memo
+// contains warnings about policies that do not exist.
 func (r *Rules) tokenPoliciesChanged(c Command, epoch uint64) bool {
 	create, ok := c.(*CreateToken)
 	return ok && r.PoliciesChanged(create.Token.Policies, epoch)

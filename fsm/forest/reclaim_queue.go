@@ -85,8 +85,8 @@ func (q *reclaimQueue) revokePath(i uint32) {
 	q.pushBack(pathItem(i))
 }
 
-// revokePathIfCovered marks the named path now if a pending revocation covers it, so that new tokens get a
-// new path.
+// revokePathIfCovered marks the named path now if a pending revocation covers it, so that new
+// tokens get a new path.
 func (q *reclaimQueue) revokePathIfCovered(name string) {
 	if len(q.paths.revocations) == 0 {
 		return

@@ -27,9 +27,6 @@ func (m Map[V]) Len() int { return m.root.size() }
 // Weight returns the sum of all weights.
 func (m Map[V]) Weight() int { return m.root.total() }
 
-// Same reports whether both maps share their root, which is stronger than equal contents.
-func (m Map[V]) Same(other Map[V]) bool { return m.root == other.root }
-
 // Get returns the value at key.
 func (m Map[V]) Get(key string) (v V, ok bool) {
 	for n := m.root; n != nil; {
