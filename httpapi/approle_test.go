@@ -15,8 +15,8 @@ func (s *server) createAppRole(role obj) (roleID, secretID string) {
 	return s.get(rootID, "auth/m/role/r/role-id").text("data.role_id"), s.post(rootID, "auth/m/role/r/secret-id", nil).want(200).text("data.secret_id")
 }
 
-// TestSecretIDUseIsAtomic: of two logins that read the same use, one gets a token, and a login
-// whose role changes before it is applied is by the new role.
+// TestSecretIDUseIsAtomic: of two logins that compete for one use, only one gets a token. If the
+// role changes before a login is applied, the new role applies.
 func TestSecretIDUseIsAtomic(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -31,7 +31,8 @@ func TestSecretIDUseIsAtomic(t *testing.T) {
 	login().refused(400, "invalid role or secret ID")
 }
 
-// TestUseOnAReplicaThatLags: what a replica has not seen yet is neither refused nor given twice.
+// TestUseOnAReplicaThatLags: a lagging replica neither refuses a new secret ID nor accepts a use
+// twice.
 func TestUseOnAReplicaThatLags(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -44,8 +45,8 @@ func TestUseOnAReplicaThatLags(t *testing.T) {
 	s.post(rootID, "auth/m/role/r/secret-id/lookup", obj{"secret_id": secret}).want(204)
 }
 
-// TestLockoutHidesWrongGuess: on a replica that has not seen the last failure yet, a wrong guess
-// is answered as a right one.
+// TestLockoutHidesWrongGuess: wrong and right guesses get the same response, even on a replica that
+// has not seen the last failure.
 func TestLockoutHidesWrongGuess(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -57,7 +58,7 @@ func TestLockoutHidesWrongGuess(t *testing.T) {
 	s.post("", "auth/m/login", obj{"role_id": roleID, "secret_id": secret}).refused(403, "permission denied")
 }
 
-// TestNoSecretIDInTheLog: neither a secret ID nor a token is in what is replicated.
+// TestNoSecretIDInTheLog: the Raft log contains neither secret IDs nor tokens.
 func TestNoSecretIDInTheLog(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -78,8 +79,8 @@ func TestNoSecretIDInTheLog(t *testing.T) {
 	}
 }
 
-// TestLookupsUnderAKey: a write that stores nothing is remembered by the charge of its limited
-// caller, answer and all.
+// TestLookupsUnderAKey: if a write stores nothing, the charge of its limited caller stores the
+// response for replay.
 func TestLookupsUnderAKey(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -95,7 +96,7 @@ func TestLookupsUnderAKey(t *testing.T) {
 	}
 }
 
-// TestLoginAfterARestart: a replica that does not have the login method yet refuses nobody, with or
+// TestLoginAfterARestart: a replica that does not have the mount yet accepts a login, with or
 // without an old token.
 func TestLoginAfterARestart(t *testing.T) {
 	t.Parallel()

@@ -13,9 +13,9 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 )
 
-// reference is every field that a record of the reference may have, by its documentation, with its
-// type: text, number, flag, texts (a list), policies (a list of what grants), any. A name that ends
-// in ".*" has anything below it.
+// reference lists the documented fields of Vault's audit records with their types: text, number,
+// flag, texts (a list), policies (granting policies) or any. A name that ends in ".*" allows any
+// key below it.
 var reference = map[string]string{
 	"time": "text", "type": "text", "error": "text", "forwarded": "flag", "forwarded_from": "text",
 
@@ -41,7 +41,7 @@ var reference = map[string]string{
 	"response.wrap_info.token": "text", "response.wrap_info.ttl": "number", "response.wrap_info.wrapped_accessor": "text",
 }
 
-// requiredAuditFields are the fields that no record of a kind lacks.
+// requiredAuditFields lists the mandatory fields for each kind of record.
 var requiredAuditFields = map[string][]string{
 	"every":    strings.Fields("time type auth.token_type request.operation request.path request.namespace.id"),
 	"request":  strings.Fields("request.id request.remote_address request.remote_port"),
@@ -80,11 +80,11 @@ func typeOf(v any) string {
 	return fmt.Sprintf("%T", v)
 }
 
-// auditRecordErrors returns what the reference has not, or has otherwise, in a flattened record.
+// auditRecordErrors returns the differences between a flattened record and Vault's format.
 func auditRecordErrors(l map[string]any) (found []string) {
 	for name, v := range l {
 		if empty, ok := v.(map[string]any); ok && name == "response" && len(empty) == 0 {
-			continue // of a path where nothing is
+			continue // no mount serves the path
 		}
 		want := reference[name]
 		for below := name; want == "" && strings.Contains(below, "."); {
@@ -117,7 +117,7 @@ func auditRecordErrors(l map[string]any) (found []string) {
 	return found
 }
 
-// TestWrongWith: the judge finds what is wrong.
+// TestWrongWith: auditRecordErrors detects invalid records.
 func TestWrongWith(t *testing.T) {
 	t.Parallel()
 	good := func() map[string]any {
@@ -142,7 +142,7 @@ func TestWrongWith(t *testing.T) {
 	}
 }
 
-// recordDeaths writes down who has died, as a node does beside its requests.
+// recordDeaths audits the dead tokens, as a node does in the background.
 func (r *auditedServer) recordDeaths() {
 	r.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -159,8 +159,8 @@ func (r *auditedServer) recordDeaths() {
 	}
 }
 
-// TestAuditFields sends requests of every kind, and holds every record to the table: no field that
-// the reference does not have, none of another type, none missing, and no secret.
+// TestAuditFields sends requests of every kind and checks each record for unknown, mistyped and
+// missing fields, and for secrets.
 func TestAuditFields(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
@@ -196,7 +196,7 @@ func TestAuditFields(t *testing.T) {
 	r.post(rootID, "auth/userpass/users/alice", obj{"password": "wonderland"}).want(204)
 	keep(r.post("", "auth/userpass/login/alice", obj{"password": "wonderland"}).want(200), "auth.accessor", "auth.client_token")
 	r.post("", "auth/userpass/login/alice", obj{"password": "queen"}).want(400)
-	// which the log must not quote
+	// the audit log must not quote the value
 	r.post("", "auth/userpass/login/alice", obj{"password": arr{"queen"}}).refused(400, "queen")
 	r.post(rootID, "auth/token/revoke", obj{"token": arr{child}}).refused(400, child)
 	for id, path := range map[string]string{child: "sys/mounts", "": "sys/mounts", "hvs.unknown": "sys/mounts"} {
@@ -204,7 +204,7 @@ func TestAuditFields(t *testing.T) {
 	}
 	r.get(rootID, "no/such/path").want(404)
 	r.post(rootID, "auth/token/create", obj{"ttl": "soon"}).want(400)
-	// Batch tokens, wrapped answers, leases, cubbyholes.
+	// Batch tokens, wrapped responses, leases, cubbyholes.
 	batch := keep(r.post(rootID, "auth/token/create", obj{"type": "batch", "ttl": "10m", "policies": "default"}).want(200), "auth.client_token")
 	r.get(batch, "auth/token/lookup-self").want(200)
 	wrapping := keep(r.wrapped("POST", rootID, "auth/token/create", obj{}), "wrap_info.accessor", "wrap_info.wrapped_accessor", "wrap_info.token")

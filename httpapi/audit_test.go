@@ -34,8 +34,7 @@ func newAuditedServer(t *testing.T) *auditedServer {
 	return r
 }
 
-// auditWriteTimeout is the write_timeout of devices that must not fail: a busy machine may keep a
-// device waiting for longer than the usual one.
+// auditWriteTimeout is a generous write_timeout, so that devices do not fail on a busy machine.
 const auditWriteTimeout = "30s"
 
 // enable enables the file device at name.
@@ -44,12 +43,12 @@ func (r *auditedServer) enable(name, file string) {
 	r.put(rootID, "sys/audit/"+name, obj{"type": "file", "options": obj{"file_path": file, "write_timeout": auditWriteTimeout}}).want(204)
 }
 
-// device is the file device f/, as the log has it.
+// device returns the replicated configuration of the file device f/.
 func (r *auditedServer) device() table.Device {
 	return table.Device{Path: "f/", Type: "file", Options: map[string]string{"file_path": r.file, "write_timeout": auditWriteTimeout}}
 }
 
-// lines reads what was recorded, flattened to names with dots.
+// lines returns the audit records, flattened to dotted names.
 func (r *auditedServer) lines() (out []map[string]any) {
 	r.Helper()
 	f, err := os.Open(r.file)
@@ -93,7 +92,7 @@ func (r *auditedServer) last() (request, response map[string]any) {
 	return request, response
 }
 
-// TestAuditRecord looks at one pair closely.
+// TestAuditRecord checks the fields of one request and response pair.
 func TestAuditRecord(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
@@ -142,7 +141,7 @@ func TestAuditDenial(t *testing.T) {
 	}
 }
 
-// TestAuditSilent: questions about the node are recorded nowhere, and need no device that works.
+// TestAuditSilent: status routes are not audited and need no working device.
 func TestAuditSilent(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
@@ -167,8 +166,7 @@ func (r *auditedServer) breakAll(paths ...string) {
 	}
 }
 
-// TestAuditRefuses: with no device that works nothing happens; with one that does, everything goes
-// on.
+// TestAuditRefuses: a request has an effect only if at least one device works.
 func TestAuditRefuses(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/dev/full"); err != nil {
@@ -201,8 +199,8 @@ func TestAuditRefuses(t *testing.T) {
 	r.get(limited, "auth/token/lookup-self").want(200)
 }
 
-// TestAuditOnLaggingReplica: a node that has not heard of a device yet evaluates again before
-// anything happens.
+// TestAuditOnLaggingReplica: a node that has not seen a new device evaluates the request again
+// before it takes effect.
 func TestAuditOnLaggingReplica(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
@@ -217,7 +215,7 @@ func TestAuditOnLaggingReplica(t *testing.T) {
 	}
 }
 
-// TestAuditLoginOnLaggingReplica: the same without a token.
+// TestAuditLoginOnLaggingReplica: a login is audited even if the node has not seen the device yet.
 func TestAuditLoginOnLaggingReplica(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
@@ -245,7 +243,7 @@ func TestSysAudit(t *testing.T) {
 	r.put(rootID, "sys/audit/c", obj{"type": "socket", "options": obj{"address": "127.0.0.1:1"}}).refused(400, "unable to reach")
 	r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", "format": "jsonx"}}).refused(400, "jsonx")
 	for _, name := range []string{"filter", "exclude"} {
-		r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", name: "operation == read"}}).refused(400, `option "`+name+`" is not supported: every device gets every record, whole`)
+		r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", name: "operation == read"}}).refused(400, `option "`+name+`" is not supported: every device gets every record`)
 	}
 	r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard"}, "description": strings.Repeat("x", 1<<16)}).refused(400, "bytes in all")
 	l := r.get(rootID, "sys/audit").want(200)
@@ -273,7 +271,7 @@ func TestAuditedHeaders(t *testing.T) {
 	r.get(rootID, path+"/X-Forwarded-For").refused(400, "Could not find")
 }
 
-// deaths are those that are not on record yet.
+// deaths returns the dead tokens that are not audited yet.
 func (r *auditedServer) deaths() (dead []fsm.TokenDeath) {
 	r.store.View(func(m *fsm.Machine) { dead = m.PendingDeaths(1 << 20).Dead })
 	return dead

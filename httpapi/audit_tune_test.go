@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestAuditOfTunedKeys: what sys/auth/PATH/tune names is recorded in clear, of that mount only, and
-// from then on.
+// TestAuditOfTunedKeys: keys tuned as non-HMAC are logged in clear, for that mount only.
 func TestAuditOfTunedKeys(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)

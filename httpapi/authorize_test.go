@@ -4,54 +4,10 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// TestACLCache: a compiled ACL is kept while other policies change, and not beyond a change of one
-// of its own.
-func TestACLCache(t *testing.T) {
-	t.Parallel()
-	s := newServer(t)
-	put := func(name string) {
-		t.Helper()
-		s.put(rootID, "sys/policies/acl/"+name, obj{"policy": `path "secret/` + name + `" { capabilities = ["read"] }`}).want(204)
-	}
-	m := s.store.replica
-	put("a")
-	put("b")
-	var c aclCache
-	names := []string{"a", "b", "missing"}
-	if c.get(m, names, 0) != nil {
-		t.Error("an empty cache knows an ACL")
-	}
-	first := c.compileAndStore(names, 0, loadPolicies(m, names))
-	if c.get(m, names, 0) != first {
-		t.Error("the ACL was not kept")
-	}
-	put("other")
-	for range 2 { // the first time it is looked at closely
-		if c.get(m, names, 0) != first {
-			t.Error("a change of another policy dropped the ACL")
-		}
-	}
-	for _, change := range []string{"b", "missing"} {
-		put(change)
-		if c.get(m, names, 0) != nil {
-			t.Errorf("a change of %s did not drop the ACL", change)
-		}
-		c.compileAndStore(names, 0, loadPolicies(m, names))
-	}
-	s.delete(rootID, "sys/policies/acl/a").want(204)
-	if c.get(m, names, 0) != nil {
-		t.Error("the deletion of a policy did not drop the ACL")
-	}
-	if got := loadPolicies(m, []string{policy.Root, "gone"}); len(got.list) != 1 || got.list[0].Name != policy.Root || got.epoch != m.Epoch() {
-		t.Errorf("root and an unknown policy: %+v", got)
-	}
-}
-
-// TestPolicyNameIsNoList: a policy whose name is a list with zero bytes in it gives nobody the
-// rights of that list, and takes them from nobody, whoever comes first.
+// TestPolicyNameIsNoList: a policy name with zero bytes does not share a cache entry with a list of
+// policies, in either order of use.
 func TestPolicyNameIsNoList(t *testing.T) {
 	t.Parallel()
 	for _, first := range []string{"forged", "admin"} {
@@ -71,7 +27,7 @@ func TestPolicyNameIsNoList(t *testing.T) {
 	}
 }
 
-// TestSlashEvadesNoDeny: who may not revoke a prefix may not do so with a slash at its end either.
+// TestSlashEvadesNoDeny: a trailing slash does not bypass a deny rule for a prefix.
 func TestSlashEvadesNoDeny(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -83,8 +39,8 @@ func TestSlashEvadesNoDeny(t *testing.T) {
 	}
 }
 
-// TestFirstRequestsAfterARestart: a replica that is still empty, and so knows not even how IDs are
-// hashed, refuses nobody.
+// TestFirstRequestsAfterARestart: an empty replica, which has no salt yet, does not refuse valid
+// tokens.
 func TestFirstRequestsAfterARestart(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -99,9 +55,9 @@ func TestFirstRequestsAfterARestart(t *testing.T) {
 	}
 }
 
-// TestSelfLookupNeedsNoReplica: a limited token looks itself up on a replica that has not applied
-// the charge, and sees the charge all the same. That is one command each, and nothing else: no
-// barrier. That the token is dead is what apply says.
+// TestSelfLookupNeedsNoReplica: a limited token's self-lookup shows the charge even if the replica
+// has not applied it. Each lookup takes one command and no barrier, and apply detects the used-up
+// token.
 func TestSelfLookupNeedsNoReplica(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

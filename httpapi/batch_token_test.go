@@ -80,7 +80,8 @@ func TestBatchTokenRefused(t *testing.T) {
 	}
 }
 
-// TestBatchTokenAsCaller: what a batch token may not do, and that it may what its policies say.
+// TestBatchTokenAsCaller: a batch token has the rights of its policies, except for operations that
+// need a stored token.
 func TestBatchTokenAsCaller(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -113,14 +114,13 @@ func TestBatchTokenAsCaller(t *testing.T) {
 	s.post(id, "sys/rotate", nil).want(204)
 	s.get(id, "sys/key-status").want(200).is("data.term", 2)
 
-	// A policy that is taken away is gone for the next command, also when the node has not heard of
-	// it.
+	// A removed policy applies to the next command, even if this node lags.
 	s.store.lagging = true
 	s.put(rootID, "sys/policies/acl/all", obj{"policy": `path "x" { capabilities = ["read"] }`}).want(204)
 	s.put(id, "sys/policies/acl/late", obj{"policy": `path "y" { capabilities = ["read"] }`}).refused(403, "permission denied")
 }
 
-// TestBatchTokenDies: with its parent, with its path, and never before.
+// TestBatchTokenDies: a batch token is valid until its parent ends or its path is revoked.
 func TestBatchTokenDies(t *testing.T) {
 	t.Parallel()
 	for name, kill := range map[string]func(s *server, parent string){
@@ -131,7 +131,7 @@ func TestBatchTokenDies(t *testing.T) {
 		},
 		"prefix":       func(s *server, _ string) { s.put(rootID, "sys/leases/revoke-prefix/auth/token/create/", nil).want(204) },
 		"prefix above": func(s *server, _ string) { s.put(rootID, "sys/leases/revoke-force/auth/token/create", nil).want(204) },
-		// the parent's
+		// the parent's TTL
 		"time": func(s *server, _ string) { s.clock = s.clock.Add(30 * time.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -154,8 +154,8 @@ func TestBatchTokenDies(t *testing.T) {
 	}
 }
 
-// TestRevokeDeadBatchToken: a batch token that is dead is as unknown as any other, also to a node
-// that lags behind its parent's death, or its birth.
+// TestRevokeDeadBatchToken: a dead batch token is treated as unknown, even if the node has not seen
+// the creation or revocation of its parent.
 func TestRevokeDeadBatchToken(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -194,7 +194,7 @@ func TestBatchTokenWrite(t *testing.T) {
 	s.get(rootID, "sys/policies/acl/b").refused(404, "")
 }
 
-// TestBatchTokenForged: nobody makes one but the cluster.
+// TestBatchTokenForged: forged batch tokens are refused.
 func TestBatchTokenForged(t *testing.T) {
 	t.Parallel()
 	s, other := newServer(t), newServer(t)
@@ -207,7 +207,7 @@ func TestBatchTokenForged(t *testing.T) {
 	s.get(id, "auth/token/lookup-self").want(200)
 }
 
-// TestBatchTokenRotation: tokens of old terms live on, and none is made before there is a key.
+// TestBatchTokenRotation: tokens sealed with old keys stay valid, and none is issued without a key.
 func TestBatchTokenRotation(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -244,7 +244,7 @@ func TestRotateConfig(t *testing.T) {
 	s.get(rootID, "sys/rotate/config").want(200).is("data.interval", 0)
 }
 
-// TestBatchTokenOnce: a key gives the same batch token again.
+// TestBatchTokenOnce: a retry with the same Idempotency-Key returns the same batch token.
 func TestBatchTokenOnce(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -260,7 +260,7 @@ func TestBatchTokenOnce(t *testing.T) {
 	s.call("POST", rootID, "auth/token/create", body, "Idempotency-Key", "k").refused(422, "Idempotency-Key")
 }
 
-// TestBatchLogin: a login makes a batch token, without an entry where nothing is written.
+// TestBatchLogin: a batch login needs no log entry if the auth method writes nothing.
 func TestBatchLogin(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -15,8 +15,8 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// frozenStore is a fakeStore that, once it is still, gives every proposal the same result and
-// applies nothing: what is left is the handler's own cost.
+// frozenStore is a fakeStore that, once still is set, returns one fixed result for every proposal.
+// A benchmark then measures only the handler.
 type frozenStore struct {
 	*fakeStore
 	still bool
@@ -54,12 +54,11 @@ func (s *discardResponse) Write(p []byte) (int, error) { return len(p), nil }
 // WriteHeader implements http.ResponseWriter.
 func (s *discardResponse) WriteHeader(status int) { s.status = status }
 
-// BenchmarkHandler is what one request costs without the cluster behind it and without net/http
-// before it: from the parsed header to the written answer.
+// BenchmarkHandler measures one request from parsed header to written response, without the cluster
+// and net/http.
 func BenchmarkHandler(b *testing.B) { benchmarkHandler(b, "") }
 
-// BenchmarkAudited is the same with a file device; the file is in memory where the system has such
-// a place.
+// BenchmarkAudited adds a file audit device, on a memory file system if there is one.
 func BenchmarkAudited(b *testing.B) {
 	dir := b.TempDir()
 	if shm, err := os.MkdirTemp("/dev/shm", "grove"); err == nil {
@@ -124,7 +123,7 @@ func benchmarkHandler(b *testing.B, file string) {
 				r.Body = &sent
 				clear(w.header)
 				handler.ServeHTTP(w, r)
-				if !store.still { // the first request has shown what the cluster answers
+				if !store.still { // reuse the result of the first request
 					store.still = true
 				}
 			}

@@ -8,17 +8,23 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// TestUploadsAreNotCounted: an uploaded file is not held in memory and costs nothing of the budget for
-// request bodies. Only POST and PUT upload one.
+// TestUploadsAreNotCounted: a streamed upload does not count against the body memory. Only POST and
+// PUT are uploads.
 func TestUploadsAreNotCounted(t *testing.T) {
 	t.Parallel()
-	a := &api{log: hclog.NewNullLogger(), limits: newLimits(Limits{BodyBytes: 1})}
+	a := &router{node: &request.Node{Log: hclog.NewNullLogger()}, limits: newLimits(Limits{BodyBytes: 1})}
+	a.register(routeTable(&clusterapi.API{}, nil), metric.New(func(func(metric.Metric)) {}))
 	h := a.limitBodyMemory(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, err := readBody(w, r); err != nil {
-			a.writeError(w, toHTTPError(err))
+		if _, err := field.ReadBody(w, r); err != nil {
+			a.writeError(w, apierror.From(err))
 		}
 	}))
 	long := `{"a":"` + strings.Repeat("x", limit.SmallBody) + `"}`
@@ -31,7 +37,7 @@ func TestUploadsAreNotCounted(t *testing.T) {
 	}
 }
 
-// countingReader counts what is read of a body that has no end.
+// countingReader is an endless body that counts the bytes read.
 type countingReader struct{ n int }
 
 func (c *countingReader) Read(p []byte) (int, error) {
@@ -42,8 +48,8 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestLargeBodiesNeedAToken: no more than a small body is read before its token is looked at, and
-// no more than a login can be of a request that needs none.
+// TestLargeBodiesNeedAToken: the token is checked before a large body is read, and unauthenticated
+// requests have a lower size limit.
 func TestLargeBodiesNeedAToken(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -60,7 +66,7 @@ func TestLargeBodiesNeedAToken(t *testing.T) {
 		{"cubbyhole/x", "hvb.unknown", 403, 2 * limit.SmallBody},
 		{"sys/storage/raft/join", "", 413, 2 * limit.MaxUnauthenticatedBody},
 		{"auth/userpass/login/bob", "", 413, 2 * limit.MaxUnauthenticatedBody},
-		{"auth/token/create", rootID, 413, 2 * maxBody},
+		{"auth/token/create", rootID, 413, 2 * field.MaxBody},
 	} {
 		body := &countingReader{}
 		r := httptest.NewRequest("POST", "/v1/"+tc.path, body)
@@ -73,7 +79,7 @@ func TestLargeBodiesNeedAToken(t *testing.T) {
 	}
 }
 
-// TestLargeLoginAfterARestart: a replica that is still empty refuses nobody whose login is large.
+// TestLargeLoginAfterARestart: an empty replica accepts a login with a large body.
 func TestLargeLoginAfterARestart(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -8,8 +8,7 @@ import (
 	"github.com/tokengrove/grove/engine/registry"
 )
 
-// TestDeniedNames: a deny holds for every way to write the name that it names, in the path of the
-// request and in the rule.
+// TestDeniedNames: a deny rule covers every spelling of a name, in the request and in the rule.
 func TestDeniedNames(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -55,8 +54,7 @@ func TestDeniedNames(t *testing.T) {
 	}
 }
 
-// TestGrantedNames: a rule grants what it names however the name is written in it, and nothing
-// else.
+// TestGrantedNames: a rule grants every spelling of its name, and no other name.
 func TestGrantedNames(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -86,8 +84,7 @@ func TestMountsHaveTheirCase(t *testing.T) {
 	s.post(weak, "auth/ci/users/Bob", obj{"password": "p"}).refused(403, "permission denied")
 }
 
-// TestRevokedNames: revoking what a user has got reaches all tokens, however the user wrote the
-// name.
+// TestRevokedNames: revoking a user's prefix covers logins with every spelling of the name.
 func TestRevokedNames(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -101,8 +98,8 @@ func TestRevokedNames(t *testing.T) {
 	}
 }
 
-// TestEveryNameIsDeclared: each path of a login method that takes a name says how the method reads
-// it. The names of lease engines are compared as they are.
+// TestEveryNameIsDeclared: every auth method path with a name declares its canonical form. Secrets
+// engines compare names literally.
 func TestEveryNameIsDeclared(t *testing.T) {
 	t.Parallel()
 	for kind, m := range registry.Methods() {

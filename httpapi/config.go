@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -12,103 +13,53 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
-	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// Store is the replicated machine as a handler needs it. All methods are safe for
-// concurrent use, and end within a bound of their own, also when ctx has no deadline: the
-// adapter sets none, because a timer and a context for every request cost more than the request's
-// other bookkeeping. Errors are *fsm.Error.
-type Store interface {
-	// Propose replicates a command, applied at most once, and returns its result.
-	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	// Barrier returns when View is linearizable for a read that starts now.
-	Barrier(ctx context.Context) error
-	// WaitIndex returns when the local machine has applied index.
-	WaitIndex(ctx context.Context, index uint64) error
-	// View runs f under the machine's read lock. f must not block, and not keep m.
-	View(f func(m *fsm.Machine))
-	// Freeze returns an image of what View sees, for reads that look at much of it. An error is
-	// Unavailable.
-	Freeze() (*fsm.Frozen, error)
-}
+// The dependencies of the API are declared by the packages that use them.
+type (
+	// Store is the replicated state machine.
+	Store = request.Store
+	// Keys encrypts data with the cluster's keyring.
+	Keys = request.Keys
+	// Cluster reports the status of the node and changes the cluster's membership.
+	Cluster = clusterapi.Cluster
+	// Trust manages the credentials for TLS between nodes.
+	Trust = clusterapi.Trust
+	// Autopilot reports the health of the members.
+	Autopilot = clusterapi.Autopilot
+	// Snapshots saves, restores and verifies the replicated state.
+	Snapshots = clusterapi.Snapshots
+	// Genesis holds the initial values for a cluster that is initialized through this node.
+	Genesis = clusterapi.Genesis
+)
 
-// Cluster is what the sys/ routes ask of the node.
-type Cluster interface {
-	Status() fsm.ClusterStatus
-	Init(ctx context.Context, c fsm.Initialize) error
-	// Join takes a join token, or "" to get in by what the node has. nonVoter: replicate without a
-	// vote, for ever.
-	Join(ctx context.Context, apiAddr, token string, nonVoter bool) error
-	RemovePeer(ctx context.Context, id string) error
-	StepDown(ctx context.Context) error
-}
+// JoinTLS returns the TLS configuration of a join request, or nil if it has none. ctx is the
+// context passed to Cluster.Join.
+func JoinTLS(ctx context.Context) *tls.Config { return clusterapi.JoinTLS(ctx) }
 
-// Trust is what the routes of secure links ask of the node.
-type Trust interface {
-	// MintJoinToken makes a join token and the hash that PutJoinToken takes.
-	MintJoinToken() (text string, hash fsm.JoinHash, err error)
-	// RotateCA starts to replace the cluster's authority, unless that is under way.
-	RotateCA(ctx context.Context) error
-	// TrustStatus says how far that is.
-	TrustStatus(ctx context.Context) (fsm.TrustStatus, error)
-}
-
-// Autopilot is what the routes of the autopilot ask of the node.
-type Autopilot interface {
-	// AutopilotStatus is what the leader makes of the members.
-	AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error)
-}
-
-// Snapshots is what the routes of backups and of the check of all replicas ask of the node.
-type Snapshots interface {
-	// SaveSnapshot returns what writes the state as it is now. It is held until it is written, or
-	// ctx ends.
-	SaveSnapshot(ctx context.Context) (fsm.SnapshotExport, error)
-	// RestoreSnapshot makes what body yields the state of the cluster. Unless force is set, it must
-	// be a snapshot of this cluster. Invalid and Unavailable: nothing was changed.
-	RestoreSnapshot(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error)
-	// CheckReplicas compares the states of all nodes, and verifies each.
-	CheckReplicas(ctx context.Context) (fsm.CheckReport, error)
-	// LastCheck is what was found when they were last compared.
-	LastCheck(ctx context.Context) (fsm.CheckReport, error)
-}
-
-// Keys seals what must be read again, with the keys of the cluster. Errors that a client may see
-// are *fsm.Error.
-type Keys interface {
-	// Seal binds what it seals to context.
-	Seal(plain, context []byte) ([]byte, error)
-	// Open refuses what was not sealed in this cluster for this context.
-	Open(sealed, context []byte) ([]byte, error)
-	// Mint makes the data key of the next term, sealed.
-	Mint() (keyring.Key, error)
-	// Check says why this node cannot open one of the data keys, nil if it can open all.
-	Check() error
-}
-
-// Operations are what operators ask of the node besides. What is nil is not served.
+// Operations holds the optional dependencies. An unset field disables the routes that need it.
 type Operations struct {
 	Trust     Trust
 	Autopilot Autopilot
 	Snapshots Snapshots
 	Keys      Keys
-	Audit     *audit.Broker // nil: nothing is recorded, and no device can be enabled
-	// RootKeyFile is where the key of a root generation is written. Only those may read it who may
-	// read the disk of the node.
+	Audit     *audit.Broker // nil disables auditing
+	// RootKeyFile receives the one-time key for root token generation. It must be protected like
+	// the node's data directory.
 	RootKeyFile string
 }
 
-// Config is what New needs. Zero values are documented.
+// Config configures New. Only Store and Cluster are required.
 type Config struct {
 	Store   Store
 	Cluster Cluster
 	Operations
-	Logger hclog.Logger // nil: none
+	Logger hclog.Logger // nil discards the log
 	Now    func() time.Time
 	Rand   io.Reader
-	// DefaultTTL and MaxTTL are the system's; 0: 768 h.
+	// DefaultTTL and MaxTTL are the system-wide lease TTLs. Both default to 768 h.
 	DefaultTTL, MaxTTL time.Duration
 	Version            string
 	Genesis            Genesis
@@ -116,20 +67,14 @@ type Config struct {
 	Engines            Engines
 }
 
-// Genesis is what a cluster starts with that is initialized here.
-type Genesis struct {
-	ClusterName string // "": a random one
-	RootTokenID string // the ID of the root token; "": minted
-}
-
-// Engines are what can be mounted.
+// Engines lists the auth methods and secrets engines that can be mounted.
 type Engines struct {
 	Methods map[string]engine.Method      // by type
 	Secrets map[string]engine.LeaseEngine // by type
 	Sealer  engine.Sealer
 }
 
-// defaultSystemTTL is the reference's default of both TTLs.
+// defaultSystemTTL is Vault's default of both TTLs.
 const defaultSystemTTL = 768 * time.Hour
 
 // Validate checks c and fills in zero values.

@@ -18,7 +18,6 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// httpResponse is an answer.
 type httpResponse struct {
 	code   int
 	header http.Header
@@ -50,8 +49,8 @@ func send(t *testing.T, n *harness.Node, method, path, id, body string, headers 
 	return httpResponse{resp.StatusCode, resp.Header, string(b)}
 }
 
-// sendUntilAvailable is send to a node that is not cut off. It asks again where there is no leader:
-// a busy machine may have an election at any time.
+// sendUntilAvailable repeats send while there is no leader, since a busy machine may cause an
+// election at any time.
 func sendUntilAvailable(t *testing.T, n *harness.Node, method, path, id, body string, headers ...string) (a httpResponse) {
 	t.Helper()
 	harness.Await(t, n.Name+" answers", func() bool {
@@ -61,8 +60,7 @@ func sendUntilAvailable(t *testing.T, n *harness.Node, method, path, id, body st
 	return a
 }
 
-// startAPI is a cluster with the API on every node, and the ID of an unlimited token with the root
-// policy.
+// startAPI starts a cluster with the API on every node, and returns it with a root token.
 func startAPI(t *testing.T, l httpapi.Limits) (*harness.Cluster, string) {
 	t.Helper()
 	c := harness.Start(t, harness.Options{Nodes: 3, Handler: func(n *cluster.Node) http.Handler {
@@ -82,9 +80,8 @@ func startAPI(t *testing.T, l httpapi.Limits) (*harness.Cluster, string) {
 	return c, id
 }
 
-// TestConsistencyOfAFollowerThatIsCutOff: by default it refuses rather than answer from a state
-// that may be old; a client that asks for a stale answer gets one, with its age; and an index makes
-// any node wait for it.
+// TestConsistencyOfAFollowerThatIsCutOff: an isolated follower refuses reads by default, and serves
+// stale reads with their age on request. An index header makes any node wait for that index.
 func TestConsistencyOfAFollowerThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	c, id := startAPI(t, httpapi.Limits{StaleAge: time.Hour}) // a busy machine may take long
@@ -128,9 +125,8 @@ func TestConsistencyOfAFollowerThatIsCutOff(t *testing.T) {
 	}
 }
 
-// TestRevokedTokenAtAnIsolatedNode: a node that is cut off serves a token that was revoked
-// meanwhile for as long as stale reads may be old, and not longer; where there are no stale reads,
-// never.
+// TestRevokedTokenAtAnIsolatedNode: an isolated node accepts a revoked token for at most StaleAge,
+// and never if stale reads are disabled.
 func TestRevokedTokenAtAnIsolatedNode(t *testing.T) {
 	t.Parallel()
 	for name, age := range map[string]time.Duration{"for a second": time.Second, "never": -1} {
@@ -163,7 +159,7 @@ func createdBy(t *testing.T, a httpResponse) string {
 	return auth(t, a).Token
 }
 
-// created is what an answer says of a new token.
+// created describes the new token in a response.
 type created struct {
 	Token    string `json:"client_token"`
 	Accessor string `json:"accessor"`

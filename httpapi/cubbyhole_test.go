@@ -2,8 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"crypto/hkdf"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
 )
 
 func TestCubbyhole(t *testing.T) {
@@ -51,8 +50,8 @@ func TestCubbyholeRefusals(t *testing.T) {
 	s.post(s.tokenWithPolicy(`path "x" { capabilities = ["read"] }`), "cubbyhole/x", obj{"a": "b"}).want(403)
 }
 
-// TestCubbyholeCreateOrUpdate: making an entry and replacing one are two capabilities, also on a
-// replica that does not know yet what is there.
+// TestCubbyholeCreateOrUpdate: create and update are separate capabilities, even on a lagging
+// replica.
 func TestCubbyholeCreateOrUpdate(t *testing.T) {
 	s := newServer(t)
 	c := s.tokenWithPolicy(`path "cubbyhole/*" { capabilities = ["create"] }`)
@@ -63,8 +62,8 @@ func TestCubbyholeCreateOrUpdate(t *testing.T) {
 	s.post(c, "cubbyhole/x", obj{"a": "c"}).want(403)
 }
 
-// TestCubbyholeOfLimitedTokens: every request is charged once, and the last use still reads what
-// dies with it.
+// TestCubbyholeOfLimitedTokens: every request is charged once, and the last use can still read the
+// cubbyhole.
 func TestCubbyholeOfLimitedTokens(t *testing.T) {
 	s := newServer(t)
 	a := s.token(obj{"policies": arr{"default"}, "num_uses": 6})
@@ -103,42 +102,18 @@ func TestCubbyholeIsSealed(t *testing.T) {
 	}
 	var salt token.Salt
 	s.store.View(func(m *fsm.Machine) { salt = m.Identity().Salt })
-	right, err := newTokenBox(token.ID(a), salt, "cubbyhole", nil)
+	right, err := tokencrypto.NewBox(token.ID(a), salt, "cubbyhole", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain, err := right.open(sealed, "x")
+	plain, err := right.Open(sealed, "x")
 	if err != nil || !json.Valid(plain) {
 		t.Errorf("the ID opens %q, error %v", plain, err)
 	}
-	if _, err := right.open(sealed, "y"); err == nil {
+	if _, err := right.Open(sealed, "y"); err == nil {
 		t.Error("an entry can be put at another path")
 	}
-	if _, err := right.open(sealed[:5], "x"); err == nil {
+	if _, err := right.Open(sealed[:5], "x"); err == nil {
 		t.Error("a piece is opened")
-	}
-}
-
-// TestSecretsAreNotStored: the token's hash, which log and snapshots hold, is none of the secrets
-// that are made of its ID. HKDF-Extract with the cluster's salt alone gives just that.
-func TestSecretsAreNotStored(t *testing.T) {
-	salt := token.Salt{1, 2, 3}
-	hash := salt.Hash("hvs.id")
-	if naive, err := hkdf.Extract(sha256.New, []byte("hvs.id"), salt[:]); err != nil || !bytes.Equal(naive, hash[:]) {
-		t.Errorf("the naive secret is %x, error %v, no longer the hash %s: this test says nothing", naive, err, hash)
-	}
-	secrets := map[string]bool{string(hash[:]): true}
-	for _, purpose := range []string{"cubbyhole", "idempotency"} {
-		secret, err := deriveSecret("hvs.id", salt, purpose)
-		if err != nil || secrets[string(secret)] {
-			t.Errorf("the secret for %s, error %v, is known", purpose, err)
-		}
-		secrets[string(secret)] = true
-	}
-	rq := &request{}
-	rq.id, rq.identity.Salt = "hvs.id", salt
-	k := &idempotentRequest{headerValue: "k"}
-	if err := k.deriveKeys(rq); err != nil || bytes.Equal(k.secret, hash[:]) {
-		t.Errorf("the secret of an idempotency key is the stored hash, error %v", err)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	servers "github.com/tokengrove/grove/test/testservices"
 )
 
-// terraform has what HashiCorp's Vault provider writes for a database, and what it compares with
-// that later: a difference is a change in every plan. The first two writes are those of version
-// 1.9.0, the others those of version 5.
+// terraform holds the database settings that Terraform's Vault provider writes and expects to read
+// back. Any difference would appear in every plan. The first two writes are from version 1.9.0, the
+// others from version 5.
 var terraform = []struct{ path, body, read string }{
 	{
 		"db/config/main",

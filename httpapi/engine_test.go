@@ -23,7 +23,7 @@ func (s *server) createBob(at string, more ...obj) {
 	s.post(rootID, "auth/"+at+"/users/bob", body).want(204)
 }
 
-// login logs bob in and returns the answer.
+// login logs bob in and returns the response.
 func (s *server) login(at, password string) *answer {
 	s.Helper()
 	return s.post("", "auth/"+at+"/login/bob", obj{"password": password})
@@ -60,7 +60,7 @@ func TestUserpassLogin(t *testing.T) {
 	}
 }
 
-// TestNoPasswordInTheLog: neither a password nor an ID is in what is replicated.
+// TestNoPasswordInTheLog: the Raft log contains neither passwords nor token IDs.
 func TestNoPasswordInTheLog(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -93,8 +93,7 @@ func TestCreateAndUpdateOfUsers(t *testing.T) {
 	s.post(s.tokenWithPolicy(`path "auth/hub/config" { capabilities = ["update"] }`), "auth/hub/config", obj{"organization": "x", "organization_id": 1}).want(204) // also the first one
 }
 
-// TestLoginOnAReplicaThatLags: a refusal from a state that is behind is not believed, and an
-// effect from one does not happen.
+// TestLoginOnAReplicaThatLags: outdated state causes neither a refusal nor an effect.
 func TestLoginOnAReplicaThatLags(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -113,7 +112,7 @@ func TestLoginOnAReplicaThatLags(t *testing.T) {
 	s.login("new", "pw").want(200)
 }
 
-// TestRaceWithAChange: what changes between reading and apply makes the handler run again.
+// TestRaceWithAChange: a change between the read and apply makes the handler run again.
 func TestRaceWithAChange(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -161,7 +160,7 @@ func TestLockOutOfAUser(t *testing.T) {
 	s.post(rootID, "sys/locked-users/none/unlock/bob", nil).refused(400, "no mount has the accessor")
 	s.store.lagging = true
 	s.post(rootID, "sys/locked-users/"+accessor+"/unlock/bob", nil).want(204)
-	s.login("ci", "pw").want(200) // also where that is not known yet
+	s.login("ci", "pw").want(200) // even on a lagging replica
 	s.store.lagging = false
 	for range 3 {
 		s.login("ci", "no").refused(400, "invalid username")
@@ -172,8 +171,8 @@ func TestLockOutOfAUser(t *testing.T) {
 	s.post(rootID, "sys/auth/ci/tune", obj{"user_lockout_config": obj{"lockout_threshold": -1}}).refused(400, "must be between")
 }
 
-// TestLockOutOfABurst: guesses that are all under way before one is counted get no more answers
-// than others, and wrong and right ones the same afterwards.
+// TestLockOutOfABurst: concurrent guesses get no more attempts than sequential ones. After the
+// lockout, right and wrong guesses get the same response.
 func TestLockOutOfABurst(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -9,20 +9,21 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Proxies are those between a listener and its clients that are believed when they say, in
-// X-Forwarded-For, who the client is. The zero value believes nobody: a client is whoever is
-// connected.
+// Proxies lists the proxies whose X-Forwarded-For header is trusted. The zero value trusts none, so
+// the client is the peer of the connection.
 type Proxies struct {
-	Addresses []string // single ones and prefixes
-	HopSkips  int      // how many names at the header's end are those of further proxies
-	// RejectNotPresent refuses requests without the header, RejectNotAuthorized those that have it
-	// from elsewhere. Otherwise both are from whoever is connected.
+	Addresses []string // IP addresses and CIDR blocks
+	HopSkips  int      // number of trailing header entries that are further proxies
+	// RejectNotPresent refuses requests without the header. RejectNotAuthorized refuses requests
+	// that have it but do not come from a trusted proxy. If such a request is accepted, its client
+	// is the peer of the connection.
 	RejectNotPresent, RejectNotAuthorized bool
 }
 
-// Validate checks what was configured.
+// Validate checks the configuration.
 func (p *Proxies) Validate() error {
 	if p.HopSkips < 0 {
 		return fmt.Errorf("x_forwarded_for_hop_skips cannot be negative but set to %d", p.HopSkips)
@@ -33,13 +34,12 @@ func (p *Proxies) Validate() error {
 	return nil
 }
 
-// Include reports whether a connection from remote, an address with its port, is that of a proxy.
+// Include reports whether remote, in host:port form, is a trusted proxy.
 func (p *Proxies) Include(remote string) bool {
 	return len(p.Addresses) > 0 && engine.AddressAllowed(p.Addresses, remote)
 }
 
-// Handler puts the client's address into requests before next, and all that judges by it, sees
-// them.
+// Handler replaces the remote address of each request with the client's before calling next.
 func (p *Proxies) Handler(next http.Handler) http.Handler {
 	if len(p.Addresses) == 0 {
 		return next
@@ -52,37 +52,37 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 		}
 		h := w.Header()
 		h["Cache-Control"], h["Content-Type"] = noStore, jsonContentType
-		w.WriteHeader(f.status)
-		// who has left misses nothing
-		json.NewEncoder(w).Encode(map[string][]string{"errors": f.messages})
+		w.WriteHeader(f.Status)
+		// A write error only means that the client has disconnected.
+		json.NewEncoder(w).Encode(map[string][]string{"errors": f.Messages})
 	})
 }
 
-// identify makes the remote address of r that of the client, or says why r is refused.
-func (p *Proxies) identify(r *http.Request) *httpError {
+// identify sets r.RemoteAddr to the client's address, or returns the reason to refuse r.
+func (p *Proxies) identify(r *http.Request) *apierror.Error {
 	const header = "X-Forwarded-For"
 	names := strings.Join(r.Header.Values(header), ",")
 	switch {
 	case names == "" && p.RejectNotPresent:
-		return newHTTPError(http.StatusBadRequest, "missing x-forwarded-for header and configured to reject when not present")
+		return apierror.New(http.StatusBadRequest, "missing x-forwarded-for header and configured to reject when not present")
 	case names == "":
 		return nil
 	case !p.Include(r.RemoteAddr) && p.RejectNotAuthorized:
-		return newHTTPError(http.StatusBadRequest, "client address not authorized for x-forwarded-for and configured to reject connection")
+		return apierror.New(http.StatusBadRequest, "client address not authorized for x-forwarded-for and configured to reject connection")
 	case !p.Include(r.RemoteAddr):
-		r.Header.Del(header) // the audit trail must not show it as if it were true
+		r.Header.Del(header) // keep the untrusted value out of the audit log
 		return nil
 	}
 	hops := strings.Split(names, ",")
 	last := len(hops) - 1 - p.HopSkips
 	if last < 0 {
-		return newHTTPError(http.StatusBadRequest, fmt.Sprintf("malformed x-forwarded-for configuration or request, hops to skip (%d) would skip before earliest chain link (chain length %d)", p.HopSkips, len(hops)))
+		return apierror.New(http.StatusBadRequest, fmt.Sprintf("malformed x-forwarded-for configuration or request, hops to skip (%d) would skip before earliest chain link (chain length %d)", p.HopSkips, len(hops)))
 	}
 	client := strings.TrimSpace(hops[last])
 	if a, err := netip.ParseAddrPort(client); err == nil { // some proxies add the port
 		client = a.Addr().String()
 	}
-	_, port, _ := net.SplitHostPort(r.RemoteAddr) // it is a proxy's
+	_, port, _ := net.SplitHostPort(r.RemoteAddr) // keep the proxy's port
 	r.RemoteAddr = net.JoinHostPort(client, port)
 	return nil
 }

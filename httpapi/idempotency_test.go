@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,12 +8,11 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
 const keyHeader = "Idempotency-Key"
 
-// callTwice sends a request with a key twice, and wants one answer, byte for byte.
+// callTwice sends a request twice with one key and expects identical responses.
 func (s *server) callTwice(method, id, path string, body any, key string) *answer {
 	s.Helper()
 	first := s.call(method, id, path, body, keyHeader, key)
@@ -25,7 +23,7 @@ func (s *server) callTwice(method, id, path string, body any, key string) *answe
 	return first
 }
 
-// expectReplay wants the answer a once more.
+// expectReplay repeats a request and expects the response a.
 func (s *server) expectReplay(a *answer, method, id, path string, body any, key string) {
 	s.Helper()
 	n := len(s.store.log)
@@ -41,7 +39,7 @@ func (s *server) expectReplay(a *answer, method, id, path string, body any, key 
 	}
 }
 
-// TestEveryWriteIsReplayed: whatever the state has become, the answer is the first one.
+// TestEveryWriteIsReplayed: a retry gets the first response even if the state has changed.
 func TestEveryWriteIsReplayed(t *testing.T) {
 	s := newServer(t)
 	s.put(rootID, "auth/token/roles/ci", obj{"allowed_policies": "default,ghost"}).want(204)
@@ -57,7 +55,7 @@ func TestEveryWriteIsReplayed(t *testing.T) {
 	}{
 		{"POST", "auth/token/create", obj{"ttl": "1h", "policies": arr{"ghost", "default"}, "nonsense": 1}, 200},
 		{"PUT", "auth/token/create", obj{"ttl": "1h", "id": "my-own"}, 200},
-		// no JSON: refused by the edge, and not remembered
+		// invalid JSON: the refusal is not stored
 		{"POST", "auth/token/create", "ttl=90000h", 400},
 		{"POST", "auth/token/create-orphan", obj{"ttl": "9000h"}, 200},
 		{"POST", "auth/token/create/ci", obj{"ttl": "1h", "policies": "ghost"}, 200},
@@ -93,8 +91,7 @@ func TestEveryWriteIsReplayed(t *testing.T) {
 	}
 }
 
-// TestReplayedTokenWorks: the token of a replayed answer is the one that was made, and is stored
-// nowhere.
+// TestReplayedTokenWorks: a replay returns the original token, although its ID is not stored.
 func TestReplayedTokenWorks(t *testing.T) {
 	s := newServer(t)
 	a := s.callTwice("POST", rootID, "auth/token/create", obj{"ttl": "1h", "policies": "default"}, "k")
@@ -166,7 +163,7 @@ func TestBadKeys(t *testing.T) {
 
 const readsPolicies = `path "sys/policies/acl/*" { capabilities = ["read", "list"] } path "auth/token/*" { capabilities = ["read", "update"] }`
 
-// TestLimitedReadsAreChargedOnce, the last use included.
+// TestLimitedReadsAreChargedOnce: a retry consumes no use, even after the last one.
 func TestLimitedReadsAreChargedOnce(t *testing.T) {
 	s := newServer(t)
 	id := s.tokenWithPolicy(readsPolicies, obj{"num_uses": 6, "ttl": "1h"})
@@ -187,12 +184,12 @@ func TestLimitedReadsAreChargedOnce(t *testing.T) {
 	s.expectReplay(last, "POST", id, "auth/token/lookup", obj{"token": rootID}, "6")
 	s.call("POST", id, "auth/token/lookup", obj{"token": rootID}, keyHeader, "7").want(403)
 	s.call("POST", id, "auth/token/lookup", obj{"token": "other"}, keyHeader, "6").refused(422, "another request")
-	// Revoked, it is told nothing any more; so it is after its deadline.
+	// A revoked or expired token gets no replay.
 	s.post(rootID, "auth/token/revoke-accessor", obj{"accessor": accessor}).want(200)
 	s.call("POST", id, "auth/token/lookup", obj{"token": rootID}, keyHeader, "6").want(403)
 }
 
-// TestLimitedRefusalsAreChargedOnce: what the edge refuses, too.
+// TestLimitedRefusalsAreChargedOnce: retrying a refused request consumes no further use.
 func TestLimitedRefusalsAreChargedOnce(t *testing.T) {
 	s := newServer(t)
 	id := s.tokenWithPolicy(`path "auth/token/revoke" { capabilities = ["update"] }`, obj{"num_uses": 4, "ttl": "1h"})
@@ -217,8 +214,8 @@ func TestRevokeSelfIsReplayed(t *testing.T) {
 	s.get(made.text("auth.client_token"), "auth/token/lookup-self").want(403)
 }
 
-// TestReplaysOnAnotherNode: a replica that lags knows neither the record nor that its caller is
-// used up.
+// TestReplaysOnAnotherNode: replay works on a replica that has seen neither the stored response nor
+// the caller's last use.
 func TestReplaysOnAnotherNode(t *testing.T) {
 	s := newServer(t)
 	limited := s.token(obj{"num_uses": 1, "ttl": "1h"})
@@ -227,7 +224,7 @@ func TestReplaysOnAnotherNode(t *testing.T) {
 	body := obj{"ttl": "1h"}
 	first := s.call("POST", rootID, "auth/token/create", body, keyHeader, "2").want(200)
 	s.expectReplayOnOtherNode(first, "POST", rootID, "auth/token/create", body, "2")
-	// A caller that was revoked elsewhere is told nothing, though this replica has the record.
+	// A caller revoked on another node gets no replay, although this replica has the response.
 	caller := s.token(obj{"ttl": "1h"})
 	first = s.call("POST", caller, "auth/token/create", body, keyHeader, "3").want(200)
 	s.expectReplayOnOtherNode(first, "POST", caller, "auth/token/create", body, "3")
@@ -235,7 +232,7 @@ func TestReplaysOnAnotherNode(t *testing.T) {
 	s.call("POST", caller, "auth/token/create", body, keyHeader, "3").want(403)
 }
 
-// expectReplayOnOtherNode is again where the machine has to say that the key is known.
+// expectReplayOnOtherNode is expectReplay for a lagging replica, where apply detects the key.
 func (s *server) expectReplayOnOtherNode(a *answer, method, id, path string, body any, key string) {
 	s.Helper()
 	b := s.call(method, id, path, body, keyHeader, key)
@@ -267,7 +264,7 @@ func TestConcurrentDuplicate(t *testing.T) {
 	}
 }
 
-// TestUnavailableIsNotRemembered: the retry of what did not happen happens.
+// TestUnavailableIsNotRemembered: a request that failed without effect is executed on retry.
 func TestUnavailableIsNotRemembered(t *testing.T) {
 	s := newServer(t)
 	s.store.propose = func() error { return fsm.Errorf(fsm.Unavailable, "no leader") }
@@ -289,7 +286,7 @@ func TestTooManyKeys(t *testing.T) {
 	s.call("POST", id, "auth/token/revoke", obj{"token": "none"}, keyHeader, "x").want(204)
 }
 
-// TestKeysOfReadsAreIgnored where nothing is charged.
+// TestKeysOfReadsAreIgnored: a read that is not charged ignores its key.
 func TestKeysOfReadsAreIgnored(t *testing.T) {
 	s := newServer(t)
 	s.call("GET", rootID, "auth/token/lookup-self", nil, keyHeader, "k").want(200)
@@ -304,7 +301,7 @@ func TestKeysOfReadsAreIgnored(t *testing.T) {
 	}
 }
 
-// TestBoundCIDRsOfReplays: what must not be used from an address is not told there either.
+// TestBoundCIDRsOfReplays: bound CIDRs also apply to replays.
 func TestBoundCIDRsOfReplays(t *testing.T) {
 	s := newServer(t)
 	s.put(rootID, "auth/token/roles/local", obj{"token_bound_cidrs": "192.0.2.0/24", "allowed_policies": "default"}).want(204)
@@ -314,43 +311,4 @@ func TestBoundCIDRsOfReplays(t *testing.T) {
 	s.call("GET", id, "auth/token/lookup-self", nil, keyHeader, "k").want(403)
 	s.remote = "192.0.2.9:1"
 	s.expectReplay(a, "GET", id, "auth/token/lookup-self", nil, "k")
-}
-
-func FuzzParseKey(f *testing.F) {
-	for _, s := range []string{"a", `"a"`, `"a\"\\"`, `"`, ""} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, s string) {
-		k, err := parseKeyHeader([]string{s})
-		if err != nil {
-			return
-		}
-		quoted := `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(k) + `"`
-		if again, err := parseKeyHeader([]string{quoted}); err != nil || again != k {
-			t.Errorf("%q is %q, and %q is %q, %v", s, k, quoted, again, err)
-		}
-	})
-}
-
-// TestSaltOfAStartingNode: a node that has just started may look at a request before it has the
-// cluster's salt; what was derived then must not stay.
-func TestSaltOfAStartingNode(t *testing.T) {
-	t.Parallel()
-	derived := func(salts ...token.Salt) *idempotentRequest {
-		rq := &request{}
-		rq.id = "hvs.somebody"
-		k := &idempotentRequest{headerValue: "key"}
-		for _, s := range salts {
-			rq.identity.Salt = s
-			if err := k.deriveKeys(rq); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return k
-	}
-	salt := token.Salt{1, 2, 3}
-	early, late := derived(token.Salt{}, salt), derived(salt)
-	if early.key != late.key || early.requestDigest != late.requestDigest || !bytes.Equal(early.secret, late.secret) {
-		t.Error("a request that a node saw before its salt has another key")
-	}
 }

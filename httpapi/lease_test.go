@@ -14,10 +14,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// fakeLeaseEngine is a lease engine under test: what it makes is counted, and goes wrong as the
-// test says.
+// fakeLeaseEngine records the resources that it creates and fails on demand.
 type fakeLeaseEngine struct {
-	made       []string // names of what was made outside
+	made       []string // names of the created resources
 	duringMake func() error
 	renew      func(*engine.Lease) (*engine.Renewal, error)
 	then       engine.Handler
@@ -49,7 +48,7 @@ func (b *fakeLeaseEngine) creds(_ context.Context, rq *engine.Request) (*engine.
 	}}, nil
 }
 
-// key writes what will be, does something outside, and writes what is.
+// key is a multi-step handler: it stores its intent, makes an external call and stores the result.
 func (b *fakeLeaseEngine) key(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	rq.Storage.Put("next", []byte("2"))
 	return &engine.Response{Then: func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -90,7 +89,7 @@ func newLeaseServer(t *testing.T) (*server, *fakeLeaseEngine) {
 	return s, b
 }
 
-// revocationQueue are the leases that must be taken back.
+// revocationQueue returns the leases that await revocation.
 func (s *server) revocationQueue() (ids []string) {
 	s.store.View(func(m *fsm.Machine) {
 		for _, r := range m.Revocations("", 1000, token.InstantOf(s.clock), func(*lease.Lease) bool { return true }) {
@@ -150,8 +149,8 @@ func TestLeaseIsIssuedLookedUpRenewedAndRevoked(t *testing.T) {
 	s.get(rootID, "bank/creds/none").refused(404, "")
 }
 
-// TestNoSecretOfALeaseInTheLog: neither the secret nor what the engine keeps is in clear where it
-// is replicated.
+// TestNoSecretOfALeaseInTheLog: the Raft log has neither the secret nor the engine's internal data
+// in clear.
 func TestNoSecretOfALeaseInTheLog(t *testing.T) {
 	s, _ := newLeaseServer(t)
 	s.get(rootID, "bank/creds/amy").want(200)
@@ -163,8 +162,8 @@ func TestNoSecretOfALeaseInTheLog(t *testing.T) {
 	}
 }
 
-// TestLeaseIntentPrecedesMake: when something is made outside, what is needed to take it back is in
-// the log.
+// TestLeaseIntentPrecedesMake: the data needed to revoke a resource is in the log before the
+// resource is created.
 func TestLeaseIntentPrecedesMake(t *testing.T) {
 	s, b := newLeaseServer(t)
 	b.duringMake = func() error {
@@ -177,7 +176,7 @@ func TestLeaseIntentPrecedesMake(t *testing.T) {
 	s.get(rootID, "bank/creds/amy").want(200)
 }
 
-// TestFailedLeaseIsRevoked: whatever goes wrong once something may have been made.
+// TestFailedLeaseIsRevoked: any failure after the intent leads to a revocation.
 func TestFailedLeaseIsRevoked(t *testing.T) {
 	for name, c := range map[string]struct {
 		during func(s *server, id string) error
@@ -225,7 +224,7 @@ func TestFailedLeaseIsRevoked(t *testing.T) {
 				t.Errorf("made %q, want one thing", b.made)
 			}
 			if name == "it panics" {
-				s.clock = s.clock.Add(lease.IntentLife) // nobody can say so
+				s.clock = s.clock.Add(lease.IntentLife) // the intent could not be abandoned, so it expires
 				s.post(rootID, "auth/token/create", nil).want(200)
 			}
 			if got := s.revocationQueue(); len(got) != 1 || !strings.HasPrefix(got[0], "bank/creds/amy/") {
@@ -236,8 +235,8 @@ func TestFailedLeaseIsRevoked(t *testing.T) {
 	}
 }
 
-// TestStaleLeaseIntentIsRetried: what the engine has read counts when the intent is replicated, and
-// is not asked about again.
+// TestStaleLeaseIntentIsRetried: the engine's reads are validated with the intent, and not again at
+// the commit.
 func TestStaleLeaseIntentIsRetried(t *testing.T) {
 	s, b := newLeaseServer(t)
 	s.store.beforePropose = func() { s.post(rootID, "bank/key", nil).want(200) }
@@ -282,7 +281,7 @@ func TestLimitedTokenAndLeases(t *testing.T) {
 	}
 }
 
-// TestLeaseUnderAKey: a request that is sent again makes nothing again, and answers the same.
+// TestLeaseUnderAKey: a retry creates no second resource and gets the same response.
 func TestLeaseUnderAKey(t *testing.T) {
 	s, b := newLeaseServer(t)
 	id := s.tokenWithPolicy(`path "bank/*" { capabilities = ["read"] }`, obj{"num_uses": 5})
@@ -336,7 +335,7 @@ func TestHandlerWithFollowUp(t *testing.T) {
 	}
 }
 
-// TestLeaseOnAReplicaThatLags: what it does not know yet is not refused.
+// TestLeaseOnAReplicaThatLags: lag does not cause a refusal.
 func TestLeaseOnAReplicaThatLags(t *testing.T) {
 	s, _ := newLeaseServer(t)
 	s.store.lagging = true
@@ -395,7 +394,7 @@ func (s *server) rowOf(id string) (r fsm.LeaseRevocation, ok bool) {
 	return r, ok
 }
 
-// TestSync waits until what is outside is gone, or says why it is not.
+// TestSync: sync=true waits until the external resource is revoked, or reports the failure.
 func TestSync(t *testing.T) {
 	s, _ := newLeaseServer(t)
 	id := s.get(rootID, "bank/creds/a").text("lease_id")
@@ -456,7 +455,7 @@ func TestSecretMounts(t *testing.T) {
 	}
 }
 
-// TestNoSealer: nothing is kept in clear.
+// TestNoSealer: internal lease data is never stored unencrypted.
 func TestNoSealer(t *testing.T) {
 	t.Parallel()
 	b := &fakeLeaseEngine{}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// blockedBarrierStore lets no barrier pass until it is told to.
+// blockedBarrierStore blocks barriers until the test releases them.
 type blockedBarrierStore struct {
 	*fakeStore
 	asked, let chan struct{}
@@ -26,7 +26,7 @@ func (s *blockedBarrierStore) Barrier(ctx context.Context) error {
 	return s.fakeStore.Barrier(ctx)
 }
 
-// A server whose slots are taken refuses, but says how it is, and serves again afterwards.
+// A server without free slots refuses requests, still reports its health, and recovers.
 func TestOverloadedServer(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -61,7 +61,7 @@ func TestOverloadedServer(t *testing.T) {
 	}
 }
 
-// blockedIndexStore has the index that a client waits for only when it is told to.
+// blockedIndexStore blocks WaitIndex until the test releases it.
 type blockedIndexStore struct {
 	*fakeStore
 	asked, let chan struct{}
@@ -73,8 +73,7 @@ func (s *blockedIndexStore) WaitIndex(context.Context, uint64) error {
 	return nil
 }
 
-// Whoever waits for an index, with or without a token, holds up no list of all tokens; and lists
-// give their slots back, whatever is answered.
+// A request that waits for an index holds no list slot, and every list releases its slot.
 func TestListsHoldNoSlotTooEarly(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -98,8 +97,8 @@ func TestListsHoldNoSlotTooEarly(t *testing.T) {
 	waiting.Wait()
 }
 
-// TestLoginsTakeTurns: a client whose password is right waits for a turn of each other client, and
-// not for all their guesses; requests with a token do not wait for logins.
+// TestLoginsTakeTurns: logins are queued fairly by client, so one client's guesses do not starve
+// another. Authenticated requests do not wait for logins.
 func TestLoginsTakeTurns(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -150,13 +149,12 @@ func TestLimitsValidate(t *testing.T) {
 	}
 }
 
-// contextStore answers barriers as long as their context goes on.
+// contextStore fails a barrier if its context has ended.
 type contextStore struct{ *fakeStore }
 
 func (s contextStore) Barrier(ctx context.Context) error { return ctx.Err() }
 
-// TestRequestOutlivesItsClient: a request that was let in is finished, also when the context of its
-// connection has ended.
+// TestRequestOutlivesItsClient: an admitted request finishes even if its connection's context ends.
 func TestRequestOutlivesItsClient(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

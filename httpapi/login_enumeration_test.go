@@ -20,9 +20,9 @@ type attempt struct {
 	body obj
 }
 
-// loginCase is how a method is set up, and attempts that nobody may be able to tell apart: a wrong
-// secret of somebody whom the method knows, and any secret of somebody whom it does not. Passing is
-// what must succeed, so that the others fail for their reason.
+// loginCase holds the setup of an auth method and failing attempts that must be indistinguishable:
+// a wrong secret for a known user, and any secret for an unknown one. The passing attempt proves
+// that the setup is correct.
 type loginCase struct {
 	set     []attempt // with the root token
 	passing attempt
@@ -44,7 +44,7 @@ func loginCases(s *server) map[string]loginCase {
 	directory.Put("uid=bob,dc=x", "pw")
 	directory.Find("(uid=bob)", ldap.NewEntry("uid=bob,dc=x", nil))
 	directory.Slow(30 * time.Millisecond)
-	trusted := loginCase{ // the cluster as the issuer of JWTs; another one is none
+	trusted := loginCase{ // only this cluster is a trusted JWT issuer
 		set: []attempt{
 			{"config", obj{"jwt_validation_pubkeys": cluster.PublicKey()}}, {"role/web", obj{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "grove"}},
 		},
@@ -95,9 +95,8 @@ func loginCases(s *server) map[string]loginCase {
 	}
 }
 
-// TestLoginHidesUnknownUsers: whoever guesses at the login of any method learns from status and
-// body nothing of who there is. Nor from the time, where a check takes any: the faster of two such
-// attempts takes at least half as long as the other.
+// TestLoginHidesUnknownUsers: status, body and timing of a failed login do not reveal whether the
+// user exists. Measurable durations must be within a factor of two.
 func TestLoginHidesUnknownUsers(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, func(c *Config) { c.Limits.LoginRate = -1 })
@@ -117,7 +116,7 @@ func TestLoginHidesUnknownUsers(t *testing.T) {
 		}
 		s.post("", "auth/"+kind+"/"+c.passing.path, c.passing.body).want(200)
 		first, quickest := "", slices.Repeat([]time.Duration{time.Hour}, len(c.failing))
-		// A busy machine only adds to what a check takes: the quickest of many comes near that.
+		// Load only adds time, so the fastest of many attempts is closest to the real cost.
 		for end, tries := time.Now().Add(time.Minute), 0; tries < 3 || timingDiffers(quickest) && time.Now().Before(end); tries++ {
 			for i, a := range c.failing {
 				start := time.Now()
@@ -137,15 +136,14 @@ func TestLoginHidesUnknownUsers(t *testing.T) {
 	}
 }
 
-// timingDiffers reports whether one of some attempts takes less than half as long as the first, or
-// more than twice, and that is long enough to be told.
+// timingDiffers reports whether an attempt differs measurably from the first, by more than a factor
+// of two.
 func timingDiffers(took []time.Duration) bool {
 	most := took[0]
 	return most > 10*time.Millisecond && slices.ContainsFunc(took, func(d time.Duration) bool { return d < most/2 || d > 2*most })
 }
 
-// TestLoginRateOfEveryMethod: no way to log in is without a limit of its own, and who is refused
-// there is so by nothing else.
+// TestLoginRateOfEveryMethod: every auth method has its own login rate limit.
 func TestLoginRateOfEveryMethod(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

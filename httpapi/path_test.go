@@ -29,7 +29,7 @@ func TestCleaned(t *testing.T) {
 	}
 }
 
-// TestUnprintablePaths: names reach terminals and logs.
+// TestUnprintablePaths: unprintable paths are refused, because names end up in terminals and logs.
 func TestUnprintablePaths(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -39,7 +39,7 @@ func TestUnprintablePaths(t *testing.T) {
 	s.put(rootID, "sys/policies/acl/caf%C3%A9%20b", obj{"policy": `path "a" {}`}).want(204)
 }
 
-// TestOtherNamespaces: what is meant for another namespace does not land in the only one.
+// TestOtherNamespaces: a request for another namespace has no effect on the root namespace.
 func TestOtherNamespaces(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -50,8 +50,7 @@ func TestOtherNamespaces(t *testing.T) {
 	}
 }
 
-// TestUncleanPaths: as the reference does, clients are sent to the path that they mean, and nothing
-// is written to a folder.
+// TestUncleanPaths: as in Vault, unclean paths are redirected and writes to a folder are refused.
 func TestUncleanPaths(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

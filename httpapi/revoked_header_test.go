@@ -1,9 +1,11 @@
 package httpapi
 
-import "testing"
+import (
+	"testing"
+)
 
-// TestRevokedHeader: a revocation says how many tokens it met, also when it is sent again, and
-// nothing in its body.
+// TestRevokedHeader: a revocation and its replay report the number of tokens in a header and have
+// no body.
 func TestRevokedHeader(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -15,7 +17,7 @@ func TestRevokedHeader(t *testing.T) {
 		}
 	}
 	id := create().text("auth.client_token")
-	s.post(id, "auth/token/create", obj{"ttl": "1m"}).want(200) // dies with it, and is not counted
+	s.post(id, "auth/token/create", obj{"ttl": "1m"}).want(200) // a child is not counted
 	for range 2 {
 		header(s.call("POST", rootID, "auth/token/revoke", obj{"token": id}, "Idempotency-Key", "k"), "1")
 	}

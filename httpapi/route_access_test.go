@@ -12,18 +12,19 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// access is a request, and what three callers are answered: one without a token, one with the
-// policy default, and one whose policy grants everything but sudo on every path. The expected
-// answers are the reference's, for routes that it has. Names in capitals are things of
-// accessServer.
+// access is a request with the expected status for three callers: no token, the default policy, and
+// everything but sudo. The statuses are Vault's where it has the route. Names in capitals are
+// placeholders that accessServer fills in.
 type access struct {
 	request, body         string
 	none, byDefault, most int
 }
 
-// accesses has every route of the table. A 400 or 404 is an answer to somebody who may ask.
+// accesses covers every route. A 400 or 404 means that the request was authorized.
 var accesses = []access{
 	// Tokens.
 	{"GET auth/token/lookup-self", ``, 403, 200, 200},
@@ -48,7 +49,7 @@ var accesses = []access{
 	{"DELETE auth/token/roles/role", ``, 403, 403, 204},
 	{"POST auth/token/tidy", ``, 403, 403, 202},
 
-	// What is a token's own.
+	// Cubbyhole and wrapping.
 	{"GET cubbyhole/x", ``, 403, 404, 404},
 	{"POST cubbyhole/x", `{"a":"b"}`, 403, 204, 204},
 	{"DELETE cubbyhole/x", ``, 403, 204, 204},
@@ -159,7 +160,7 @@ var accesses = []access{
 	{"POST sys/config/auditing/request-headers/x", `{}`, 403, 403, 403},
 	{"DELETE sys/config/auditing/request-headers/x", ``, 403, 403, 403},
 
-	// What is mounted.
+	// Mounts.
 	{"GET sys/auth", ``, 403, 403, 200},
 	{"GET sys/auth/users", ``, 403, 403, 403},
 	{"POST sys/auth/more", `{"type":"userpass"}`, 403, 403, 403},
@@ -183,8 +184,8 @@ var accesses = []access{
 // everythingButSudo is the policy of the third caller.
 const everythingButSudo = `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list"] }`
 
-// accessServer has one of each thing that requests are about, and returns what their names in
-// capitals stand for.
+// accessServer creates the objects that accesses refers to, and returns a replacer for their
+// placeholders.
 func accessServer(t *testing.T) (*server, *strings.Replacer) {
 	t.Helper()
 	s := newServer(t, func(c *Config) {
@@ -225,13 +226,13 @@ func TestAccess(t *testing.T) {
 // TestAccessIsComplete: a new route, or operation of a route, needs a line in accesses.
 func TestAccessIsComplete(t *testing.T) {
 	t.Parallel()
-	methods := map[acl.Operation]string{acl.Read: "GET", acl.Update: "POST", acl.Delete: "DELETE", acl.List: "LIST", acl.Patch: "PATCH", headOperation: "HEAD"}
+	methods := map[acl.Operation]string{acl.Read: "GET", acl.Update: "POST", acl.Delete: "DELETE", acl.List: "LIST", acl.Patch: "PATCH", request.Head: "HEAD"}
 	router := mux.NewRouter().SkipClean(true)
 	missing := map[string]bool{}
-	for _, rt := range routes {
-		router.Handle("/"+rt.path, http.NotFoundHandler())
-		for op := range rt.ops {
-			missing[methods[op]+" /"+rt.path] = true
+	for _, rt := range routeTable(&clusterapi.API{}, nil) {
+		router.Handle("/"+rt.Path, http.NotFoundHandler())
+		for op := range rt.Ops {
+			missing[methods[op]+" /"+rt.Path] = true
 		}
 	}
 	for _, tc := range accesses {
@@ -256,8 +257,7 @@ func TestAccessIsComplete(t *testing.T) {
 	}
 }
 
-// TestAccessBelowMounts: what engines serve needs a token with a policy that grants it, but for
-// logins.
+// TestAccessBelowMounts: all engine paths except logins need a token and a granting policy.
 func TestAccessBelowMounts(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

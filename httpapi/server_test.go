@@ -33,13 +33,13 @@ type fakeStore struct {
 	index     uint64
 	now       func() time.Time
 
-	// lagging: the replica applies nothing until it must.
+	// lagging makes the replica apply entries only in Barrier and WaitIndex.
 	lagging bool
-	// propose, barrier: what these calls answer instead, if not nil.
+	// propose and barrier, if set, inject errors into these calls.
 	propose, barrier func() error
 	// beforePropose runs once, before the next command is applied.
 	beforePropose func()
-	// log is what was applied.
+	// log holds the applied commands.
 	log      []fsm.Command
 	barriers int
 }
@@ -76,14 +76,14 @@ func (s *fakeStore) Propose(_ context.Context, c fsm.Command) (fsm.Result, error
 	return rs[0], nil
 }
 
-// restart is what a restart of the node does to its replica: it is empty until it must not be.
+// restart empties the replica, as a restart of the node does, and makes it lag.
 func (s *fakeStore) restart() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.replica, s.unapplied, s.lagging = fsm.New(), slices.Clone(s.entries), true
 }
 
-// catchUp applies what the replica is behind. The caller holds the lock.
+// catchUp applies the outstanding entries to the replica. The caller holds the lock.
 func (s *fakeStore) catchUp() {
 	for i, entry := range s.unapplied {
 		if _, err := s.replica.Apply(s.index-uint64(len(s.unapplied)-1-i), entry); err != nil {
@@ -181,12 +181,12 @@ type server struct {
 	clock   time.Time
 	remote  string
 	tls     *tls.ConnectionState // of the client; nil: plain HTTP
-	grand   string               // of a test of three generations
+	grand   string               // third-generation token in revocation tests
 }
 
 const rootID = "root"
 
-// newBareServer is not initialized yet.
+// newBareServer returns a server that is not initialized.
 func newBareServer(t *testing.T, change ...func(*Config)) *server {
 	t.Helper()
 	s := &server{T: t, clock: time.Unix(1_800_000_000, 0).UTC(), remote: "192.0.2.1:4711"}
@@ -243,7 +243,7 @@ type (
 	arr = []any
 )
 
-// answer is what a request got.
+// answer is a recorded response with assertion methods.
 type answer struct {
 	*testing.T
 	what   string
@@ -357,7 +357,7 @@ func (a *answer) text(path string) string {
 	return s
 }
 
-// is compares a value with one that is written as JSON would have it.
+// is checks that the value at path equals want when both are encoded as JSON.
 func (a *answer) is(path string, want any) *answer {
 	a.Helper()
 	b, err := json.Marshal(want)
@@ -382,7 +382,7 @@ func (a *answer) warns(texts ...string) *answer {
 	return a.is("warnings", texts)
 }
 
-// usesLeft is what root sees of a token; -1 if it is dead.
+// usesLeft returns the remaining uses of a token, or -1 if it is dead.
 func (s *server) usesLeft(id string) int {
 	s.Helper()
 	a := s.post(rootID, "auth/token/lookup", obj{"token": id})

@@ -31,7 +31,7 @@ func rootKeyIn(t *testing.T, file string) string {
 	return string(b)
 }
 
-// decoded is the token of an answer.
+// decoded returns the root token that a response encodes.
 func decoded(t *testing.T, a *answer, otp string) string {
 	t.Helper()
 	b, err := base64.RawStdEncoding.DecodeString(a.text("encoded_token"))
@@ -111,7 +111,7 @@ func TestGenerateRootRefusals(t *testing.T) {
 	s.store.barrier = func() error { return fsm.Errorf(fsm.Unavailable, "no quorum") }
 	s.put("", rootUpdatePath, obj{"nonce": nonce, "key": key}).refused(503, "no quorum")
 	s.store.barrier = nil
-	s.clock = s.clock.Add(rootGenerationLife + time.Second)
+	s.clock = s.clock.Add(10*time.Minute + time.Second)
 	s.put("", rootUpdatePath, obj{"nonce": nonce, "key": key}).refused(400, "more than 10m ago")
 	s.get("", rootAttemptPath).want(200).is("started", false)
 	for _, c := range s.store.log {

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/clusterapi"
 )
 
-// TestMetrics: what was asked is counted by route and status, also without a quorum, in both
-// formats.
+// TestMetrics: requests are counted by route and status, and both formats work without a quorum.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -58,8 +58,8 @@ func TestMetrics(t *testing.T) {
 	s.get(rootID, "sys/metrics?format=xml").refused(400, "prometheus is allowed")
 }
 
-// TestTokenCountWithDeadTokens: however many are dead and not reclaimed, counted under the lock or
-// in an image, the living are as many.
+// TestTokenCountWithDeadTokens: counting under the lock and in a frozen copy both exclude dead
+// tokens.
 func TestTokenCountWithDeadTokens(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -68,9 +68,8 @@ func TestTokenCountWithDeadTokens(t *testing.T) {
 		s.post(top, "auth/token/create", obj{"policies": arr{"default"}}).want(200)
 	}
 	s.post(rootID, "auth/token/revoke", obj{"token": top}).want(204)
-	a := &api{store: s.store}
 	for _, dead := range []int{0, 5, 6, 100} {
-		if n, err := a.countLiveTokens(0, dead); n != 1 || err != nil {
+		if n, err := clusterapi.CountLiveTokens(s.store, 0, dead); n != 1 || err != nil {
 			t.Errorf("at most %d dead: %d tokens (%v), want the root token", dead, n, err)
 		}
 	}

@@ -22,7 +22,7 @@ func (f *fakeSnapshots) SaveSnapshot(context.Context) (fsm.SnapshotExport, error
 	}}, nil
 }
 
-// TestSnapshotIsNotWrapped: it is refused before one is taken.
+// TestSnapshotIsNotWrapped: wrapping is refused before the snapshot is taken.
 func TestSnapshotIsNotWrapped(t *testing.T) {
 	t.Parallel()
 	f := &fakeSnapshots{}

@@ -40,7 +40,7 @@ func TestPolicies(t *testing.T) {
 	s.delete(rootID, "sys/policies/acl/default").refused(400, "cannot delete default policy")
 }
 
-// A policy that changes counts at the next request, on whatever node.
+// A policy change applies to the next request on any node.
 func TestPolicyChange(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -1,6 +1,8 @@
 package httpapi
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestForest(t *testing.T) {
 	t.Parallel()
@@ -32,7 +34,7 @@ func TestForest(t *testing.T) {
 		t.Errorf("branches %v, want the parent as top, and one child", branches)
 	}
 
-	// What a revocation of a path would kill: a child with such a path counts with its parent.
+	// The trees that revoking a path would remove. A child with that path counts with its parent.
 	s.get(rootID, "sys/grove/forest?limit=0&path=auth/token/create/").want(200).is("data.tokens", 5).is("data.trees", 2).is("data.branches", arr{})
 	s.get(rootID, "sys/grove/forest?path=auth/token/cre").want(200).is("data.tokens", 0).is("data.trees", 0)
 	s.post(rootID, "auth/token/revoke", obj{"token": parent}).want(204)

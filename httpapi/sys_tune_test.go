@@ -1,8 +1,10 @@
 package httpapi
 
-import "testing"
+import (
+	"testing"
+)
 
-// TestEnableRefused: what the config of a new mount may not say, in the reference's words.
+// TestEnableRefused: invalid mount configurations get Vault's error messages.
 func TestEnableRefused(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -25,7 +27,7 @@ func TestEnableRefused(t *testing.T) {
 	s.get(rootID, "sys/auth/x").is("data.config.default_lease_ttl", 0).is("data.config.force_no_cache", true)
 }
 
-// TestTuneKeeps: clients send what they do not tune as "" and null, and that changes nothing.
+// TestTuneKeeps: fields sent as "" or null keep their values.
 func TestTuneKeeps(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -43,7 +45,7 @@ func TestTuneKeeps(t *testing.T) {
 	s.get(rootID, "sys/auth/x").is("data.config.user_lockout_config.user_lockout_threshold", 3)
 }
 
-// TestTuneRest: what has no effect is taken, and kept where the reference shows it.
+// TestTuneRest: settings without effect are accepted, and stored if Vault returns them.
 func TestTuneRest(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -78,14 +80,13 @@ func TestTuneRefused(t *testing.T) {
 	s.login("x", "pw").want(200)
 }
 
-// TestNoPath: nothing at all is a 404 without a text.
+// TestNoPath: an empty path gives a 404 without a message.
 func TestNoPath(t *testing.T) {
 	t.Parallel()
 	newServer(t).get(rootID, "").refused(404, "")
 }
 
-// TestBuiltInMounts: what nobody has mounted can be read like the rest, and login methods below
-// auth/.
+// TestBuiltInMounts: sys/mounts can read the built-in mounts, and auth methods below auth/.
 func TestBuiltInMounts(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -1,6 +1,8 @@
 package httpapi
 
-import "testing"
+import (
+	"testing"
+)
 
 // TestVisibleMounts: a token learns of the mounts that it may use, and of no others.
 func TestVisibleMounts(t *testing.T) {

@@ -62,7 +62,7 @@ func TestCreateToken(t *testing.T) {
 
 const shaWarning = "Supplying a custom ID for the token uses the weaker SHA1 hashing instead of the more secure SHA2-256 HMAC for token obfuscation. SHA1 hashed tokens on the wire leads to less secure lookups."
 
-// The refusals, in the reference's order where two apply.
+// The refusals, in Vault's order where two apply.
 func TestCreateTokenRefused(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -225,7 +225,7 @@ func TestCreateWithRole(t *testing.T) {
 	s.post(rootID, "auth/token/lookup", obj{"token": a.text("auth.client_token")}).want(200).is("data.period", 30).is("data.explicit_max_ttl", 200)
 }
 
-// With a role, no_parent counts for nothing, and needs no rights.
+// With a role, no_parent is ignored and needs no sudo.
 func TestRoleDecidesAboutOrphans(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -18,7 +18,7 @@ func TestLookup(t *testing.T) {
 		"by token":       s.post(rootID, "auth/token/lookup", obj{"token": id}),
 		"by query":       s.get(rootID, "auth/token/lookup?token="+id),
 		"by accessor":    s.post(rootID, "auth/token/lookup-accessor", obj{"accessor": accessor}),
-		"by PUT, a form": s.call("PUT", rootID, "auth/token/lookup", "token="+id, "Content-Type", formType),
+		"by PUT, a form": s.call("PUT", rootID, "auth/token/lookup", "token="+id, "Content-Type", "application/x-www-form-urlencoded"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			a.T = t
@@ -271,8 +271,8 @@ func TestRolesRefused(t *testing.T) {
 	}
 }
 
-// TestBatchRoleStaysOne: what no batch token can have is refused by a role that makes them, unless
-// the request says what it makes.
+// TestBatchRoleStaysOne: a batch role refuses settings that batch tokens lack, unless the request
+// sets the token type.
 func TestBatchRoleStaysOne(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -288,7 +288,7 @@ func TestBatchRoleStaysOne(t *testing.T) {
 	}
 }
 
-// A write to a role needs create or update, whichever it is.
+// Writing a new role needs create; writing an existing one needs update.
 func TestRoleCreateOrUpdate(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -300,7 +300,7 @@ func TestRoleCreateOrUpdate(t *testing.T) {
 	s.put(updater, "auth/token/roles/r", obj{}).want(204)
 }
 
-// TestNullToken: null names no token, and not the caller.
+// TestNullToken: a null token is invalid and does not mean the caller.
 func TestNullToken(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -309,8 +309,7 @@ func TestNullToken(t *testing.T) {
 	}
 }
 
-// TestLastUseCannotRenewOrCreate: a token that is used up by the request has nothing left to renew,
-// and is nobody's parent.
+// TestLastUseCannotRenewOrCreate: a token cannot renew itself or create a child with its last use.
 func TestLastUseCannotRenewOrCreate(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -1,8 +1,10 @@
 package httpapi
 
-import "testing"
+import (
+	"testing"
+)
 
-// TestLocalMounts: Terraform reads again what it wrote.
+// TestLocalMounts: the local flag is read back as written, which Terraform requires.
 func TestLocalMounts(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -3,6 +3,8 @@ package httpapi
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +14,7 @@ import (
 
 const wrapHeader = "X-Vault-Wrap-TTL"
 
-// wrapped asks for a wrapped answer, and wants nothing but the wrapping token in what comes back.
+// wrapped requests wrapping and checks that the response has only the wrapping token.
 func (s *server) wrapped(method, id, path string, body any, headers ...string) *answer {
 	s.Helper()
 	a := s.call(method, id, path, body, append(headers, wrapHeader, "60")...).want(200)
@@ -31,8 +33,8 @@ func (s *server) tokenCount() (n int) {
 	return n
 }
 
-// TestWrapIsOneEntry: whatever has an effect and gives out a secret is replicated together with its
-// wrapping token, and what is unwrapped is the answer that would have been given.
+// TestWrapIsOneEntry: a write that returns a secret shares one log entry with its wrapping token,
+// and unwrapping returns the normal response.
 func TestWrapIsOneEntry(t *testing.T) {
 	s, _ := newLeaseServer(t)
 	s.createAppRole(obj{})
@@ -46,7 +48,7 @@ func TestWrapIsOneEntry(t *testing.T) {
 		method, id, path string
 		body             any
 		entries          int
-		accessor         string // the path of what wrapped_accessor names
+		accessor         string // JSON path of the expected wrapped_accessor
 	}{
 		{"POST", rootID, "auth/token/create", obj{"policies": arr{"default", "ghost"}, "meta": obj{"a": "<&>"}, "num_uses": 3}, 1, "auth.accessor"},
 		{"POST", rootID, "auth/token/create-orphan", obj{"ttl": "9000h"}, 1, "auth.accessor"},
@@ -94,12 +96,11 @@ func TestWrapIsOneEntry(t *testing.T) {
 	}
 }
 
-// shape is v without what differs from one answer to the next: texts and numbers by their kind
-// only.
+// shape replaces the strings and numbers in v by their kinds, so that responses can be compared.
 func shape(v any) string {
 	switch v := v.(type) {
 	case map[string]any:
-		keys := sortedKeys(v)
+		keys := slices.Sorted(maps.Keys(v))
 		for i, k := range keys {
 			keys[i] += ":" + shape(v[k])
 		}
@@ -113,7 +114,7 @@ func shape(v any) string {
 	return fmt.Sprintf("%T", v)
 }
 
-// TestNothingWrappedIsReadable: neither log nor state holds in clear what was wrapped.
+// TestNothingWrappedIsReadable: neither log nor state holds a wrapped response in clear.
 func TestNothingWrappedIsReadable(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -127,7 +128,7 @@ func TestNothingWrappedIsReadable(t *testing.T) {
 	s.unwrap(rootID, w.text("wrap_info.token")).want(200).is("data", obj{"password": "swordfish"}).is("mount_type", "system")
 }
 
-// TestWrapFails: an answer that cannot be wrapped has no effect, and its request is not charged.
+// TestWrapFails: if wrapping fails, the request has no effect and is not charged.
 func TestWrapFails(t *testing.T) {
 	s, outside := newLeaseServer(t)
 	id := s.tokenWithPolicy(`path "*" { capabilities = ["create", "read", "update"] }`, obj{"num_uses": 5})
@@ -140,7 +141,7 @@ func TestWrapFails(t *testing.T) {
 		t.Errorf("%d tokens and %d uses left, want %d and 5", got, s.usesLeft(id), before)
 	}
 
-	// A lease is taken back if its answer cannot be wrapped.
+	// A lease is revoked if its response cannot be wrapped.
 	outside.duringMake = func() error {
 		s.store.propose = func() error {
 			s.store.propose = nil
@@ -153,7 +154,7 @@ func TestWrapFails(t *testing.T) {
 		t.Errorf("made %v, and then %T, want the lease abandoned", outside.made, s.store.log[len(s.store.log)-1])
 	}
 
-	// What is known only afterwards has happened, and that is said.
+	// If the response depends on the result, the effect stays and the error says so.
 	child := s.token(obj{"ttl": "1h"})
 	s.store.beforePropose = func() {
 		s.store.beforePropose = func() { s.store.propose = func() error { return fsm.Errorf(fsm.Unavailable, "no leader") } }
@@ -179,14 +180,14 @@ func TestWrapTTL(t *testing.T) {
 	s.clock = s.clock.Add(time.Minute)
 	s.unwrap(rootID, w).refused(400, fsm.NotWrapping)
 
-	// Errors, and answers without content, are not wrapped.
+	// Errors, and responses without content, are not wrapped.
 	s.call("GET", rootID, "auth/token/roles/none", nil, wrapHeader, "60").refused(404, "")
 	s.call("POST", rootID, "auth/token/revoke", obj{"token": "none"}, wrapHeader, "60").want(204)
 	s.call("POST", rootID, "auth/token/revoke-accessor", obj{"accessor": "none"}, wrapHeader, "60").want(200).is("wrap_info", nil).warns("No token found with this accessor")
 }
 
-// TestUnwrapIsExactlyOnce: whoever has read the answer gives it out only if nobody else does, also
-// on a replica that lags.
+// TestUnwrapIsExactlyOnce: only one of several concurrent unwraps succeeds, even on a lagging
+// replica.
 func TestUnwrapIsExactlyOnce(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -212,7 +213,7 @@ func TestUnwrapIsExactlyOnce(t *testing.T) {
 	s.post("", "sys/wrapping/lookup", obj{"token": w}).refused(400, fsm.NotWrapping)
 }
 
-// TestBatchTokensWrap: who is stored nowhere wraps and unwraps as others do.
+// TestBatchTokensWrap: batch tokens can wrap and unwrap.
 func TestBatchTokensWrap(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -225,8 +226,7 @@ func TestBatchTokensWrap(t *testing.T) {
 	s.call("POST", id, "sys/wrapping/wrap", obj{"a": "b"}, wrapHeader, "60").refused(403, "invalid token")
 }
 
-// TestWrappingTokenCanDoNothingElse, and is no secret's shorter way: it is used up by whatever it
-// is used for.
+// TestWrappingTokenCanDoNothingElse: it has no other rights, and any request consumes it.
 func TestWrappingTokenCanDoNothingElse(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -239,7 +239,7 @@ func TestWrappingTokenCanDoNothingElse(t *testing.T) {
 		s.unwrap(rootID, w).refused(400, fsm.NotWrapping)
 	}
 	w := wrap()
-	a := s.get(w, "cubbyhole/response").want(200).warns("Reading from 'cubbyhole/response' is deprecated. Please use sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other benefits.") // as clients of old did it
+	a := s.get(w, "cubbyhole/response").want(200).warns("Reading from 'cubbyhole/response' is deprecated. Please use sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other benefits.") // as old clients do
 	var inside obj
 	if err := json.Unmarshal([]byte(a.text("data.response")), &inside); err != nil || fmt.Sprint(inside["data"]) != "map[a:b]" {
 		t.Errorf("cubbyhole/response: %s, %v", a.raw, err)
@@ -271,9 +271,9 @@ func TestRewrapped(t *testing.T) {
 	s.unwrap(rootID, a.text("wrap_info.token")).want(200).is("auth.accessor", first.text("wrap_info.wrapped_accessor"))
 }
 
-// TestWrappedAgain: a wrapped request that is sent again under its key has the same wrapping token,
-// and an unwrapping one the same answer, also when the wrapping token asks for itself. What cannot
-// be both is refused before anything happens.
+// TestWrappedAgain: a retry with the same key gets the same wrapping token or unwrapped response,
+// even if the wrapping token is the caller. A request that cannot be both wrapped and replayed is
+// refused without effect.
 func TestWrappedAgain(t *testing.T) {
 	s, _ := newLeaseServer(t)
 	s.createAppRole(obj{})
@@ -342,7 +342,7 @@ func TestWrappingBounds(t *testing.T) {
 	}
 }
 
-// TestWrapIsAudited: devices see the wrapping token as an HMAC, and nothing of what is inside.
+// TestWrapIsAudited: audit records have the HMAC of the wrapping token and none of the content.
 func TestWrapIsAudited(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
@@ -366,7 +366,7 @@ func TestWrapIsAudited(t *testing.T) {
 	}
 }
 
-// TestLongestWrapping: no wrapped answer outlives what a token may.
+// TestLongestWrapping: the wrap TTL is capped at the system's maximum TTL.
 func TestLongestWrapping(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, func(c *Config) { c.MaxTTL = 48 * time.Hour })

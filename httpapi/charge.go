@@ -1,0 +1,89 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/idempotency"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// chargeAndRun runs an authorized operation. A limited token is charged here for a read, and by the
+// handler's command for a write.
+func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, error) {
+	if !op.Write {
+		if err := rq.CheckWrapCapacity(); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case !op.Write && rq.Idempotency != nil && (rq.Caller.Limited() || rq.Input.WrapTTL > 0):
+		return readIdempotently(rq, op)
+	case op.ChargeAfterRun && rq.Caller.Limited():
+		return readThenCharge(rq, op)
+	case !op.Write && rq.Caller.Limited():
+		if err := chargeUse(rq, op.CallerOnly); err != nil {
+			return nil, err
+		}
+	}
+	return op.Run(rq)
+}
+
+// chargeUse consumes one use of the caller for a read. The last use is still served. It then waits
+// for the replica to apply the charge, unless the read needs only the caller's record, which the
+// result contains.
+func chargeUse(rq *request.Context, callerOnly bool) error {
+	if rq.Outcome.Decided {
+		return nil // an earlier attempt has charged
+	}
+	r, err := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller()})
+	if err != nil {
+		return err
+	}
+	if r.Caller != nil {
+		rq.Caller = *r.Caller
+	}
+	rq.State.Staleness = -1
+	if callerOnly && r.Caller != nil {
+		return nil
+	}
+	return apierror.AsUnavailable(rq.Node.Store.WaitIndex(rq.Ctx, r.Index))
+}
+
+// readThenCharge serves a read of data that the caller's last use deletes. The read barrier makes
+// it linearizable although it precedes the charge.
+func readThenCharge(rq *request.Context, op request.Operation) (*wire.Response, error) {
+	if !rq.State.BarrierPassed {
+		return nil, apierror.ErrStale
+	}
+	rs, err := op.Run(rq)
+	if err != nil {
+		return nil, err // chargeIfUncharged takes the use
+	}
+	if err := chargeUse(rq, true); err != nil {
+		return nil, err
+	}
+	return rs, nil
+}
+
+// chargeIfUncharged charges a limited token for a request that ended without a command, except
+// after a server error. Apply charges for every command, even one that it refuses.
+func chargeIfUncharged(rq *request.Context, err error) error {
+	if rq.Outcome.Decided || !rq.Caller.Limited() {
+		return err
+	}
+	if err != nil && apierror.From(err).Status >= http.StatusInternalServerError {
+		return err
+	}
+	if rq.Idempotency != nil && err != nil {
+		f := apierror.From(err)
+		rq.Idempotency.Memo = idempotency.Memo{Refused: true, Status: f.Status, Messages: f.Messages}
+	}
+	_, e := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller(), AnyEpoch: true})
+	if e != nil && (err == nil || apierror.From(e).Status >= http.StatusInternalServerError) {
+		return e
+	}
+	return err
+}

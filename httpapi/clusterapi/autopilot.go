@@ -1,0 +1,82 @@
+package clusterapi
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// minDeadServerThreshold is Vault's minimum for dead_server_last_contact_threshold.
+const minDeadServerThreshold = time.Minute
+
+var autopilotFields = engine.Fields{
+	"cleanup_dead_servers": engine.Boolean, "last_contact_threshold": engine.Seconds,
+	"dead_server_last_contact_threshold": engine.Seconds,
+	"max_trailing_logs":                  engine.Integer, "min_quorum": engine.Integer, "server_stabilization_time": engine.Seconds,
+	"disable_upgrade_migration": engine.Boolean, "dr_operation_token": engine.Text,
+}
+
+// readAutopilot returns the autopilot configuration.
+func readAutopilot(rq *request.Context) (*wire.Response, error) {
+	var a fsm.Autopilot
+	rq.Node.Store.View(func(m *fsm.Machine) { a = m.Autopilot() })
+	return &wire.Response{Data: map[string]any{
+		"cleanup_dead_servers": a.CleanupDeadServers, "last_contact_threshold": a.LastContactThreshold.String(),
+		"dead_server_last_contact_threshold": a.DeadServerLastContactThreshold.String(), "max_trailing_logs": a.MaxTrailingLogs,
+		"min_quorum": a.MinQuorum, "server_stabilization_time": a.ServerStabilizationTime.String(), "disable_upgrade_migration": false,
+	}, MountType: "system"}, nil
+}
+
+// writeAutopilot changes the fields that are sent.
+func writeAutopilot(rq *request.Context) (*wire.Response, error) {
+	if rq.Fields.Boolean("disable_upgrade_migration") {
+		return nil, apierror.BadRequest("disable_upgrade_migration is only available in Vault Enterprise")
+	}
+	for _, name := range []string{"max_trailing_logs", "min_quorum"} {
+		if rq.Fields.Integer(name) < 0 {
+			return nil, apierror.BadRequest("%s cannot be negative", name)
+		}
+	}
+	if d := rq.Fields.Seconds("dead_server_last_contact_threshold"); rq.Fields.Has("dead_server_last_contact_threshold") && d < minDeadServerThreshold {
+		return nil, apierror.BadRequest("dead_server_last_contact_threshold should not be set to less than 1m; received: %s", d)
+	}
+	count := func(name string) uint64 { return uint64(rq.Fields.Integer(name)) }
+	_, err := rq.Propose(&fsm.PutAutopilot{
+		Caller:                         rq.CommandCaller(),
+		CleanupDeadServers:             field.IfSent(rq.Fields, "cleanup_dead_servers", rq.Fields.Boolean),
+		LastContactThreshold:           field.IfSent(rq.Fields, "last_contact_threshold", rq.Fields.Seconds),
+		DeadServerLastContactThreshold: field.IfSent(rq.Fields, "dead_server_last_contact_threshold", rq.Fields.Seconds),
+		MaxTrailingLogs:                field.IfSent(rq.Fields, "max_trailing_logs", count),
+		MinQuorum:                      field.IfSent(rq.Fields, "min_quorum", count),
+		ServerStabilizationTime:        field.IfSent(rq.Fields, "server_stabilization_time", rq.Fields.Seconds),
+	})
+	return nil, err
+}
+
+// autopilotState returns the leader's view of the members' health.
+func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
+	if a.Autopilot == nil {
+		return nil, apierror.ErrUnsupportedPath
+	}
+	st, err := a.Autopilot.AutopilotStatus(rq.Ctx)
+	if err != nil {
+		return nil, err
+	}
+	servers := map[string]any{}
+	for _, s := range st.Servers {
+		servers[s.ID] = map[string]any{
+			"id": s.ID, "name": s.ID, "address": s.Address, "node_status": s.NodeStatus, "status": s.Status, "node_type": s.NodeType,
+			"version": s.Version, "last_contact": s.LastContact.String(), "last_term": s.LastTerm, "last_index": s.LastIndex,
+			"healthy": s.Healthy, "stable_since": s.StableSince.Format(time.RFC3339Nano),
+		}
+	}
+	return &wire.Response{Data: map[string]any{
+		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader,
+		"voters": wire.OrEmpty(st.Voters), "non_voters": wire.OrEmpty(st.NonVoters), "servers": servers,
+	}, MountType: "system"}, nil
+}

@@ -1,0 +1,180 @@
+package clusterapi
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// health serves load balancers. Every node of an initialized cluster is active, because it accepts
+// reads and writes. The handler uses only local state, so it works without a quorum.
+func (a *API) health(rq *request.Context) (*wire.Response, error) {
+	st := a.Cluster.Status()
+	code, err := healthCode(rq.Input.HTTP, healthCondition(st))
+	if err != nil {
+		return nil, err
+	}
+	body := map[string]any{
+		"initialized": st.Initialized, "sealed": !st.Initialized, "standby": !st.Initialized, "performance_standby": false,
+		"replication_performance_mode": "disabled", "replication_dr_mode": "disabled", "server_time_utc": rq.Node.Now().Unix(),
+		"version": a.Version, "enterprise": false, "echo_duration_ms": 0, "clock_skew_ms": clockSkewMillis(st, st.NodeID),
+		"replication_primary_canary_age_ms": 0, "removed_from_cluster": isRemoved(st),
+	}
+	if st.Initialized {
+		body["cluster_name"], body["cluster_id"] = rq.State.Identity.ClusterName, rq.State.Identity.ClusterID
+	}
+	return &wire.Response{Status: code, PlainBody: body}, nil
+}
+
+// healthCodes maps the query parameters that override status codes to their defaults. Conditions
+// that never occur in Grove have 0.
+var healthCodes = map[string]int{
+	"activecode": http.StatusOK, "uninitcode": http.StatusNotImplemented, "removedcode": 530, "haunhealthycode": 474,
+	"sealedcode": 0, "standbycode": 0, "performancestandbycode": 0, "drsecondarycode": 0,
+}
+
+// maxLeaderlessTime is how long a node may be without a leader before it is unhealthy. It is much
+// longer than an election.
+const maxLeaderlessTime = 5 * time.Second
+
+// healthCondition returns the key in healthCodes for the state of this node. A node that cannot
+// serve is unhealthy, so that load balancers avoid it.
+func healthCondition(st fsm.ClusterStatus) string {
+	switch {
+	case !st.Initialized:
+		return "uninitcode"
+	case isRemoved(st):
+		return "removedcode"
+	case st.Leader.ID == "" && time.Since(st.LeaderSince) > maxLeaderlessTime:
+		return "haunhealthycode"
+	}
+	return "activecode"
+}
+
+// healthCode returns the status code of a condition, which the query may override. As in Vault, any
+// invalid parameter gives a 400 without a message, even if it is for another condition.
+func healthCode(r *http.Request, condition string) (int, error) {
+	code := healthCodes[condition]
+	query := r.URL.Query()
+	for name := range healthCodes {
+		if !query.Has(name) {
+			continue
+		}
+		n, err := strconv.Atoi(query.Get(name))
+		if err != nil || n < 100 || n > 999 {
+			return 0, apierror.New(http.StatusBadRequest)
+		}
+		if name == condition {
+			code = n
+		}
+	}
+	for _, name := range []string{"standbyok", "perfstandbyok"} {
+		if _, err := field.ToBool(query.Get(name)); err != nil {
+			return 0, apierror.New(http.StatusBadRequest)
+		}
+	}
+	return code, nil
+}
+
+// isRemoved reports whether the node was taken out of its cluster's configuration.
+func isRemoved(st fsm.ClusterStatus) bool {
+	if !st.Initialized || len(st.Servers) == 0 {
+		return false
+	}
+	for _, s := range st.Servers {
+		if s.ID == st.NodeID {
+			return false
+		}
+	}
+	return true
+}
+
+func (a *API) sealStatus(rq *request.Context) (*wire.Response, error) {
+	st := a.Cluster.Status()
+	body := map[string]any{
+		"type": "shamir", "initialized": st.Initialized, "sealed": !st.Initialized, "t": 1, "n": 1, "progress": 0, "nonce": "",
+		"version": a.Version, "build_date": buildDate, "migration": false, "recovery_seal": false, "storage_type": "raft",
+		"removed_from_cluster": isRemoved(st),
+	}
+	if st.Initialized {
+		body["cluster_name"], body["cluster_id"] = rq.State.Identity.ClusterName, rq.State.Identity.ClusterID
+	}
+	return &wire.Response{PlainBody: body}, nil
+}
+
+// buildDate is constant so that builds are reproducible.
+const buildDate = "1970-01-01T00:00:00Z"
+
+func (a *API) leader(rq *request.Context) (*wire.Response, error) {
+	st := a.Cluster.Status()
+	body := map[string]any{
+		"ha_enabled": true, "is_self": st.IsLeader, "leader_address": st.Leader.APIAddr,
+		"leader_cluster_address": clusterURL(st.Leader.ClusterAddr), "performance_standby": false,
+		"performance_standby_last_remote_wal": 0, "raft_committed_index": st.Committed, "raft_applied_index": st.Applied,
+	}
+	if st.IsLeader {
+		body["active_time"] = st.LeaderSince.UTC()
+	} else {
+		body["active_time"] = time.Time{}
+	}
+	return &wire.Response{PlainBody: body}, nil
+}
+
+func clusterURL(addr string) string {
+	if addr == "" {
+		return ""
+	}
+	return "https://" + addr
+}
+
+// readClusterInfo gives a joining node the cluster's identity and the leader's addresses.
+func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
+	st := a.Cluster.Status()
+	return &wire.Response{PlainBody: map[string]any{
+		"initialized": st.Initialized, "cluster_id": rq.State.Identity.ClusterID,
+		"cluster_name": rq.State.Identity.ClusterName, "node_id": st.NodeID,
+		"leader_id": st.Leader.ID, "leader_cluster_address": st.Leader.ClusterAddr, "leader_api_address": st.Leader.APIAddr,
+	}}, nil
+}
+
+func (a *API) haStatus(rq *request.Context) (*wire.Response, error) {
+	st := a.Cluster.Status()
+	var members []fsm.Member
+	rq.Node.Store.View(func(m *fsm.Machine) { members = m.Members() })
+	nodes := []map[string]any{}
+	for _, mb := range members {
+		nodes = append(nodes, map[string]any{
+			"hostname": mb.Hostname, "api_address": mb.APIAddr, "cluster_address": clusterURL(mb.ClusterAddr),
+			"active_node": mb.ID == st.Leader.ID,
+			"last_echo":   nil, "echo_duration_ms": 0, "clock_skew_ms": clockSkewMillis(st, mb.ID), "replication_primary_canary_age_ms": 0,
+			"version": mb.Version, "upgrade_version": mb.Version, "node_id": mb.ID,
+		})
+	}
+	return &wire.Response{Data: map[string]any{"nodes": nodes}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// clockSkewMillis returns the offset of a node's clock from the median of the voters' clocks.
+func clockSkewMillis(st fsm.ClusterStatus, id string) int64 {
+	for _, s := range st.Servers {
+		if s.ID == id {
+			return s.Skew.Milliseconds()
+		}
+	}
+	return 0
+}
+
+// versionHistory lists only the running version. Earlier versions are not recorded.
+func (a *API) versionHistory(rq *request.Context) (*wire.Response, error) {
+	v := strings.TrimPrefix(a.Version, "v")
+	return &wire.Response{Data: map[string]any{
+		"keys":     []string{v},
+		"key_info": map[string]any{v: map[string]any{"previous_version": nil, "build_date": buildDate, "timestamp_installed": buildDate}},
+	}, MountType: "system"}, nil
+}

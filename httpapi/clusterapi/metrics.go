@@ -1,0 +1,109 @@
+package clusterapi
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var metricsFields = engine.Fields{"format": engine.Text}
+
+// readMetrics uses only local state, so it works without a quorum.
+func (a *API) readMetrics(rq *request.Context) (*wire.Response, error) {
+	r := a.Metrics
+	switch format := rq.Fields.Text("format"); {
+	case format == "prometheus", format == "" && wantsText(rq.Input.HTTP.Header.Get("Accept")):
+		b, err := r.Text()
+		return &wire.Response{Raw: &engine.Raw{ContentType: metric.TextType, Body: b}}, err
+	case format != "":
+		return nil, apierror.BadRequest("metric response format %q unknown: prometheus is allowed, and none, for JSON", format)
+	}
+	s, err := r.Summary(rq.Node.Now())
+	return &wire.Response{PlainBody: s}, err
+}
+
+// wantsText reports whether an Accept header asks for the Prometheus text format.
+func wantsText(accept string) bool {
+	return strings.Contains(accept, "openmetrics") || strings.Contains(accept, "prometheus")
+}
+
+// CollectMetrics yields the current gauges of the node and its cluster.
+func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
+	gauge := func(name, help string, v float64) { yield(metric.Metric{Name: name, Help: help, Value: v}) }
+	var f fsm.Metrics
+	n.Store.View(func(m *fsm.Machine) { f = m.Metrics() })
+	// Counting fails only while the node shuts down.
+	if count, err := CountLiveTokens(n.Store, n.LocalInstant(), maxDeadToScan); err == nil {
+		gauge("tokens", "Tokens that live, without batch tokens.", float64(count))
+	}
+	gauge("leases", "Leases that live.", float64(f.Leases))
+	gauge("restores", "Snapshots that were restored in the history of this state.", float64(f.Restores))
+	// The registry sorts the metrics, so map order does not matter.
+	for state, n := range map[string]int{"pending": f.Revocations.Pending, "retrying": f.Revocations.Retrying, "parked": f.Revocations.Parked} {
+		yield(metric.Metric{
+			Name: "revocations", Help: "Dead leases whose things outside are not taken back yet.", Label: "state",
+			LabelValue: state, Value: float64(n),
+		})
+	}
+	st := a.Cluster.Status()
+	leads := 0.0
+	if st.IsLeader {
+		leads = 1
+	}
+	gauge("raft_leader", "1 on the node that leads.", leads)
+	gauge("raft_term", "Raft's term.", float64(st.Term))
+	gauge("raft_commit_index", "Last entry that this node knows to be committed.", float64(st.Committed))
+	gauge("raft_applied_index", "Last entry that this node has applied.", float64(st.Applied))
+	if !st.LastContact.IsZero() {
+		gauge("raft_last_contact_seconds", "Since this node last heard of its leader.", max(0, time.Since(st.LastContact).Seconds()))
+	}
+	gauge("clock_skew_seconds", "How far this node's clock is from the median of the voters'.", float64(clockSkewMillis(st, st.NodeID))/1000)
+	if n.Audit != nil {
+		failures := n.Audit.Failures()
+		for _, path := range slices.Sorted(maps.Keys(failures)) {
+			yield(metric.Metric{
+				Name: "audit_failures_total", Help: "Records that an audit device has not taken.", Label: "device",
+				LabelValue: path, Value: float64(failures[path]), Counter: true,
+			})
+		}
+	}
+}
+
+// maxDeadToScan limits the dead tokens that are scanned under the state machine's lock. A thousand
+// take about ten microseconds.
+const maxDeadToScan = 10_000
+
+// CountLiveTokens counts the tokens that are alive at now. If more than maxDead tokens await
+// cleanup, as after revoking a large tree, it counts in a frozen copy without holding the lock.
+func CountLiveTokens(store request.Store, now token.Instant, maxDead int) (n uint64, err error) {
+	var known bool
+	store.View(func(m *fsm.Machine) { n, known = m.TokenCountWithin(now, maxDead) })
+	if known {
+		return n, nil
+	}
+	f, err := store.Freeze()
+	if err != nil {
+		return 0, err
+	}
+	return f.TokenCount(now), nil
+}
+
+func countTokens(rq *request.Context) (*wire.Response, error) {
+	n, err := CountLiveTokens(rq.Node.Store, rq.State.Now, maxDeadToScan)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{
+		Data:      map[string]any{"counters": map[string]any{"service_tokens": map[string]any{"total": n}}},
+		MountType: "system",
+	}, nil
+}

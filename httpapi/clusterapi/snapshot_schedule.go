@@ -1,0 +1,122 @@
+package clusterapi
+
+import (
+	"net/url"
+	"path/filepath"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var scheduleFields = engine.Fields{
+	"interval": engine.Seconds, "retain": engine.Integer, "path_prefix": engine.Text, "file_prefix": engine.Text,
+	"storage_type": engine.Text, "local_max_space": engine.Integer,
+}
+
+// maxFilePrefix leaves room in a file name for the time, index and suffix.
+const maxFilePrefix = 128
+
+// writeSchedule writes a configuration of automatic snapshots.
+func writeSchedule(rq *request.Context) (*wire.Response, error) {
+	s := fsm.Schedule{
+		Name: rq.Fields.Text("name"), Interval: rq.Fields.Seconds("interval"), Retain: 1,
+		PathPrefix: rq.Fields.Text("path_prefix"), FilePrefix: "vault-snapshot",
+	}
+	if rq.Fields.Has("retain") {
+		s.Retain = uint32(max(0, min(rq.Fields.Integer("retain"), fsm.MaxRetain+1)))
+	}
+	if rq.Fields.Has("file_prefix") {
+		s.FilePrefix = rq.Fields.Text("file_prefix")
+	}
+	switch space := rq.Fields.Integer("local_max_space"); {
+	case rq.Fields.Text("storage_type") != "local":
+		return nil, apierror.BadRequest("storage_type %q: only \"local\" is allowed", rq.Fields.Text("storage_type"))
+	case !filepath.IsAbs(s.PathPrefix):
+		return nil, apierror.BadRequest("path_prefix %q: an absolute path of a folder is needed", s.PathPrefix)
+	case len(s.FilePrefix) > maxFilePrefix:
+		return nil, apierror.BadRequest("file_prefix: at most %d bytes are allowed", maxFilePrefix)
+	case space < 0:
+		return nil, apierror.BadRequest("local_max_space cannot be negative")
+	default:
+		s.MaxSpace = uint64(space)
+	}
+	_, err := rq.Propose(&fsm.PutSchedule{Caller: rq.CommandCaller(), Schedule: s})
+	return nil, err
+}
+
+// deleteSchedule deletes a configuration but keeps its snapshot files.
+func deleteSchedule(rq *request.Context) (*wire.Response, error) {
+	_, err := rq.Propose(&fsm.DeleteSchedule{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
+	return nil, err
+}
+
+func listSchedules(rq *request.Context) (*wire.Response, error) {
+	var names []string
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		for _, s := range m.Schedules() {
+			names = append(names, s.Name)
+		}
+	})
+	return wire.List(names, "system")
+}
+
+func findSchedule(rq *request.Context) (s fsm.Schedule, err error) {
+	var ok bool
+	rq.Node.Store.View(func(m *fsm.Machine) { s, ok = m.Schedule(rq.Fields.Text("name")) })
+	if !ok {
+		return s, apierror.ErrNotFound
+	}
+	return s, nil
+}
+
+func readSchedule(rq *request.Context) (*wire.Response, error) {
+	s, err := findSchedule(rq)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Data: map[string]any{
+		"interval": wire.Seconds(s.Interval), "retain": s.Retain, "path_prefix": s.PathPrefix, "file_prefix": s.FilePrefix,
+		"storage_type": "local", "local_max_space": s.MaxSpace,
+	}, MountType: "system"}, nil
+}
+
+// readScheduleStatus reports the last successful snapshot (last_*) and the last attempt
+// (snapshot_*).
+func readScheduleStatus(rq *request.Context) (*wire.Response, error) {
+	s, err := findSchedule(rq)
+	if err != nil {
+		return nil, err
+	}
+	next := s.Next()
+	if next == 0 {
+		next = token.InstantOf(rq.Node.Now()) // at once
+	}
+	return &wire.Response{Data: map[string]any{
+		"consecutive_errors": s.Failures, "last_snapshot_error": s.Last.Error, "next_snapshot_start": formatInstant(next),
+		"last_snapshot_start": formatInstant(s.Good.Start), "last_snapshot_end": formatInstant(s.Good.End),
+		"last_snapshot_url":   fileURL(s.Good.File),
+		"last_snapshot_index": s.Good.Index, "last_snapshot_node": s.Good.Node,
+		"snapshot_start": formatInstant(s.Last.Start), "snapshot_url": fileURL(s.Last.File), "snapshot_node": s.Last.Node,
+	}, MountType: "system"}, nil
+}
+
+// formatInstant returns i in RFC 3339 format, or "" if it is zero.
+func formatInstant(i token.Instant) string {
+	if i == 0 {
+		return ""
+	}
+	return i.Time().UTC().Format(time.RFC3339Nano)
+}
+
+// fileURL returns path as a file URL, or "" if it is empty.
+func fileURL(path string) string {
+	if path == "" {
+		return ""
+	}
+	return (&url.URL{Scheme: "file", Path: path}).String()
+}

@@ -1,0 +1,76 @@
+package httpapi
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+func checkConsistencyHeader(rq *request.Context) error {
+	switch v := rq.Input.HTTP.Header.Get("X-Grove-Consistency"); v {
+	case "", "stale", "linearizable":
+		return nil
+	default:
+		return apierror.BadRequest("header X-Grove-Consistency: %q is unknown, want linearizable (the default) or stale", v)
+	}
+}
+
+// waitForIndex waits until the replica has applied the index in the request's headers, which lets a
+// client read its own writes.
+func waitForIndex(rq *request.Context) error {
+	for _, h := range []string{"X-Vault-Index", "X-Grove-Index"} {
+		v := rq.Input.HTTP.Header.Get(h)
+		if v == "" {
+			continue
+		}
+		n, err := strconv.ParseUint(v, 10, 64)
+		if err != nil {
+			return apierror.BadRequest("header %s: %q is not an index, a decimal number", h, v)
+		}
+		if err := rq.Node.Store.WaitIndex(rq.Ctx, n); err != nil {
+			return apierror.AsUnavailable(err)
+		}
+	}
+	return nil
+}
+
+// allowsStaleRead reports whether the client accepts a stale read and the replica is recent enough.
+// It records the age of the last applied entry as the staleness.
+func (ro *router) allowsStaleRead(rq *request.Context) bool {
+	if rq.Input.HTTP.Header.Get("X-Grove-Consistency") != "stale" {
+		return false
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Staleness = max(0, rq.Node.LocalInstant().Sub(m.Now(0))) })
+	if !ro.withinStaleAge(rq.State.Staleness) {
+		rq.State.Staleness = -1
+		return false
+	}
+	return true
+}
+
+// withinStaleAge reports whether the replica is at most StaleAge behind, which bounds how long a
+// revoked token works for stale reads. age is the time since the last applied entry.
+func (ro *router) withinStaleAge(age time.Duration) bool {
+	maxAge := ro.limits.staleAge
+	if maxAge < 0 {
+		return false
+	}
+	st := ro.cluster.Status()
+	return st.IsLeader || time.Since(st.LastContact) <= maxAge && (st.Applied >= st.Committed || age <= maxAge)
+}
+
+// chargedByCommand reports whether a read is preceded by a command that charges a limited token.
+// That command orders the read in the log, so no read barrier is needed.
+func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
+	if !rt.ChargesFirst(rq.Op) || rq.Idempotency != nil || rq.Input.WrapTTL > 0 || request.IsBatchToken(rq.Input.Token) {
+		return false
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.State.Identity = m.Identity()
+		limited = m.Limited(rq.CallerHash())
+	})
+	return limited
+}

@@ -1,0 +1,73 @@
+// Package field reads request bodies and queries, and converts their values to typed fields.
+//
+// The conversions are as lenient as Vault's: numbers and booleans may be strings and vice versa,
+// and a single value may stand for a list. Error messages follow Vault's decoder.
+package field
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Decode converts raw to the kinds in s. Variables captured from the path override fields of the
+// same name. It also returns the sorted names of the unknown and of the overridden fields.
+//
+// A field that was not sent is absent from the result. A null becomes the zero value, except that a
+// null duration counts as not sent.
+func Decode(s engine.Fields, raw map[string]any, captured map[string]string) (out engine.Values, ignored, replaced []string, err error) {
+	if len(raw) == 0 && len(captured) == 0 {
+		return nil, nil, nil, nil
+	}
+	out = make(engine.Values, len(raw)+len(captured))
+	for _, name := range sortedKeys(raw) {
+		k, known := s[name]
+		_, inPath := captured[name]
+		switch {
+		case inPath:
+			if raw[name] != nil {
+				replaced = append(replaced, name)
+			}
+		case !known:
+			ignored = append(ignored, name)
+		case raw[name] != nil || k != engine.Seconds && k != engine.SignedSeconds:
+			if out[name], err = convert(k, raw[name]); err != nil {
+				return nil, nil, nil, apierror.BadRequest("Field validation failed: error converting input for field %q: %v", name, err)
+			}
+		}
+	}
+	for name, v := range captured {
+		out[name] = v
+	}
+	return out, ignored, replaced, nil
+}
+
+func sortedKeys(m map[string]any) []string {
+	names := make([]string, 0, len(m))
+	for name := range m {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// IgnoredWarning is Vault's warning about unknown fields.
+func IgnoredWarning(names []string) string {
+	return fmt.Sprintf("Endpoint ignored these unrecognized parameters: %v", names)
+}
+
+// ReplacedWarning is Vault's warning about fields that the path overrides.
+func ReplacedWarning(names []string) string {
+	return fmt.Sprintf("Endpoint replaced the value of these parameters with the values captured from the endpoint's path: %v", names)
+}
+
+// IfSent returns a pointer to the value of a field, or nil if the field was not sent.
+func IfSent[T any](fields engine.Values, name string, value func(string) T) *T {
+	if !fields.Has(name) {
+		return nil
+	}
+	v := value(name)
+	return &v
+}

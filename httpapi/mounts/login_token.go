@@ -1,0 +1,166 @@
+package mounts
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/revokedpath"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// finishLogin issues the token for a login that the auth method has accepted.
+func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
+	rec, err := loginTokenRecord(rq, l)
+	if err != nil {
+		return nil, err
+	}
+	if l.CountedAs == "" {
+		l.CountedAs = l.Alias
+	}
+	if rec.Type == token.Batch {
+		return finishBatchLogin(rq, l, &rec)
+	}
+	return finishServiceLogin(rq, l, rec)
+}
+
+// finishServiceLogin stores a service token together with the writes of the auth method.
+func finishServiceLogin(rq *request.Context, l *engine.Login, rec token.Record) (*wire.Response, error) {
+	m := tokencrypto.Random{Source: rq.Node.Rand}
+	id := m.TokenID()
+	rec.Accessor = m.Accessor()
+	if rec.Hash = rq.Hash(id); m.Err != nil {
+		return nil, m.Err
+	}
+	if len(rec.Meta) == 0 {
+		rec.Meta = nil
+	}
+	rs, err := rq.Prerender(&wire.Response{Auth: wire.NewAuth(id, &rec, rec.TTL)})
+	if err != nil {
+		return nil, err
+	}
+	c := transaction(rq)
+	c.Caller.Token = token.Hash{}
+	c.Login = &fsm.Login{Token: rec, Alias: l.CountedAs}
+	if _, err := proposeLogin(rq, c); err != nil {
+		return nil, err
+	}
+	return rs, nil
+}
+
+// loginTokenRecord builds the token record for a login, without hash and accessor.
+func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, err error) {
+	mt := &rq.Mount.Entry
+	rec = token.Record{
+		Type: token.Service, Path: rq.Path, Meta: l.Metadata, BoundCIDRs: l.BoundCIDRs, NumUses: l.NumUses, Period: l.Period,
+		ExplicitMax: l.ExplicitMax, Renewable: !l.NotRenewable,
+		Policies:    request.SanitizePolicies(l.Policies, !l.NoDefault),
+		DisplayName: displayName(mt.Path, l.DisplayName),
+		Login:       token.Login{Mount: mt.UUID, Entity: entityID(rq, mt.Accessor, l.Alias), Data: l.Data},
+	}
+	if tokenType(mt.TokenType, l.Type) == "batch" {
+		rec.Type = token.Batch
+	}
+	if err := checkLoginToken(&rec); err != nil {
+		return rec, err
+	}
+	at := &rq.Mount.Request.Mount
+	g, ok := fsm.TTLRules{TTL: l.TTL, Period: l.Period, ExplicitMax: l.ExplicitMax, Default: at.DefaultTTL, Max: request.MinNonZero(at.MaxTTL, l.MaxTTL)}.Bounded().Resolve(rq.State.Now)
+	if !ok {
+		return rec, apierror.BadRequest("the TTLs of this login leave no time to live")
+	}
+	rq.WarnCapped(g.Asked, g.Max, g.PeriodCapped)
+	rec.TTL = g.TTL
+	return rec, nil
+}
+
+// checkLoginToken refuses a token that an auth method must not issue.
+func checkLoginToken(rec *token.Record) error {
+	switch {
+	case slices.Contains(rec.Policies, policy.Root):
+		return apierror.BadRequest("auth methods cannot create root tokens")
+	case len(rec.Policies) > request.MaxPolicyNames:
+		return apierror.BadRequest("at most %d policies are allowed for one token", request.MaxPolicyNames)
+	case rec.Type == token.Batch && rec.Limited():
+		return apierror.BadRequest(`batch tokens cannot have "num_uses" set: set token_num_uses of the role or user to 0, or token_type of the mount to service`)
+	}
+	return request.CheckPolicies(rec.Policies, false)
+}
+
+// tokenType returns "service" or "batch". A fixed type of the mount takes precedence over the
+// role's type, which takes precedence over the mount's default.
+func tokenType(mount, role string) string {
+	switch mount {
+	case "service", "batch":
+		return mount
+	}
+	switch role {
+	case "service", "default-service":
+		return "service"
+	case "batch", "default-batch":
+		return "batch"
+	}
+	if mount == "default-batch" {
+		return "batch"
+	}
+	return "service"
+}
+
+// displayName joins the mount path and the user's name with dashes.
+func displayName(path, name string) string {
+	return strings.TrimSuffix(strings.ReplaceAll(strings.TrimPrefix(path, "auth/"), "/", "-")+name, "-")
+}
+
+// entityID derives a stable entity ID from mount and alias. Entities are not stored.
+func entityID(rq *request.Context, accessor, alias string) string {
+	m := hmac.New(sha256.New, rq.State.Identity.Salt[:])
+	m.Write([]byte("entity\x00" + accessor + "\x00" + alias))
+	return tokencrypto.FormatUUID([16]byte(m.Sum(nil)))
+}
+
+// finishBatchLogin issues a batch token after a read barrier. It needs no log entry if the auth
+// method wrote nothing and the user has no failed logins to reset; the method's reads must then
+// still be valid. The token is sealed first, so a sealing error leaves no effect behind.
+func finishBatchLogin(rq *request.Context, l *engine.Login, rec *token.Record) (*wire.Response, error) {
+	s := rq.Mount
+	if !rq.State.BarrierPassed {
+		if err := rq.Barrier(); err != nil {
+			return nil, err
+		}
+	}
+	var failed bool
+	var at revokedpath.Version
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		at, rq.State.Now = m.StateVersion(), m.Now(rq.Node.LocalInstant())
+		failed = l.CountedAs != "" && m.Failed(s.Entry.UUID, l.CountedAs)
+	})
+	rq.CapBatchTTL(rec)
+	rec.Created, rec.Renewable, rec.Period, rec.ExplicitMax = rq.State.Now, false, 0, 0
+	id, err := rq.SealBatchToken(rec, "", at)
+	if err != nil {
+		return nil, err
+	}
+	rs, err := rq.Prerender(&wire.Response{Auth: wire.NewAuth(id, rec, rec.TTL)})
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case failed || s.Request.Storage.Written():
+		t := transaction(rq)
+		t.Caller.Token = token.Hash{}
+		if _, err := proposeLogin(rq, &fsm.BatchLogin{Transact: *t, Alias: l.CountedAs}); err != nil {
+			return nil, err
+		}
+	case !readsStillValid(rq):
+		return nil, apierror.ErrStale
+	}
+	return rs, nil
+}

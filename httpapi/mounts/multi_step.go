@@ -1,0 +1,100 @@
+package mounts
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// runNextHandler commits a handler's writes, then runs its follow-up handler in a new transaction.
+// The last transaction is the request's command: it is charged, and stored under the idempotency
+// key.
+func runNextHandler(rq *request.Context, ctx context.Context, then engine.Handler) (*wire.Response, error) {
+	r, err := rq.ProposeFirstStep(&fsm.Prepare{Step: *transaction(rq)})
+	if err != nil {
+		return nil, err
+	}
+	if err := reloadMount(rq, r.Index); err != nil {
+		return nil, err
+	}
+	rs, err := then(ctx, engineRequest(rq))
+	switch {
+	case err != nil:
+		return nil, externalFailure(rq, err)
+	case rs != nil && rs.Then != nil:
+		return recordExternalResult(rq, ctx, rs.Then)
+	}
+	_, out, err := commitNextHandler(rq, rs)
+	if errors.Is(err, apierror.ErrStale) && rq.Idempotency == nil {
+		return nil, errResultNotStored
+	}
+	return out, err
+}
+
+// errResultNotStored reports that an external change was made but its result could not be stored.
+var errResultNotStored = apierror.New(http.StatusServiceUnavailable, "what this engine keeps was changed by somebody else at the same time: look at it, and try again")
+
+// reloadMount takes a new snapshot of the mount's storage, at index or later.
+func reloadMount(rq *request.Context, index uint64) error {
+	if err := rq.Node.Store.WaitIndex(rq.Ctx, index); err != nil {
+		return apierror.AsUnavailable(err)
+	}
+	s := rq.Mount
+	rq.Node.Store.View(func(m *fsm.Machine) { s.Storage, s.Epoch = m.Storage(s.Entry.UUID), m.Epoch() })
+	s.Request = nil
+	return nil
+}
+
+// commitNextHandler commits the writes of a request's last handler and returns the response.
+func commitNextHandler(rq *request.Context, rs *engine.Response) (fsm.Result, *wire.Response, error) {
+	if rs == nil {
+		rs = &engine.Response{}
+	}
+	out, err := engineResponse(rq, rs)
+	if err == nil {
+		out, err = rq.Prerender(out)
+	}
+	if err != nil {
+		return fsm.Result{}, nil, externalFailure(rq, err)
+	}
+	r, err := rq.Propose(transaction(rq))
+	if err != nil {
+		return r, nil, err
+	}
+	rq.Outcome.Warnings = append(rq.Outcome.Warnings, rs.Warnings...)
+	return r, out, nil
+}
+
+// maxRecordAttempts limits the attempts to store an external result under concurrent writes.
+const maxRecordAttempts = 16
+
+// recordExternalResult runs a handler that stores the result of an external call, and repeats it
+// while its transaction conflicts with other writes.
+func recordExternalResult(rq *request.Context, ctx context.Context, then engine.Handler) (out *wire.Response, err error) {
+	var r fsm.Result
+	for range maxRecordAttempts {
+		if err := reloadMount(rq, r.Index); err != nil {
+			return nil, err
+		}
+		rs, err := then(ctx, engineRequest(rq))
+		if err != nil {
+			return nil, externalFailure(rq, err)
+		}
+		if rs != nil && rs.Refusal != nil {
+			if r, err = rq.ProposeFirstStep(&fsm.Prepare{Step: *transaction(rq)}); !errors.Is(err, apierror.ErrStale) {
+				return nil, externalFailure(rq, rs.Refusal)
+			}
+			continue
+		}
+		if r, out, err = commitNextHandler(rq, rs); !errors.Is(err, apierror.ErrStale) || rq.Idempotency != nil {
+			return out, err
+		}
+	}
+	return nil, errResultNotStored
+}

@@ -1,0 +1,112 @@
+package request
+
+import (
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Authorize looks up the caller on the local replica and checks its address binding and policies.
+// It leaves rq.Caller zero if the token is unknown.
+func Authorize(rq *Context, rt *Route) error {
+	if err := openCallerBatchToken(rq); err != nil {
+		return err
+	}
+	var known bool
+	var rules *acl.ACL
+	var uncompiled policySet
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.ReadClock(m)
+		rq.State.Epoch, rq.State.Version, rq.State.AuditTable = m.Epoch(), m.StateVersion(), m.Audit()
+		if rq.Caller, known = findCaller(rq, m); !known {
+			return
+		}
+		if rules = rq.Node.acls.get(m, rq.Caller.Policies, rq.Auth.CaseInsensitiveFrom); rules == nil {
+			uncompiled = loadPolicies(m, rq.Caller.Policies)
+		}
+		createOrUpdate(rq, m, rt)
+	})
+	switch {
+	case !known:
+		rq.Caller = token.Record{}
+		return apierror.ErrInvalidToken
+	case !engine.AddressAllowed(rq.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
+		return apierror.ErrPermissionDenied
+	}
+	if rules == nil {
+		rules = rq.Node.acls.compileAndStore(rq.Caller.Policies, rq.Auth.CaseInsensitiveFrom, uncompiled)
+	}
+	rq.Auth.Decision = rules.Allowed(rq.ACLRequest())
+	rq.Auth.Evaluations++
+	if !rq.Auth.Decision.Allowed || (rt != nil && rt.Sudo && !rq.Auth.Decision.Sudo) {
+		return apierror.ErrPermissionDenied
+	}
+	return nil
+}
+
+// ACLRequest returns the input of the ACL check.
+func (rq *Context) ACLRequest() acl.Request {
+	return acl.Request{Op: rq.Op, Path: rq.Path, Data: rq.Input.Data, Wrapped: rq.Input.WrapTTL > 0, WrapTTL: rq.Input.WrapTTL}
+}
+
+// createOrUpdate sets rq.Op by the route's existence check, if it has one.
+func createOrUpdate(rq *Context, m *fsm.Machine, rt *Route) {
+	if rt == nil || rt.Exists == nil || (rq.Op != acl.Update && rq.Op != acl.Create) {
+		return
+	}
+	rq.Op = acl.Create
+	if rq.Auth.TargetExists = rt.Exists(rq, m); rq.Auth.TargetExists {
+		rq.Op = acl.Update
+	}
+}
+
+// RequireToken refuses a request without a live token before it occupies a scarce resource.
+// Policies are checked later, by Authorize.
+func RequireToken(rq *Context) error {
+	if rq.Input.Token == "" {
+		return apierror.ErrMissingToken
+	}
+	for {
+		if known, err := callerExists(rq); known || err != nil {
+			return err
+		}
+		if rq.State.BarrierPassed {
+			return apierror.ErrInvalidToken
+		}
+		if err := rq.Barrier(); err != nil {
+			return err
+		}
+	}
+}
+
+// callerExists reports whether the local replica knows the caller.
+func callerExists(rq *Context) (known bool, err error) {
+	if err := openCallerBatchToken(rq); err != nil {
+		return false, err
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.ReadClock(m)
+		_, known = findCaller(rq, m)
+	})
+	return known, nil
+}
+
+func findCaller(rq *Context, m *fsm.Machine) (token.Record, bool) {
+	if rq.Auth.batch == nil {
+		return m.Lookup(rq.CallerHash(), rq.State.Now)
+	}
+	if !m.BatchAlive(rq.Auth.batch, rq.State.Now) {
+		return token.Record{}, false
+	}
+	return rq.Auth.batch.Record(rq.CallerHash()), true
+}
+
+// CallerHash returns the hash of the token that the client sent.
+func (rq *Context) CallerHash() token.Hash {
+	if rq.Auth.hash.IsZero() || rq.Auth.hashSalt != rq.State.Identity.Salt {
+		rq.Auth.hash, rq.Auth.hashSalt = rq.Hash(rq.Input.Token), rq.State.Identity.Salt
+	}
+	return rq.Auth.hash
+}

@@ -1,0 +1,56 @@
+package request
+
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Hash returns the hash under which a token is stored.
+func (rq *Context) Hash(id token.ID) token.Hash {
+	return rq.Node.tokenHasher(rq.State.Identity.Salt).Hash(id)
+}
+
+// FindToken looks up a service token on the local replica. It finds the caller even if this request
+// has consumed its last use.
+func (rq *Context) FindToken(t fsm.Target) (rec token.Record, ok bool) {
+	switch {
+	case rq.Caller.Hash == t.Token, t.Accessor != "" && rq.Caller.Accessor == t.Accessor:
+		return rq.Caller, true
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if t.Token.IsZero() {
+			rec, ok = m.LookupAccessor(t.Accessor, rq.State.Now)
+		} else {
+			rec, ok = m.Lookup(t.Token, rq.State.Now)
+		}
+	})
+	return rec, ok
+}
+
+// FindTokenByID is like FindToken, but also accepts a batch token.
+func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err error) {
+	if !IsBatchToken(id) {
+		rec, ok = rq.FindToken(fsm.Target{Token: rq.Hash(id)})
+		return rec, ok, nil
+	}
+	b, err := rq.Node.openBatch(id)
+	if b == nil || err != nil {
+		return rec, false, err
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) { ok = m.BatchAlive(b, rq.State.Now) })
+	return b.Record(rq.Hash(id)), ok, nil
+}
+
+// FindAccessor looks up the token named by the field "accessor".
+func (rq *Context) FindAccessor() (token.Record, error) {
+	a := rq.Fields.Text("accessor")
+	if a == "" {
+		return token.Record{}, apierror.ErrMissingAccessor
+	}
+	rec, ok := rq.FindToken(fsm.Target{Accessor: token.Accessor(a)})
+	if !ok {
+		return rec, apierror.ErrInvalidAccessor
+	}
+	return rec, nil
+}

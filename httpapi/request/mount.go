@@ -1,0 +1,80 @@
+package request
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/metric"
+)
+
+// Paths of mounts that always exist.
+const (
+	TokenMount     = "auth/token/"
+	CubbyholeMount = "cubbyhole/"
+)
+
+// BuiltinMounts appear as mounts to clients and audit devices, but are not in the mount table.
+var BuiltinMounts = []mount.Mount{
+	{Path: "sys/", Type: "system", Description: "system endpoints used for control, policy and debugging", Accessor: "system_grove"},
+	{Path: CubbyholeMount, Type: "cubbyhole", Description: "per-token private secret storage", Accessor: "cubbyhole_grove"},
+}
+
+// MountOf returns the mount that serves a path, the zero Mount if none does.
+func (n *Node) MountOf(path string) (found mount.Mount) {
+	for _, mt := range BuiltinMounts {
+		if strings.HasPrefix(path, mt.Path) {
+			return mt
+		}
+	}
+	n.Store.View(func(m *fsm.Machine) { found, _ = m.MountOf(path) })
+	return found
+}
+
+// Mount is a request's snapshot of the mount that serves it. Package mounts fills it in.
+type Mount struct {
+	Entry     mount.Mount
+	Storage   storage.Store
+	Epoch     uint64
+	Restore   engine.Restore
+	Engine    *EngineType       // nil if this build does not know the mount's type
+	Vars      map[string]string // path variables
+	Request   *engine.Request   // created on first use
+	LockedOut bool              // the engine was told that a user is locked out
+}
+
+// Engines holds the mountable engine types by name, and the resources that they share.
+type Engines struct {
+	Methods, Secrets map[string]*EngineType
+	Sealer           engine.Sealer
+	CPUSlots         *limit.Concurrency // for expensive work such as password hashing
+	Version          string             // reported as the running plugin version
+}
+
+// Of returns the type of a mount, nil if this build does not know it.
+func (e *Engines) Of(mt *mount.Mount) *EngineType {
+	if mt.Auth() {
+		return e.Methods[mt.Type]
+	}
+	return e.Secrets[mt.Type]
+}
+
+// EngineType is an auth method or a secrets engine with its compiled routes.
+type EngineType struct {
+	Method  engine.Method      // nil for a secrets engine
+	Secrets engine.LeaseEngine // nil for an auth method
+	Paths   []EnginePath
+	Timer   *metric.RouteTimer // measures all requests to mounts of this type
+}
+
+// EnginePath is one route of an engine.
+type EnginePath struct {
+	Pattern      *regexp.Regexp // matches the path below the mount
+	VarNames     []string
+	Route        *Route
+	Canonicalize Canonicalizer
+}

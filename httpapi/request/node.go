@@ -1,0 +1,106 @@
+package request
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm"
+	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
+)
+
+// Store is the replicated state machine. Its methods are safe for concurrent use and return
+// *fsm.Error. They must time out on their own: the pipeline sets no deadline on ctx, because a
+// timer for each request would cost more than all its other bookkeeping.
+type Store interface {
+	// Propose replicates a command, applied at most once, and returns its result.
+	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
+	// Barrier returns when View is linearizable for a read that starts now.
+	Barrier(ctx context.Context) error
+	// WaitIndex returns when the local machine has applied index.
+	WaitIndex(ctx context.Context, index uint64) error
+	// View runs f under the state machine's read lock. f must not block or retain m.
+	View(f func(m *fsm.Machine))
+	// Freeze returns an immutable copy of the local state, for long reads. It fails with
+	// fsm.Unavailable.
+	Freeze() (*fsm.Frozen, error)
+}
+
+// Keys encrypts data with the cluster's keyring. Errors that a client may see are *fsm.Error.
+type Keys interface {
+	// Seal encrypts plain with context as associated data.
+	Seal(plain, context []byte) ([]byte, error)
+	// Open decrypts data that this cluster has sealed with the same context.
+	Open(sealed, context []byte) ([]byte, error)
+	// Mint generates the encrypted data key for the next key term.
+	Mint() (keyring.Key, error)
+	// Check returns an error if this node cannot decrypt one of the data keys.
+	Check() error
+}
+
+// Node holds the dependencies and caches that all requests on this node share.
+type Node struct {
+	Store Store
+	Keys  Keys          // nil if the node has no keyring
+	Audit *audit.Broker // nil disables auditing
+	Log   hclog.Logger
+	Now   func() time.Time
+	Rand  io.Reader
+	// DefaultTTL and MaxTTL apply to mounts that do not set their own.
+	DefaultTTL, MaxTTL time.Duration
+	Engines            Engines
+	CanonicalPaths     []CanonicalPath
+
+	acls         aclCache
+	cachedHasher atomic.Pointer[tokencrypto.Hasher]
+}
+
+// LocalInstant returns the time of this node's clock.
+func (n *Node) LocalInstant() token.Instant { return token.InstantOf(n.Now()) }
+
+// SupportsVersion reports whether all servers of the cluster support a cluster version.
+func (n *Node) SupportsVersion(version uint32) (ok bool) {
+	n.Store.View(func(m *fsm.Machine) { ok = m.ClusterVersion() >= version })
+	return ok
+}
+
+// AuditTable returns the audit configuration of the local replica.
+func (n *Node) AuditTable() (t *table.Table) {
+	n.Store.View(func(m *fsm.Machine) { t = m.Audit() })
+	return t
+}
+
+// SyncAudit makes the broker load the current audit table, unless it already uses seen.
+func (n *Node) SyncAudit(seen *table.Table) {
+	if n.Audit.Table() != seen {
+		n.Audit.Sync(n.AuditTable)
+	}
+}
+
+// tokenHasher returns the hasher for a salt. The salt is constant once the cluster is initialized,
+// so one cached hasher is enough.
+func (n *Node) tokenHasher(s token.Salt) *tokencrypto.Hasher {
+	h := n.cachedHasher.Load()
+	if h == nil || h.Salt != s {
+		h = &tokencrypto.Hasher{Salt: s}
+		n.cachedHasher.Store(h)
+	}
+	return h
+}
+
+// randomRequestID generates a request ID. The ID is not secret, so an error of the random source
+// does not fail the request.
+func (n *Node) randomRequestID() string {
+	var b [16]byte
+	if _, err := io.ReadFull(n.Rand, b[:]); err != nil {
+		n.Log.Error("no randomness for a request ID", "error", err)
+	}
+	return tokencrypto.FormatUUID(b)
+}

@@ -1,0 +1,107 @@
+package request
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// CommandCaller returns the Caller field for a command. It omits a batch token, which Propose
+// attaches separately.
+func (rq *Context) CommandCaller() fsm.Caller {
+	if rq.Caller.Type == token.Batch {
+		return fsm.Caller{Epoch: rq.State.Epoch}
+	}
+	return fsm.Caller{Token: rq.Caller.Hash, Epoch: rq.State.Epoch}
+}
+
+// Propose replicates the request's command together with its batch token, idempotency key and
+// wrapped response. It returns a refusal by apply as an error. Handlers must pass apierror.ErrStale
+// on, so that the pipeline starts over.
+func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
+	needsID := fsm.RevokesOtherTokens(c) && rq.IsAudited()
+	c, err := withBatchToken(rq, c)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	if rq.Idempotency != nil {
+		if c, err = withIdempotencyKey(rq, c); err != nil {
+			return fsm.Result{}, err
+		}
+	}
+	c, wrapped, err := withPendingWrap(rq, c)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	if needsID {
+		if c, err = fsm.NewForRequest(rq.ID(), c); err != nil {
+			return fsm.Result{}, err
+		}
+	}
+	r, err := proposeAsIs(rq, c)
+	switch {
+	case err != nil:
+		return r, err
+	case r.Stale:
+		return r, apierror.ErrStale
+	}
+	if rq.Idempotency != nil {
+		if err := rq.Idempotency.KeyError(&r); err != nil {
+			rq.Outcome.Decided = !errors.Is(err, apierror.ErrStale)
+			return r, err
+		}
+	}
+	rq.Outcome.Decided, rq.Outcome.Index = true, r.Index
+	if wrapped != nil {
+		wrapped.info.CreationTime = r.At.Time()
+	}
+	return r, r.Err()
+}
+
+// ProposeFirstStep replicates the first command of a request that needs two. It charges nothing and
+// does not decide the request; the second command does both.
+func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
+	c, err := withBatchToken(rq, c)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	switch {
+	case err != nil:
+		return r, err
+	case r.Stale:
+		return r, apierror.ErrStale
+	}
+	return r, r.Err()
+}
+
+// proposeAsIs replicates c without attachments.
+func proposeAsIs(rq *Context, c fsm.Command) (fsm.Result, error) {
+	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		err = fsm.Errorf(fsm.OutcomeUnknown, "no answer in time: whether the write was applied is unknown")
+	}
+	return r, err
+}
+
+// withBatchToken attaches the caller to c if it is a batch token.
+func withBatchToken(rq *Context, c fsm.Command) (fsm.Command, error) {
+	if rq.Caller.Type != token.Batch {
+		return c, nil
+	}
+	return fsm.NewByBatch(rq.Auth.batch, c)
+}
+
+// withIdempotencyKey attaches the idempotency key and the sealed memo to c.
+func withIdempotencyKey(rq *Context, c fsm.Command) (fsm.Command, error) {
+	k := rq.Idempotency
+	k.Memo.Warnings, k.Memo.Ignored, k.Memo.Replaced = rq.Outcome.Warnings, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields
+	sealed, err := k.SealMemo()
+	if err != nil {
+		return nil, err
+	}
+	return fsm.NewOnce(k.Key, k.Digest, sealed, c)
+}

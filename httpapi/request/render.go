@@ -1,0 +1,112 @@
+package request
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// WriteResponse sends rs with the warnings of the request.
+func (rq *Context) WriteResponse(w http.ResponseWriter, rs *wire.Response) {
+	if rs == nil {
+		if rq.HasNoWarnings() {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		rs = &wire.Response{MountType: responseMountType(rq)}
+	}
+	out := wire.Writer{HTTP: w, Log: rq.Node.Log}
+	if rs.HasEnvelope() {
+		out.WriteEnvelope(rs, rq.ID(), rq.AllWarnings(rs))
+	} else {
+		out.WritePlain(rs, rq.Path)
+	}
+}
+
+// responseMountType returns the mount_type for a response that has only warnings.
+func responseMountType(rq *Context) string {
+	switch {
+	case strings.HasPrefix(rq.Path, "sys/"):
+		return "system"
+	case strings.HasPrefix(rq.Path, CubbyholeMount):
+		return "cubbyhole"
+	}
+	return "token"
+}
+
+// HasNoWarnings reports whether a request without response data can be answered with 204.
+//
+// An unknown field needs a warning, because a misspelled restriction has no effect. Unknown fields
+// with zero values do not count, since client libraries send every field they know. Overridden
+// fields are only reported in responses that have a body anyway.
+func (rq *Context) HasNoWarnings() bool {
+	return len(rq.Outcome.Warnings) == 0 && !slices.ContainsFunc(rq.Outcome.IgnoredFields, func(name string) bool {
+		switch v := rq.Input.Data[name].(type) {
+		case nil:
+			return false
+		case bool:
+			return v
+		case string:
+			return v != ""
+		case json.Number:
+			return v != "0"
+		}
+		return true
+	})
+}
+
+// AllWarnings returns the warnings of rs and of the request, then those about unused fields.
+func (rq *Context) AllWarnings(rs *wire.Response) []string {
+	all := append(rs.Warnings, rq.Outcome.Warnings...)
+	if len(rq.Outcome.IgnoredFields) > 0 {
+		all = append(all, field.IgnoredWarning(rq.Outcome.IgnoredFields))
+	}
+	if len(rq.Outcome.OverriddenFields) > 0 {
+		all = append(all, field.ReplacedWarning(rq.Outcome.OverriddenFields))
+	}
+	return all
+}
+
+// Prerender renders rs now if it must be wrapped or stored for replay, so that the next command
+// stores it atomically with its effect. It returns the response to send.
+func (rq *Context) Prerender(rs *wire.Response) (*wire.Response, error) {
+	if rq.Input.WrapTTL > 0 && rs.HasContent() {
+		return wrapResponse(rq, rs)
+	}
+	if rq.Idempotency == nil {
+		return rs, nil
+	}
+	var c responseRecorder
+	rq.WriteResponse(&c, rs)
+	m := &rq.Idempotency.Memo
+	m.Status, m.Body = c.status, c.body.Bytes()
+	out := wire.Response{}
+	if rs != nil {
+		out = *rs
+	}
+	out.Status, out.RenderedBody = c.status, append([]byte{}, m.Body...)
+	return &out, nil
+}
+
+// responseRecorder is an http.ResponseWriter that buffers the response.
+type responseRecorder struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+func (c *responseRecorder) Header() http.Header {
+	if c.header == nil {
+		c.header = http.Header{}
+	}
+	return c.header
+}
+
+func (c *responseRecorder) WriteHeader(status int) { c.status = status }
+
+func (c *responseRecorder) Write(b []byte) (int, error) { return c.body.Write(b) }

@@ -1,0 +1,60 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// respond sends the result of serve and returns the HTTP status.
+func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) int {
+	rq := p.rq
+	writeHeaders(w, rq)
+	if err == nil {
+		rq.WriteResponse(w, rs)
+		return statusCode(rs, rq)
+	}
+	p.releaseListSlot() // a refused client must not hold the slot while it reads the error
+	e := apierror.From(err)
+	if e.Status == http.StatusInternalServerError {
+		rq.Node.Log.Error("request failed", "path", rq.Path, "error", err)
+	}
+	p.router.writeError(w, e)
+	return e.Status
+}
+
+func (ro *router) writeError(w http.ResponseWriter, e *apierror.Error) {
+	wire.Writer{HTTP: w, Log: ro.node.Log}.WriteError(e)
+}
+
+// writeHeaders sets the headers that describe the outcome, for errors too.
+func writeHeaders(w http.ResponseWriter, rq *request.Context) {
+	if rq.Outcome.Index > 0 {
+		i := []string{strconv.FormatUint(rq.Outcome.Index, 10)}
+		h := w.Header()
+		h["X-Vault-Index"], h["X-Grove-Index"] = i, i
+	}
+	if rq.Outcome.RevokedTokens > 0 {
+		w.Header().Set("X-Grove-Revoked", strconv.FormatUint(rq.Outcome.RevokedTokens, 10))
+	}
+	if rq.Idempotency != nil && rq.Idempotency.Replayed {
+		w.Header().Set("Idempotency-Replayed", "true")
+	}
+	if rq.State.Staleness >= 0 {
+		w.Header().Set("X-Grove-Age-Ms", strconv.FormatInt(rq.State.Staleness.Milliseconds(), 10))
+	}
+}
+
+// statusCode returns the status with which rs is sent.
+func statusCode(rs *wire.Response, rq *request.Context) int {
+	switch {
+	case rs == nil && rq.HasNoWarnings():
+		return http.StatusNoContent
+	case rs == nil || rs.Status == 0 || rs.Stream != nil:
+		return http.StatusOK
+	}
+	return rs.Status
+}

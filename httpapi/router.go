@@ -1,0 +1,191 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/url"
+	"path"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/gorilla/mux"
+
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/sysapi"
+	"github.com/tokengrove/grove/httpapi/tokenapi"
+)
+
+// router is the http.Handler of the API. It finds the route of a request and starts its pipeline.
+type router struct {
+	node    *request.Node
+	cluster Cluster
+	limits  limits
+	// static holds the paths without variables, which avoids the linear search of patterns.
+	static   map[string]staticRoute
+	patterns *mux.Router
+}
+
+type staticRoute struct {
+	handler                   http.Handler
+	unauthenticated, streamed bool
+}
+
+// New returns the handler of the whole API.
+func New(cfg Config) (http.Handler, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	node := &request.Node{
+		Store: cfg.Store, Keys: cfg.Keys, Audit: cfg.Audit, Log: cfg.Logger, Now: cfg.Now, Rand: cfg.Rand,
+		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL,
+	}
+	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits)}
+	cluster := &clusterapi.API{
+		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,
+		Genesis: cfg.Genesis, Version: cfg.Version, LoginRates: ro.limits.loginRates,
+		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile},
+	}
+	cluster.Metrics = metric.New(func(yield func(metric.Metric)) { cluster.CollectMetrics(node, yield) })
+	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
+	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots
+
+	routes := routeTable(cluster, ro.limits.requestSlots)
+	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
+	ro.register(routes, cluster.Metrics)
+	return ro.limitBodyMemory(ro), nil
+}
+
+// routeTable returns all routes except those of mounted engines, in matching order.
+func routeTable(cluster *clusterapi.API, slots *limit.Concurrency) []request.Route {
+	return slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes())
+}
+
+func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
+	ro.static, ro.patterns = map[string]staticRoute{}, mux.NewRouter().SkipClean(true)
+	for i := range routes {
+		rt := &routes[i]
+		path, h := "/v1/"+rt.Path, ro.routeHandler(rt, metrics)
+		ro.patterns.Handle(path, h)
+		if !strings.ContainsRune(path, '{') {
+			ro.static[path] = staticRoute{h, rt.Unauthenticated, rt.Streamed}
+		}
+	}
+	ro.patterns.PathPrefix("/v1/").Handler(ro.routeHandler(nil, metrics))
+	ro.patterns.NotFoundHandler = http.NotFoundHandler()
+}
+
+// Header values of every response. They are shared and must not be modified.
+var (
+	noStore         = []string{"no-store"}
+	jsonContentType = []string{"application/json"}
+	hstsHeader      = []string{"max-age=31536000; includeSubDomains"}
+)
+
+// ServeHTTP sets the common headers, validates the path and dispatches the request.
+func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h["Cache-Control"], h["Content-Type"], h["Strict-Transport-Security"] = noStore, jsonContentType, hstsHeader
+	defer ro.recoverPanic(w, r)
+	if !printable(r.URL.Path) {
+		ro.writeError(w, errUnprintable)
+		return
+	}
+	if to := cleanRedirect(r.URL); to != "" {
+		http.Redirect(w, r, to, http.StatusMovedPermanently)
+		return
+	}
+	// Lists are routed with a trailing slash. Unauthenticated routes have no lists.
+	next := ro.static[r.URL.Path]
+	if op, _, err := parseOperation(r); err == nil && op == acl.List && !next.unauthenticated && !strings.HasSuffix(r.URL.Path, "/") {
+		r.URL.Path += "/"
+		next = ro.static[r.URL.Path]
+	}
+	if next.handler != nil {
+		next.handler.ServeHTTP(w, r)
+		return
+	}
+	ro.patterns.ServeHTTP(w, r)
+}
+
+// recoverPanic turns a panic into a 500, unless the handler aborted the connection on purpose.
+func (ro *router) recoverPanic(w http.ResponseWriter, r *http.Request) {
+	if e := recover(); e == http.ErrAbortHandler {
+		panic(e)
+	} else if e != nil {
+		ro.node.Log.Error("panic in a handler", "path", r.URL.Path, "panic", e, "stack", string(debug.Stack()))
+		ro.writeError(w, apierror.New(http.StatusInternalServerError, "internal error"))
+	}
+}
+
+// routeHandler returns the handler that serves and times the requests for a route. A nil route
+// stands for all paths outside the table; these are timed by the type of their mount.
+func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http.Handler {
+	routeTimer := metrics.RouteTimer(routeLabel(rt))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		begin := time.Now()
+		rq := newContext(ro.node, r)
+		p := pipeline{router: ro, rq: rq, route: rt, audit: auditTrail{rq: rq}}
+		defer p.releaseListSlot()
+		if mounts.HasDotDot(rq.Path) {
+			p.route = nil
+		}
+		rs, err := p.serve(w)
+		status := p.respond(w, rs, err)
+
+		timer := routeTimer
+		if rt == nil && rq.Mount != nil && rq.Mount.Engine != nil {
+			timer = rq.Mount.Engine.Timer
+		}
+		timer.Observe(status, time.Since(begin))
+	})
+}
+
+// routeLabel returns the metric label of a route: its path up to the first variable.
+func routeLabel(rt *request.Route) string {
+	if rt == nil {
+		return "none"
+	}
+	path, _, _ := strings.Cut(rt.Path, "{")
+	return strings.Trim(path, "/")
+}
+
+// cleanRedirect returns the redirect target for a path with empty or dot segments, or "" if the
+// path is clean. Escaped slashes and dots are data and stay unchanged.
+func cleanRedirect(u *url.URL) string {
+	if !strings.Contains(u.Path, "//") && !strings.Contains(u.Path, "/.") {
+		return ""
+	}
+	asked := u.EscapedPath()
+	to := path.Clean("/" + asked)
+	if strings.HasSuffix(asked, "/") && to != "/" {
+		to += "/"
+	}
+	switch {
+	case to == asked:
+		return ""
+	case u.RawQuery != "":
+		to += "?" + u.RawQuery
+	}
+	return to
+}
+
+var errUnprintable = apierror.New(http.StatusBadRequest, "the path has a character that cannot be printed, such as a control character: names consist of letters, digits, signs and plain spaces")
+
+// printable reports whether a path has only printable characters. Names from paths end up in
+// terminals and logs.
+func printable(path string) bool {
+	for i := range len(path) {
+		if c := path[i]; c < ' ' || c > '~' {
+			return !strings.ContainsFunc(path, func(r rune) bool { return !unicode.IsPrint(r) })
+		}
+	}
+	return true
+}

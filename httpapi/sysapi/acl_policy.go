@@ -1,0 +1,126 @@
+package sysapi
+
+import (
+	"encoding/base64"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var (
+	policyFields    = engine.Fields{"policy": engine.Text}
+	oldPolicyFields = engine.Fields{"policy": engine.Text, "rules": engine.Text}
+)
+
+func policyNames(rq *request.Context) []string {
+	var names []string
+	rq.Node.Store.View(func(m *fsm.Machine) { names = append(m.PolicyNames(), policy.Root) })
+	slices.Sort(names)
+	return names
+}
+
+// policyName is the policy that the path names.
+func policyName(rq *request.Context) string {
+	return strings.ToLower(strings.TrimSpace(rq.Fields.Text("name")))
+}
+
+func listPolicies(rq *request.Context) (*wire.Response, error) {
+	return wire.List(policyNames(rq), "system")
+}
+
+func listOldPolicies(rq *request.Context) (*wire.Response, error) {
+	names := policyNames(rq)
+	return &wire.Response{Data: map[string]any{"keys": names, "policies": names}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+func findPolicy(rq *request.Context) (policy.Policy, error) {
+	name := policyName(rq)
+	switch name {
+	case policy.Root:
+		return policy.Policy{Name: name}, nil
+	case policy.Wrapping:
+		return acl.WrappingPolicy(), nil
+	}
+	var p policy.Policy
+	var ok bool
+	rq.Node.Store.View(func(m *fsm.Machine) { p, ok = m.Policy(name) })
+	if !ok {
+		return p, apierror.ErrNotFound
+	}
+	return p, nil
+}
+
+func readPolicy(rq *request.Context) (*wire.Response, error) {
+	p, err := findPolicy(rq)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Data: map[string]any{"name": p.Name, "policy": p.Text}, MountType: "system"}, nil
+}
+
+func readOldPolicy(rq *request.Context) (*wire.Response, error) {
+	p, err := findPolicy(rq)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Data: map[string]any{"name": p.Name, "rules": p.Text}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+func writePolicy(rq *request.Context) (*wire.Response, error) {
+	return putPolicy(rq, rq.Fields.Text("policy"))
+}
+
+// writeOldPolicy also accepts the deprecated field "rules".
+func writeOldPolicy(rq *request.Context) (*wire.Response, error) {
+	text := rq.Fields.Text("policy")
+	if text == "" {
+		text = rq.Fields.Text("rules")
+		rq.Warn("'rules' is deprecated, please use 'policy' instead")
+	}
+	return putPolicy(rq, text)
+}
+
+func putPolicy(rq *request.Context, text string) (*wire.Response, error) {
+	name := policyName(rq)
+	if name != rq.Fields.Text("name") {
+		rq.Warn("policy name was converted to %s", name)
+	}
+	if text == "" {
+		return nil, apierror.BadRequest("'policy' parameter not supplied or empty")
+	}
+	if b, err := base64.StdEncoding.DecodeString(text); err == nil {
+		text = string(b)
+	}
+	p, err := acl.Parse(name, text)
+	switch {
+	case err != nil:
+		return nil, apierror.BadRequest("failed to parse policy: %v", err)
+	case slices.Contains(request.UnassignablePolicies, name):
+		return nil, apierror.BadRequest("cannot update %q policy", name)
+	case len(name) > request.MaxNameBytes:
+		return nil, apierror.BadRequest("field name: at most %d bytes are allowed", request.MaxNameBytes)
+	}
+	warnings, err := acl.Review(&p)
+	if err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	rq.Outcome.Warnings = append(rq.Outcome.Warnings, warnings...)
+	_, err = rq.Propose(&fsm.PutPolicy{Caller: rq.CommandCaller(), Policy: p})
+	return nil, err
+}
+
+func deletePolicy(rq *request.Context) (*wire.Response, error) {
+	name := policyName(rq)
+	if slices.Contains(request.UnassignablePolicies, name) {
+		return nil, apierror.BadRequest("cannot delete %q policy", name)
+	}
+	_, err := rq.Propose(&fsm.DeletePolicy{Caller: rq.CommandCaller(), Name: name})
+	return nil, err
+}

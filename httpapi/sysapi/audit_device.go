@@ -1,0 +1,168 @@
+package sysapi
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm"
+	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var (
+	auditFields       = engine.Fields{"type": engine.Text, "description": engine.Text, "options": engine.Pairs, "local": engine.Boolean}
+	auditHashFields   = engine.Fields{"input": engine.Text}
+	auditHeaderFields = engine.Fields{"hmac": engine.Boolean}
+)
+
+func listAudit(rq *request.Context) (*wire.Response, error) {
+	data := map[string]any{}
+	for _, d := range rq.Node.AuditTable().Devices {
+		options := d.Options
+		if options == nil {
+			options = map[string]string{}
+		}
+		data[d.Path] = map[string]any{"type": d.Type, "description": d.Description, "path": d.Path, "options": options, "local": d.Local}
+	}
+	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// auditPath returns the device path from the request, with a trailing slash.
+func auditPath(rq *request.Context) string {
+	return strings.TrimRight(rq.Fields.Text("path"), "/") + "/"
+}
+
+// Size limits of a device's configuration. Device types may add their own.
+const (
+	maxAuditOptions = 64
+	maxAuditBytes   = 64 << 10
+)
+
+// auditDevice builds the requested device with a new salt.
+func auditDevice(rq *request.Context) (table.Device, error) {
+	d := table.Device{
+		Path: auditPath(rq), Type: rq.Fields.Text("type"), Description: rq.Fields.Text("description"),
+		Options: rq.Fields.Pairs("options"), Local: rq.Fields.Boolean("local"),
+	}
+	size := len(d.Path) + len(d.Type) + len(d.Description)
+	for k, v := range d.Options {
+		size += len(k) + len(v)
+	}
+	switch {
+	case d.Path == "/":
+		return d, apierror.BadRequest("backend path must be specified: invalid configuration")
+	case len(d.Options) > maxAuditOptions || size > maxAuditBytes:
+		return d, apierror.BadRequest("an audit device has at most %d options, and %d bytes in all", maxAuditOptions, maxAuditBytes)
+	}
+	if _, err := io.ReadFull(rq.Node.Rand, d.Salt[:]); err != nil {
+		return d, fmt.Errorf("making a salt: %w", err)
+	}
+	return d, nil
+}
+
+// enableAudit adds a device after testing it on this node. The device is open here before the
+// response is sent. Other nodes open it before they serve any later request.
+func enableAudit(rq *request.Context) (*wire.Response, error) {
+	d, err := auditDevice(rq)
+	switch {
+	case rq.Node.Audit == nil:
+		return nil, apierror.ErrUnsupportedPath
+	case err != nil:
+		return nil, err
+	case d.Options["skip_test"] != "" && !rq.Node.SupportsVersion(1):
+		return nil, apierror.BadRequest("the option skip_test is possible once all servers run this release")
+	case rq.State.AuditTable.Overlaps(d.Path):
+		return nil, apierror.BadRequest("path already in use: invalid configuration")
+	}
+	if err := rq.Node.Audit.Probe(d, rq.ID()); err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	if err := startDeathRecords(rq); err != nil {
+		return nil, err
+	}
+	return nil, changeAudit(rq, &fsm.EnableAudit{Caller: rq.CommandCaller(), Device: d})
+}
+
+// startDeathRecords makes the state machine keep dead tokens until they are audited. It runs before
+// a device is enabled, so that no record is missed.
+func startDeathRecords(rq *request.Context) error {
+	var begun bool
+	rq.Node.Store.View(func(m *fsm.Machine) { begun = m.PendingDeaths(0).Begun })
+	if begun {
+		return nil
+	}
+	_, err := rq.Node.Store.Propose(rq.Ctx, &fsm.PurgeDead{})
+	return err
+}
+
+func disableAudit(rq *request.Context) (*wire.Response, error) {
+	return nil, changeAudit(rq, &fsm.DisableAudit{Caller: rq.CommandCaller(), Path: auditPath(rq)})
+}
+
+// changeAudit proposes a change of the audit table and waits until this node uses it, so that the
+// response is audited under the new table.
+func changeAudit(rq *request.Context, c fsm.Command) error {
+	r, err := rq.Propose(c)
+	if err != nil || rq.Node.Audit == nil {
+		return err
+	}
+	if err := rq.Node.Store.WaitIndex(rq.Ctx, r.Index); err != nil {
+		return fsm.Errorf(fsm.OutcomeUnknown, "the audit devices were changed, but this node has not caught up with it: %v", err)
+	}
+	rq.State.AuditTable = rq.Node.AuditTable()
+	rq.Node.SyncAudit(rq.State.AuditTable)
+	return nil
+}
+
+// auditHash returns the HMAC that a device would log for the input.
+func auditHash(rq *request.Context) (*wire.Response, error) {
+	input, path := rq.Fields.Text("input"), auditPath(rq)
+	if input == "" {
+		return nil, apierror.BadRequest("the \"input\" parameter is empty")
+	}
+	d, ok := rq.Node.AuditTable().Device(path)
+	if !ok {
+		return nil, apierror.BadRequest("unknown audit backend %q", path)
+	}
+	return &wire.Response{Data: map[string]any{"hash": audit.Hash(d.Salt, input)}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+func showHeader(h table.Header) map[string]any { return map[string]any{"hmac": h.HMAC} }
+
+func listAuditHeaders(rq *request.Context) (*wire.Response, error) {
+	headers := map[string]any{}
+	for _, h := range rq.Node.AuditTable().Headers {
+		headers[h.Name] = showHeader(h)
+	}
+	return &wire.Response{Data: map[string]any{"headers": headers}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+func readAuditHeader(rq *request.Context) (*wire.Response, error) {
+	name := rq.Fields.Text("header")
+	h, ok := rq.Node.AuditTable().Header(strings.ToLower(name))
+	if !ok {
+		return nil, apierror.BadRequest("Could not find header in config")
+	}
+	return &wire.Response{Data: map[string]any{name: showHeader(h)}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+const maxHeaderName = 256
+
+func putAuditHeader(rq *request.Context) (*wire.Response, error) {
+	name := strings.ToLower(rq.Fields.Text("header"))
+	if len(name) > maxHeaderName || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }) {
+		return nil, apierror.BadRequest("%q is no name of a header: at most %d letters, digits and dashes are allowed", name, maxHeaderName)
+	}
+	return nil, changeAudit(rq, &fsm.PutAuditHeader{
+		Caller: rq.CommandCaller(), Header: table.Header{Name: name, HMAC: rq.Fields.Boolean("hmac")},
+	})
+}
+
+func deleteAuditHeader(rq *request.Context) (*wire.Response, error) {
+	return nil, changeAudit(rq, &fsm.DeleteAuditHeader{Caller: rq.CommandCaller(), Name: strings.ToLower(rq.Fields.Text("header"))})
+}

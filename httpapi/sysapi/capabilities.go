@@ -1,0 +1,85 @@
+package sysapi
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var (
+	capabilityFields         = engine.Fields{"token": engine.Text, "path": engine.Strings, "paths": engine.Strings}
+	capabilityAccessorFields = engine.Fields{"accessor": engine.Text, "path": engine.Strings, "paths": engine.Strings}
+)
+
+// capabilities responds with 400 to a missing token, where Vault responds with 500.
+func capabilities(rq *request.Context) (*wire.Response, error) {
+	id := token.ID(rq.Fields.Text("token"))
+	rec, ok, err := rq.FindTokenByID(id)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(requestedPaths(rq)) == 0:
+		return nil, errNoPaths
+	case id == "":
+		return nil, apierror.New(http.StatusBadRequest, apierror.Multi("missing token"))
+	case !ok:
+		return nil, apierror.New(http.StatusBadRequest, apierror.Multi("invalid token"))
+	}
+	return capabilitiesOf(rq, &rec)
+}
+
+func capabilitiesSelf(rq *request.Context) (*wire.Response, error) {
+	return capabilitiesOf(rq, &rq.Caller)
+}
+
+func capabilitiesAccessor(rq *request.Context) (*wire.Response, error) {
+	rec, err := rq.FindAccessor()
+	if err != nil {
+		return nil, err
+	}
+	return capabilitiesOf(rq, &rec)
+}
+
+var errNoPaths = apierror.New(http.StatusBadRequest, "paths must be supplied")
+
+// requestedPaths returns the field "paths", or else the deprecated "path".
+func requestedPaths(rq *request.Context) []string {
+	if paths := rq.Fields.Strings("paths"); len(paths) > 0 {
+		return paths
+	}
+	return rq.Fields.Strings("path")
+}
+
+func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, error) {
+	paths := requestedPaths(rq)
+	switch {
+	case len(paths) == 0:
+		return nil, errNoPaths
+	case slices.Contains(paths, ""):
+		return nil, apierror.New(http.StatusBadRequest, apierror.Multi("missing path"))
+	}
+	data := map[string]any{}
+	for _, p := range paths {
+		at := requestForPath(rq, p)
+		cs := rq.Node.TokenACL(rec, at.Auth.CaseInsensitiveFrom).Capabilities(at.Path)
+		data[p] = cs
+		if len(paths) == 1 {
+			data["capabilities"] = cs
+		}
+	}
+	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// resultantACL reports whether the caller is root, and otherwise lists its rules. UIs use it.
+func resultantACL(rq *request.Context) (*wire.Response, error) {
+	data := map[string]any{"root": rq.Auth.Decision.Root}
+	if !rq.Auth.Decision.Root {
+		data["exact_paths"], data["glob_paths"] = rq.Node.TokenACL(&rq.Caller, 0).Resultant()
+	}
+	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+}

@@ -1,0 +1,173 @@
+package sysapi
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var (
+	leaseField        = engine.Fields{"lease_id": engine.Text}
+	renewLeaseFields  = engine.Fields{"lease_id": engine.Text, "url_lease_id": engine.Text, "increment": engine.Seconds}
+	revokeLeaseFields = engine.Fields{"lease_id": engine.Text, "url_lease_id": engine.Text, "sync": engine.Boolean}
+	syncField         = engine.Fields{"sync": engine.Boolean}
+)
+
+// leaseID takes the lease from the body or from the path.
+func leaseID(rq *request.Context) (string, error) {
+	id := cmp.Or(rq.Fields.Text("lease_id"), rq.Fields.Text("url_lease_id"))
+	if id == "" {
+		return "", apierror.BadRequest("lease_id must be specified")
+	}
+	return id, nil
+}
+
+// findLeaseToken finds the token whose lease is id.
+func findLeaseToken(rq *request.Context, id string) (token.Record, bool) {
+	path, h, ok := fsm.ParseLeaseID(id)
+	if !ok {
+		return token.Record{}, false
+	}
+	rec, ok := rq.FindToken(fsm.Target{Token: h})
+	return rec, ok && rec.Path == path && rec.Deadline != 0
+}
+
+// findLease looks up a lease of a secrets engine.
+func findLease(rq *request.Context, id string) (l lease.Lease, ok bool) {
+	rq.Node.Store.View(func(m *fsm.Machine) { l, ok = m.Lease(id, rq.State.Now) })
+	return l, ok
+}
+
+func lookupLease(rq *request.Context) (*wire.Response, error) {
+	id, err := leaseID(rq)
+	if err != nil {
+		return nil, err
+	}
+	l, ok := findLease(rq, id)
+	if !ok {
+		rec, known := findLeaseToken(rq, id)
+		l.Lifetime = lease.Lifetime{Issued: rec.Created, Expires: rec.Deadline, Renewed: rec.Renewed, Renewable: rec.Renewable}
+		ok = known
+	}
+	if !ok {
+		return nil, apierror.BadRequest("invalid lease")
+	}
+	data := map[string]any{
+		"id": id, "issue_time": l.Issued.Time(), "expire_time": l.Expires.Time(), "last_renewal": nil,
+		"renewable": l.Renewable, "ttl": wire.RemainingSeconds(l.Expires, rq.State.Now),
+	}
+	if l.Renewed != 0 {
+		data["last_renewal"] = l.Renewed.Time()
+	}
+	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+func listLeases(rq *request.Context) (*wire.Response, error) {
+	prefix := rq.Fields.Text("prefix")
+	if prefix != "" && !strings.HasSuffix(prefix, "/") {
+		prefix += "/"
+	}
+	f, err := rq.Node.Store.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	return wire.List(f.Leases(prefix, rq.State.Now), "system")
+}
+
+// renewLease renews a lease of a secrets engine. Like Vault, it refuses the leases of tokens:
+// otherwise the right to renew leases could keep any token alive.
+func renewLease(rq *request.Context) (*wire.Response, error) {
+	id, err := leaseID(rq)
+	if err != nil {
+		return nil, err
+	}
+	if l, ok := findLease(rq, id); ok {
+		return renewEngineLease(rq, &l)
+	}
+	rec, ok := findLeaseToken(rq, id)
+	switch {
+	case !ok:
+		return nil, apierror.BadRequest("lease not found")
+	case !rec.Renewable:
+		return nil, apierror.BadRequest("lease is not renewable")
+	}
+	return nil, apierror.BadRequest("tokens cannot be renewed through this endpoint")
+}
+
+func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, error) {
+	if !l.Renewable {
+		return nil, apierror.BadRequest("lease is not renewable")
+	}
+	if err := rq.CheckWrapAfterEffect(); err != nil {
+		return nil, err
+	}
+	c, err := mounts.LeaseRenewal(rq, l)
+	if err != nil {
+		return nil, err
+	}
+	r, err := rq.Propose(c)
+	return showRenewedLease(rq, &r, err)
+}
+
+func showRenewedLease(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	if err != nil {
+		return nil, err
+	}
+	id, err := leaseID(rq)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Lease: wire.Lease{ID: id, Renewable: true, TTL: r.Granted}, MountType: "system"}, nil
+}
+
+// countLeases counts the live or the irrevocable leases of secrets engines, by mount.
+func countLeases(rq *request.Context) (*wire.Response, error) {
+	counts := map[string]int{}
+	switch kind := strings.ToLower(rq.Fields.Text("type")); kind {
+	case "":
+		rq.Node.Store.View(func(m *fsm.Machine) { counts = m.CountLeases(rq.State.Now) })
+	case "irrevocable":
+		for _, r := range parkedRevocations(rq, fsm.MaxRevocations) {
+			counts[r.Mount.Path]++
+		}
+	default:
+		return nil, apierror.BadRequest("type %q is unknown: irrevocable is allowed, or none for all leases that live", kind)
+	}
+	total := 0
+	for _, n := range counts {
+		total += n
+	}
+	return &wire.Response{Data: map[string]any{"lease_count": total, "counts": counts}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// maxIrrevocable is Vault's limit for the list of irrevocable leases.
+const maxIrrevocable = 10_000
+
+// listIrrevocable lists the leases whose revocation is no longer retried.
+func listIrrevocable(rq *request.Context) (*wire.Response, error) {
+	limit := maxIrrevocable
+	if s := strings.ToLower(rq.Fields.Text("limit")); s != "" && s != "none" {
+		n, err := strconv.Atoi(s)
+		if err != nil || n < 1 {
+			return nil, apierror.BadRequest("limit must be 'none' or a positive integer")
+		}
+		limit = min(n, maxIrrevocable)
+	}
+	leases := []any{}
+	for _, r := range parkedRevocations(rq, limit) {
+		leases = append(leases, map[string]any{"lease_id": r.ID, "mount_id": r.Mount.Accessor, "error": r.Revocation.Error})
+	}
+	return &wire.Response{
+		Data: map[string]any{"lease_count": len(leases), "leases": leases}, RepeatAtTopLevel: true,
+		MountType: "system",
+	}, nil
+}

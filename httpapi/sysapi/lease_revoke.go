@@ -1,0 +1,149 @@
+package sysapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// revokeLease revokes a secret's lease, or a token with its descendants. An unknown lease is not an
+// error, but counts as unknown only after a read barrier.
+func revokeLease(rq *request.Context) (*wire.Response, error) {
+	id, err := leaseID(rq)
+	if err != nil {
+		return nil, err
+	}
+	if rec, ok := findLeaseToken(rq, id); ok {
+		_, err = rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}})
+		return nil, err
+	}
+	_, alive := findLease(rq, id)
+	_, queued := findRevocation(rq, id)
+	switch {
+	case alive || queued:
+		if _, err = rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id}); err != nil {
+			return nil, err
+		}
+		return nil, awaitRevoked(rq, id, id)
+	case !rq.State.BarrierPassed:
+		return nil, apierror.ErrStale
+	}
+	return nil, nil
+}
+
+// revokePrefix revokes all tokens and leases issued at or below a prefix.
+func revokePrefix(rq *request.Context) (*wire.Response, error) {
+	prefix, err := revocationPrefix(rq)
+	if err != nil {
+		return nil, err
+	}
+	before := uint64(0)
+	// Stored tokens may have a creation path that is not canonical, so revoke both spellings.
+	if used, _ := canonicalPrefix(rq, prefix); used != prefix {
+		r, err := rq.ProposeFirstStep(&fsm.RevokePrefix{Caller: rq.CommandCaller(), Prefix: prefix})
+		if err != nil {
+			return nil, err
+		}
+		before, prefix = r.Count, used
+	}
+	r, err := rq.Propose(&fsm.RevokePrefix{Caller: rq.CommandCaller(), Prefix: prefix})
+	if err != nil {
+		return nil, err
+	}
+	if r.Count += before; r.Count == 0 {
+		warnNothingRevoked(rq, prefix)
+	}
+	rq.Outcome.RevokedTokens = r.Count
+	return nil, awaitRevoked(rq, prefix, prefix+"/")
+}
+
+// showRevokedPrefix renders the result of a revocation by prefix.
+func showRevokedPrefix(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	if err == nil && r.Count == 0 {
+		warnNothingRevoked(rq, strings.TrimRight(rq.Fields.Text("prefix"), "/"))
+	}
+	rq.Outcome.RevokedTokens = r.Count
+	return nil, err
+}
+
+// warnNothingRevoked warns that the prefix may be misspelled. It stays silent if the prefix
+// overlaps a mount, where it may have revoked leases or batch tokens, which are not counted.
+func warnNothingRevoked(rq *request.Context, prefix string) {
+	mounted := false
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		for _, mt := range m.Mounts() {
+			mounted = mounted || mt.Path != request.TokenMount && (strings.HasPrefix(mt.Path, prefix+"/") || strings.HasPrefix(prefix+"/", mt.Path))
+		}
+	})
+	if !mounted {
+		rq.Warn("no stored token was alive that was issued at %q or below it: is the path right?", prefix)
+	}
+}
+
+// revokeForce is like revokePrefix, but drops leases whose external revocation fails.
+func revokeForce(rq *request.Context) (*wire.Response, error) {
+	prefix, err := revocationPrefix(rq)
+	if err != nil {
+		return nil, err
+	}
+	r, err := rq.Propose(&fsm.RevokeForce{Caller: rq.CommandCaller(), Prefix: prefix})
+	return showRevokedPrefix(rq, &r, err)
+}
+
+// revocationPrefix returns the prefix from the path. It refuses a prefix that covers the initial
+// root token. In Vault that token has no lease and survives; here it would be revoked.
+func revocationPrefix(rq *request.Context) (string, error) {
+	prefix := strings.TrimRight(rq.Fields.Text("prefix"), "/")
+	if strings.HasPrefix(wire.RootTokenPath+"/", prefix+"/") {
+		return "", apierror.BadRequest("prefix %q names the first root token, too: name what is to be revoked, such as auth/token/create", prefix)
+	}
+	return prefix, nil
+}
+
+// Timing of a revocation with sync=true.
+const (
+	syncRevokeTimeout      = 20 * time.Second
+	syncRevokePollInterval = 20 * time.Millisecond
+)
+
+// awaitRevoked waits until the external resources are revoked, if the request has sync=true. The
+// leases are already revoked; an error only means that resources remain.
+func awaitRevoked(rq *request.Context, name, prefix string) error {
+	if !rq.Fields.Boolean("sync") || rq.Idempotency != nil {
+		return nil
+	}
+	if err := rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index); err != nil {
+		return apierror.AsUnavailable(err)
+	}
+	ctx, cancel := context.WithTimeout(rq.Ctx, syncRevokeTimeout)
+	defer cancel()
+	tick := time.NewTicker(syncRevokePollInterval)
+	defer tick.Stop()
+	for {
+		left, failed := countUnrevoked(rq, prefix)
+		switch {
+		case left == 0:
+			return nil
+		case failed != "":
+			return apierror.New(http.StatusInternalServerError, fmt.Sprintf("%s is revoked, but what it stands for is not taken back yet, and is tried again: %s", name, failed))
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return apierror.New(http.StatusInternalServerError, fmt.Sprintf("%s is revoked, but %d of what it stands for are not taken back yet: see sys/grove/revocations", name, left))
+		}
+	}
+}
+
+// countUnrevoked counts the queued revocations under prefix, and returns the error of a failed one.
+func countUnrevoked(rq *request.Context, prefix string) (left int, failed string) {
+	rq.Node.Store.View(func(m *fsm.Machine) { left, failed = m.Unrevoked(prefix, rq.State.Now) })
+	return left, failed
+}

@@ -1,0 +1,53 @@
+package sysapi
+
+import (
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var (
+	lockedUserFields = engine.Fields{"mount_accessor": engine.Text}
+	unlockFields     = engine.Fields{"mount_accessor": engine.Text, "alias_identifier": engine.Text}
+)
+
+// listLockedUsers lists the users that are locked out after too many failed logins.
+func listLockedUsers(rq *request.Context) (*wire.Response, error) {
+	only := rq.Fields.Text("mount_accessor")
+	total := 0
+	mounts := []any{}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		for _, mt := range m.Mounts() {
+			if only != "" && mt.Accessor != only {
+				continue
+			}
+			if names := m.LockedUsers(&mt, rq.State.Now); len(names) > 0 {
+				total += len(names)
+				mounts = append(mounts, map[string]any{"mount_accessor": mt.Accessor, "counts": len(names), "alias_identifiers": names})
+			}
+		}
+	})
+	spaces := []any{}
+	if total > 0 {
+		spaces = append(spaces, map[string]any{"namespace_id": "root", "namespace_path": "", "counts": total, "mount_accessors": mounts})
+	}
+	return &wire.Response{Data: map[string]any{"by_namespace": spaces, "total": total}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// unlockUser ends the lockout of a user.
+func unlockUser(rq *request.Context) (*wire.Response, error) {
+	accessor := rq.Fields.Text("mount_accessor")
+	found := false
+	c := &fsm.UnlockUser{Caller: rq.CommandCaller(), Alias: rq.Fields.Text("alias_identifier")}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		mt, ok := m.MountByAccessor(accessor)
+		c.UUID, found = mt.UUID, ok
+	})
+	if !found {
+		return nil, apierror.BadRequest("no mount has the accessor %q", accessor)
+	}
+	_, err := rq.Propose(c)
+	return nil, err
+}

@@ -1,0 +1,239 @@
+package sysapi
+
+import (
+	"cmp"
+	"encoding/hex"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var enableFields = engine.Fields{
+	"path": engine.Text, "type": engine.Text, "description": engine.Text, "config": engine.Object,
+	"local": engine.Boolean, "seal_wrap": engine.Boolean, "external_entropy_access": engine.Boolean,
+	"plugin_name": engine.Text, "plugin_version": engine.Text, "options": engine.Pairs, "identity_token_key": engine.Text,
+}
+
+// showMount renders a mount as the listings do.
+func showMount(n *request.Node, mt mount.Mount) map[string]any {
+	config := map[string]any{
+		"default_lease_ttl": wire.Seconds(mt.DefaultTTL), "max_lease_ttl": wire.Seconds(mt.MaxTTL), "force_no_cache": mt.Tuning.ForceNoCache,
+	}
+	showTuning(&mt, config)
+	if mt.Tuning.Lockout != (mount.Lockout{}) {
+		config["user_lockout_config"] = showLockout(mt.Tuning.Lockout)
+	}
+	data := map[string]any{
+		"type": mt.Type, "description": mt.Description, "accessor": mt.Accessor, "uuid": mt.UUID,
+		"local": mt.Path == request.CubbyholeMount || bool(mt.Local), "seal_wrap": mt.Tuning.SealWrap,
+		"external_entropy_access": mt.Tuning.ExternalEntropy, "options": nil, "plugin_version": "",
+		"running_plugin_version": n.Engines.Version,
+		"running_sha256":         "", "config": config,
+	}
+	if n.Engines.Of(&mt) != nil {
+		data["deprecation_status"] = "supported"
+		data["options"] = orEmptyMap(mt.Tuning.Options)
+	}
+	return data
+}
+
+func orEmptyMap(m map[string]string) map[string]string {
+	if m == nil {
+		return map[string]string{}
+	}
+	return m
+}
+
+// mountClass holds the differences between the routes for auth methods and secrets engines.
+type mountClass struct {
+	prefix       string // common prefix of the mount paths
+	notFoundText string // error format for a missing mount
+	versionText  string // error format for a request with options.version
+	types        func(*request.Engines) map[string]*request.EngineType
+}
+
+var (
+	authMounts = mountClass{
+		"auth/", "No auth engine at %s", "auth method %q does not allow setting a version", func(e *request.Engines) map[string]*request.EngineType { return e.Methods },
+	}
+	secretMounts = mountClass{
+		"", "No secret engine mount at %s", "secrets engine %q does not allow setting a version", func(e *request.Engines) map[string]*request.EngineType { return e.Secrets },
+	}
+)
+
+// includes reports whether a mount is of the class.
+func (c *mountClass) includes(mt *mount.Mount) bool { return mt.Auth() == (c.prefix == "auth/") }
+
+func listAuth(rq *request.Context) (*wire.Response, error) {
+	return &wire.Response{Data: showMounts(rq, &authMounts), RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// listMounts lists the secrets engines and the built-in mounts, which clients expect to find.
+func listMounts(rq *request.Context) (*wire.Response, error) {
+	data := showMounts(rq, &secretMounts)
+	for _, mt := range request.BuiltinMounts {
+		data[mt.Path] = showMount(rq.Node, mt)
+	}
+	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// showMounts renders the mounts of a class, keyed by path.
+func showMounts(rq *request.Context, c *mountClass) map[string]any {
+	var all []mount.Mount
+	rq.Node.Store.View(func(m *fsm.Machine) { all = m.Mounts() })
+	data := map[string]any{}
+	for _, mt := range all {
+		if c.includes(&mt) {
+			data[strings.TrimPrefix(mt.Path, c.prefix)] = showMount(rq.Node, mt)
+		}
+	}
+	return data
+}
+
+// mountPath returns the full path of the mount that the request names.
+func mountPath(rq *request.Context, c *mountClass) string {
+	return c.prefix + strings.Trim(rq.Fields.Text("path"), "/") + "/"
+}
+
+// findNamedMount looks up the mount that the request names. As in Vault, sys/mounts/auth/ also
+// finds auth methods.
+func findNamedMount(rq *request.Context, c *mountClass) (mt mount.Mount, ok bool) {
+	path := mountPath(rq, c)
+	for _, mt := range request.BuiltinMounts {
+		if mt.Path == path {
+			return mt, true
+		}
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) { mt, ok = m.Mount(path) })
+	return mt, ok
+}
+
+func readAuth(rq *request.Context) (*wire.Response, error) { return readMount(rq, &authMounts) }
+
+func readSecret(rq *request.Context) (*wire.Response, error) { return readMount(rq, &secretMounts) }
+
+func readMount(rq *request.Context, c *mountClass) (*wire.Response, error) {
+	mt, ok := findNamedMount(rq, c)
+	if !ok {
+		return nil, apierror.BadRequest(c.notFoundText, strings.TrimPrefix(mountPath(rq, c), c.prefix))
+	}
+	return &wire.Response{Data: showMount(rq.Node, mt), RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// enableAuth mounts a login method.
+func enableAuth(rq *request.Context) (*wire.Response, error) {
+	switch kind := mountType(rq); {
+	case kind == "token" && mountPath(rq, &authMounts) == request.TokenMount:
+		return nil, apierror.BadRequest("path is already in use at token/")
+	case kind == "token":
+		return nil, apierror.BadRequest("token credential backend cannot be instantiated")
+	}
+	return enableMount(rq, &authMounts, "auth_")
+}
+
+// enableSecret mounts a lease engine.
+func enableSecret(rq *request.Context) (*wire.Response, error) {
+	if strings.HasPrefix(mountPath(rq, &secretMounts), "auth/") {
+		return nil, apierror.BadRequest("login methods are enabled at sys/auth, and nothing else is mounted below auth/")
+	}
+	return enableMount(rq, &secretMounts, "")
+}
+
+// mountType returns the requested engine type.
+func mountType(rq *request.Context) string {
+	if kind := rq.Fields.Text("type"); kind != "plugin" {
+		return kind
+	}
+	config, _ := rq.Fields["config"].(map[string]any)
+	name, _ := config["plugin_name"].(string)
+	return cmp.Or(name, rq.Fields.Text("plugin_name"))
+}
+
+// enableMount mounts an engine. The mount's accessor starts with accessor and the type.
+func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Response, error) {
+	kind := mountType(rq)
+	switch {
+	case rq.Fields.Text("type") == "":
+		return nil, apierror.BadRequest("backend type must be specified as a string")
+	case kind == "":
+		return nil, apierror.BadRequest("plugin_name must be provided for plugin backend")
+	case rq.Fields.Boolean("local") && !rq.Node.SupportsVersion(1):
+		return nil, apierror.BadRequest("local mounts are possible once all servers run this release")
+	case rq.Fields.Pairs("options")["version"] != "":
+		return nil, apierror.BadRequest(c.versionText, kind)
+	case c.types(&rq.Node.Engines)[kind] == nil:
+		return nil, apierror.BadRequest("plugin not found in the catalog: %s", kind)
+	}
+	m := tokencrypto.Random{Source: rq.Node.Rand}
+	var suffix [4]byte
+	m.Fill(suffix[:])
+	mt := mount.Mount{
+		Path: mountPath(rq, c), Type: kind, Accessor: accessor + kind + "_" + hex.EncodeToString(suffix[:]),
+		UUID: m.UUID(), Description: rq.Fields.Text("description"), TokenType: "default-service",
+		Local:  mount.Local(rq.Fields.Boolean("local")),
+		Tuning: mount.Tuning{Options: rq.Fields.Pairs("options"), SealWrap: rq.Fields.Boolean("seal_wrap"), ExternalEntropy: rq.Fields.Boolean("external_entropy_access")},
+	}
+	if m.Err != nil {
+		return nil, m.Err
+	}
+	if err := configureMount(rq, &mt); err != nil {
+		return nil, err
+	}
+	_, err := rq.Propose(&fsm.EnableMount{Caller: rq.CommandCaller(), Mount: mt})
+	return nil, err
+}
+
+// configureMount applies the field "config" to a new mount.
+func configureMount(rq *request.Context, mt *mount.Mount) error {
+	config, _ := rq.Fields["config"].(map[string]any)
+	tuned, ignored, _, err := field.Decode(configFields, config, nil)
+	if err != nil {
+		return err
+	}
+	if len(ignored) > 0 {
+		return apierror.BadRequest("unknown keys in config: %s", strings.Join(ignored, ", "))
+	}
+	if err := checkVersion(rq, mt, cmp.Or(rq.Fields.Text("plugin_version"), tuned.Text("plugin_version"))); err != nil {
+		return err
+	}
+	if err := tune(mt, tuned); err != nil {
+		return err
+	}
+	engine.Set(tuned, "force_no_cache", &mt.Tuning.ForceNoCache)
+	switch limit := rq.Node.MaxTTL; {
+	case mt.MaxTTL != 0 && mt.DefaultTTL > mt.MaxTTL:
+		return apierror.BadRequest("given default lease TTL greater than given max lease TTL")
+	case mt.MaxTTL == 0 && mt.DefaultTTL > limit:
+		return apierror.BadRequest("given default lease TTL greater than system max lease TTL of %d", wire.Seconds(limit))
+	}
+	return nil
+}
+
+// disableAuth unmounts an auth method, which deletes its data and revokes its tokens.
+func disableAuth(rq *request.Context) (*wire.Response, error) {
+	_, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: mountPath(rq, &authMounts)})
+	return nil, err
+}
+
+// disableSecret unmounts a secrets engine. Its leases end before the response; their external
+// resources are revoked in the background.
+func disableSecret(rq *request.Context) (*wire.Response, error) {
+	path := mountPath(rq, &secretMounts)
+	if strings.HasPrefix(path, "auth/") {
+		return nil, apierror.BadRequest("login methods are disabled at sys/auth")
+	}
+	for _, p := range mount.Reserved {
+		if strings.HasPrefix(path, p) {
+			return nil, apierror.BadRequest("cannot unmount %q", path)
+		}
+	}
+	_, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
+	return nil, err
+}

@@ -1,0 +1,246 @@
+package sysapi
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// tuneFields apply to an existing mount. configFields apply to a new one and add force_no_cache.
+var (
+	tuneFields = engine.Fields{
+		"path": engine.Text, "default_lease_ttl": engine.Text, "max_lease_ttl": engine.Text,
+		"description": engine.Text, "token_type": engine.Text, "listing_visibility": engine.Text,
+		"audit_non_hmac_request_keys": engine.Strings, "audit_non_hmac_response_keys": engine.Strings,
+		"passthrough_request_headers": engine.Strings, "allowed_response_headers": engine.Strings,
+		"options": engine.Pairs, "user_lockout_config": engine.Object, "plugin_version": engine.Text,
+		"plugin_name": engine.Text, "delegated_auth_accessors": engine.Strings,
+		"identity_token_key": engine.Text, "trim_request_trailing_slashes": engine.Boolean, "allowed_managed_keys": engine.Strings,
+	}
+	configFields = func() engine.Fields {
+		s := maps.Clone(tuneFields)
+		s["force_no_cache"] = engine.Boolean
+		return s
+	}()
+)
+
+var lockoutFields = engine.Fields{
+	"lockout_threshold": engine.Integer, "lockout_duration": engine.Seconds,
+	"lockout_counter_reset_duration": engine.Seconds, "lockout_disable": engine.Boolean,
+}
+
+// showTuning adds the optional settings of a mount to data.
+func showTuning(mt *mount.Mount, data map[string]any) {
+	t := &mt.Tuning
+	if mt.Auth() {
+		data["token_type"] = mt.TokenType
+	}
+	if mt.Visibility != "" {
+		data["listing_visibility"] = mt.Visibility
+	}
+	for name, keys := range map[string][]string{
+		"audit_non_hmac_request_keys": t.AuditRequestKeys, "audit_non_hmac_response_keys": t.AuditResponseKeys,
+		"passthrough_request_headers": t.PassthroughHeaders, "allowed_response_headers": t.AllowedHeaders,
+		"delegated_auth_accessors": t.DelegatedAccessors,
+	} {
+		if len(keys) > 0 {
+			data[name] = keys
+		}
+	}
+	if t.IdentityTokenKey != "" {
+		data["identity_token_key"] = t.IdentityTokenKey
+	}
+	if t.TrimTrailingSlashes {
+		data["trim_request_trailing_slashes"] = true
+	}
+}
+
+func showLockout(l mount.Lockout) map[string]any {
+	l = l.Resolved()
+	return map[string]any{
+		"user_lockout_counter_reset_duration": wire.Seconds(l.Reset), "user_lockout_disable": l.Disabled,
+		"user_lockout_duration":  wire.Seconds(l.Duration),
+		"user_lockout_threshold": l.Threshold,
+	}
+}
+
+func readTune(rq *request.Context) (*wire.Response, error) { return showTune(rq, &authMounts) }
+
+func readSecretTune(rq *request.Context) (*wire.Response, error) { return showTune(rq, &secretMounts) }
+
+func showTune(rq *request.Context, c *mountClass) (*wire.Response, error) {
+	mt, ok := findNamedMount(rq, c)
+	if !ok {
+		return nil, apierror.BadRequest("cannot fetch sysview for path %q", mountPath(rq, c))
+	}
+	defaultTTL, maxTTL := rq.MountTTLs(mt.Path)
+	data := map[string]any{
+		"default_lease_ttl": wire.Seconds(defaultTTL), "max_lease_ttl": wire.Seconds(maxTTL), "description": mt.Description,
+		"force_no_cache": mt.Tuning.ForceNoCache,
+	}
+	if len(mt.Tuning.Options) > 0 {
+		data["options"] = mt.Tuning.Options
+	}
+	showTuning(&mt, data)
+	if mt.Tuning.Lockout != (mount.Lockout{}) {
+		maps.Copy(data, showLockout(mt.Tuning.Lockout))
+	}
+	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+func tuneAuth(rq *request.Context) (*wire.Response, error) { return tuneMount(rq, &authMounts) }
+
+func tuneSecret(rq *request.Context) (*wire.Response, error) { return tuneMount(rq, &secretMounts) }
+
+// tuneMount changes the settings of a mount.
+func tuneMount(rq *request.Context, c *mountClass) (*wire.Response, error) {
+	path := mountPath(rq, c)
+	mt, ok := findNamedMount(rq, c)
+	switch {
+	case slices.Contains(mount.Reserved, path):
+		return nil, apierror.BadRequest("cannot tune %q", path)
+	case !ok:
+		return nil, apierror.BadRequest("tune of path %q failed: no mount entry found", path)
+	}
+	if err := checkVersion(rq, &mt, rq.Fields.Text("plugin_version")); err != nil {
+		return nil, err
+	}
+	if err := tune(&mt, rq.Fields); err != nil {
+		return nil, err
+	}
+	if mt.MaxTTL != 0 && mt.DefaultTTL > mt.MaxTTL {
+		return nil, apierror.BadRequest("backend max lease TTL of %d would be less than backend default lease TTL of %d", wire.Seconds(mt.MaxTTL), wire.Seconds(mt.DefaultTTL))
+	}
+	_, err := rq.Propose(&fsm.TuneMount{Caller: rq.CommandCaller(), Mount: mt})
+	return nil, err
+}
+
+// checkVersion refuses plugin versions other than built-in ones.
+func checkVersion(rq *request.Context, mt *mount.Mount, version string) error {
+	switch {
+	// Accept any built-in version, since a client may have read it from an earlier release.
+	case version == "" || strings.HasSuffix(version, mounts.BuiltinVersionSuffix):
+		return nil
+	case mt.Auth():
+		return apierror.BadRequest("cannot select non-builtin version of auth plugin %s", mt.Type)
+	}
+	return apierror.BadRequest("cannot select non-builtin version of secrets plugin %s", mt.Type)
+}
+
+// tune applies the fields that were sent to mt.
+func tune(mt *mount.Mount, v engine.Values) error {
+	if err := tuneTTL("default", v.Text("default_lease_ttl"), &mt.DefaultTTL); err != nil {
+		return err
+	}
+	if err := tuneTTL("max", v.Text("max_lease_ttl"), &mt.MaxTTL); err != nil {
+		return err
+	}
+	engine.Set(v, "description", &mt.Description)
+	if s := v.Text("listing_visibility"); v.Has("listing_visibility") {
+		if s != "" && s != "unauth" && s != "hidden" {
+			return apierror.BadRequest("invalid listing_visibility %s: \"\", unauth and hidden are allowed", s)
+		}
+		mt.Visibility = s
+	}
+	if v.Has("token_type") {
+		if err := tuneType(mt, v.Text("token_type")); err != nil {
+			return err
+		}
+	}
+	return tuneOtherFields(mt, v)
+}
+
+// tuneTTL sets a TTL. "system" restores the system default. "" changes nothing, because clients
+// send it when they tune other settings.
+func tuneTTL(name, s string, to *time.Duration) error {
+	switch s {
+	case "":
+		return nil
+	case "system":
+		*to = 0
+		return nil
+	}
+	d, err := field.ToSeconds(s)
+	if err != nil {
+		return apierror.BadRequest("unable to parse %s TTL of %s: %v", name, s, err)
+	}
+	*to = d
+	return nil
+}
+
+func tuneType(mt *mount.Mount, kind string) error {
+	switch kind = cmp.Or(kind, "default-service"); {
+	case !mt.Auth():
+		return apierror.BadRequest("'token_type' can only be modified on auth mounts")
+	case mt.Path == request.TokenMount:
+		return apierror.BadRequest("'token_type' cannot be set for 'token' or 'ns_token' auth mounts")
+	case kind != "service" && kind != "batch" && kind != "default-service" && kind != "default-batch":
+		return apierror.BadRequest("invalid value for 'token_type': %q: service, batch, default-service and default-batch are allowed", kind)
+	}
+	mt.TokenType = kind
+	return nil
+}
+
+// tuneOptions merges the sent options into t. An empty value deletes an option.
+func tuneOptions(t *mount.Tuning, sent map[string]string) {
+	if len(sent) == 0 {
+		return
+	}
+	options := map[string]string{}
+	maps.Copy(options, t.Options)
+	maps.Copy(options, sent)
+	maps.DeleteFunc(options, func(_, v string) bool { return v == "" })
+	t.Options = options
+}
+
+func tuneOtherFields(mt *mount.Mount, v engine.Values) error {
+	t := &mt.Tuning
+	engine.Set(v, "audit_non_hmac_request_keys", &t.AuditRequestKeys)
+	engine.Set(v, "audit_non_hmac_response_keys", &t.AuditResponseKeys)
+	engine.Set(v, "passthrough_request_headers", &t.PassthroughHeaders)
+	engine.Set(v, "allowed_response_headers", &t.AllowedHeaders)
+	engine.Set(v, "delegated_auth_accessors", &t.DelegatedAccessors)
+	tuneOptions(t, v.Pairs("options"))
+	engine.Set(v, "identity_token_key", &t.IdentityTokenKey)
+	engine.Set(v, "trim_request_trailing_slashes", &t.TrimTrailingSlashes)
+	config, _ := v["user_lockout_config"].(map[string]any)
+	switch {
+	case len(config) == 0:
+		return nil
+	case !mt.Auth() || mt.Path == request.TokenMount:
+		return apierror.BadRequest("tuning of user lockout configuration for auth type %q not allowed", mt.Type)
+	}
+	return tuneLockout(&t.Lockout, config)
+}
+
+func tuneLockout(l *mount.Lockout, config map[string]any) error {
+	v, ignored, _, err := field.Decode(lockoutFields, config, nil)
+	switch {
+	case err != nil:
+		return err
+	case len(ignored) > 0:
+		return apierror.BadRequest("unknown keys in user_lockout_config: %s", strings.Join(ignored, ", "))
+	}
+	if v.Has("lockout_threshold") {
+		n := v.Integer("lockout_threshold")
+		if n < 0 || n > request.MaxNumUses {
+			return apierror.BadRequest("lockout_threshold must be between 0 (the default, %d) and %d", mount.DefaultLockoutThreshold, request.MaxNumUses)
+		}
+		l.Threshold = uint32(n)
+	}
+	engine.Set(v, "lockout_duration", &l.Duration)
+	engine.Set(v, "lockout_counter_reset_duration", &l.Reset)
+	engine.Set(v, "lockout_disable", &l.Disabled)
+	return nil
+}

@@ -1,0 +1,78 @@
+package sysapi
+
+import (
+	"encoding/base64"
+	"net/http"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/password"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var passwordPolicyFields = engine.Fields{"policy": engine.Text}
+
+// errNoPasswordPolicy has Vault's text.
+var errNoPasswordPolicy = apierror.New(http.StatusNotFound, apierror.Multi("policy does not exist"))
+
+func listPasswordPolicies(rq *request.Context) (*wire.Response, error) {
+	return wire.List(password.Names(rq.Node.Store), "system")
+}
+
+func readPasswordPolicy(rq *request.Context) (*wire.Response, error) {
+	p, err := namedPasswordPolicy(rq)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Data: map[string]any{"policy": p.Text}, MountType: "system"}, nil
+}
+
+func generatePassword(rq *request.Context) (*wire.Response, error) {
+	p, err := namedPasswordPolicy(rq)
+	if err != nil {
+		return nil, err
+	}
+	text, err := p.Generate(rq.Node.Rand)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Data: map[string]any{"password": text}, MountType: "system"}, nil
+}
+
+// namedPasswordPolicy is the policy that the path names.
+func namedPasswordPolicy(rq *request.Context) (*password.Policy, error) {
+	p, err := password.Load(rq.Node.Store, rq.Fields.Text("name"))
+	if err == nil && p == nil {
+		err = errNoPasswordPolicy
+	}
+	return p, err
+}
+
+// writePasswordPolicy accepts the policy as plain text or base64.
+func writePasswordPolicy(rq *request.Context) (*wire.Response, error) {
+	text := rq.Fields.Text("policy")
+	if text == "" {
+		return nil, apierror.New(http.StatusBadRequest, apierror.Multi("missing policy"))
+	}
+	if b, err := base64.StdEncoding.DecodeString(text); err == nil {
+		text = string(b)
+	}
+	if _, err := password.Parse(text); err != nil {
+		return nil, apierror.New(http.StatusBadRequest, apierror.Multi("invalid password policy: "+err.Error()))
+	}
+	return nil, changePasswordPolicies(rq, fsm.Write{Kind: fsm.WritePut, Key: password.Key(rq.Fields.Text("name")), Value: []byte(text)})
+}
+
+func deletePasswordPolicy(rq *request.Context) (*wire.Response, error) {
+	return nil, changePasswordPolicies(rq, fsm.Write{Kind: fsm.WriteDelete, Key: password.Key(rq.Fields.Text("name"))})
+}
+
+func changePasswordPolicies(rq *request.Context, w fsm.Write) error {
+	var mt mount.Mount
+	rq.Node.Store.View(func(m *fsm.Machine) { mt, _ = m.Mount(password.Mount) })
+	_, err := rq.Propose(&fsm.Transact{Caller: rq.CommandCaller(), Mount: mt.Path, UUID: mt.UUID, Writes: []fsm.Write{w}})
+	return err
+}

@@ -1,0 +1,195 @@
+// Package sysapi serves the sys/ routes for policies, leases, response wrapping, audit devices,
+// mounts and the keyring. Package clusterapi serves those for operating the cluster.
+package sysapi
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/tokenapi"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// Path variables that may contain slashes.
+const (
+	leaseIDVar    = `{url_lease_id:.+}`
+	nameVar       = `{name:.+}`
+	mountPathVar  = `{path:.+}`
+	revocationVar = `{revocation:.+}` // a lease ID
+)
+
+// Routes returns the routes of this package. The first match wins. slots is the node's limit on
+// concurrent requests.
+func Routes(slots *limit.Concurrency) []request.Route {
+	return slices.Concat(wrappingRoutes(slots), policyRoutes, leaseRoutes, keyringRoutes, auditRoutes, mountRoutes, visibleMountRoutes(slots))
+}
+
+// withSlot runs h in a request slot. The pipeline does not limit unauthenticated routes, so those
+// that wait for a read barrier take a slot themselves.
+func withSlot(slots *limit.Concurrency, h request.Handler) request.Handler {
+	return func(rq *request.Context) (*wire.Response, error) {
+		if err := slots.Acquire(rq.Input.HTTP.Context(), rq.Input.HTTP.RemoteAddr); err != nil {
+			return nil, err
+		}
+		defer slots.Release()
+		return h(rq)
+	}
+}
+
+func wrappingRoutes(slots *limit.Concurrency) []request.Route {
+	tokenField := engine.Fields{"token": engine.Text}
+	return []request.Route{
+		{Path: "sys/wrapping/wrap", Ops: request.Ops{acl.Update: request.Write(nil, wrapData)}},
+		{Path: "sys/wrapping/unwrap", TakesWrappingToken: true, Ops: request.Ops{acl.Update: request.Write(tokenField, unwrap)}},
+		{Path: "sys/wrapping/rewrap", TakesWrappingToken: true, Ops: request.Ops{acl.Update: request.Write(tokenField, rewrap)}},
+		{Path: "sys/wrapping/lookup", Unauthenticated: true, Ops: request.Ops{
+			acl.Read:   request.Query(tokenField, withSlot(slots, lookupWrapping)),
+			acl.Update: request.Query(tokenField, withSlot(slots, lookupWrapping)),
+		}},
+	}
+}
+
+var policyRoutes = []request.Route{
+	{Path: "sys/policies/acl" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listPolicies)}},
+	{Path: "sys/policies/acl/" + nameVar, Canonicalize: canonicalPolicyName, Ops: request.Ops{
+		acl.Read:   request.Query(policyFields, readPolicy),
+		acl.Update: request.Write(policyFields, writePolicy),
+		acl.Delete: request.Write(policyFields, deletePolicy),
+	}},
+	{Path: "sys/policies/password" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listPasswordPolicies)}},
+	{Path: "sys/policies/password/" + nameVar + "/generate", Ops: request.Ops{acl.Read: request.Read(generatePassword)}},
+	{Path: "sys/policies/password/" + nameVar, Ops: request.Ops{
+		acl.Read:   request.Query(passwordPolicyFields, readPasswordPolicy),
+		acl.Update: request.Write(passwordPolicyFields, writePasswordPolicy),
+		acl.Delete: request.Write(passwordPolicyFields, deletePasswordPolicy),
+	}},
+	{Path: "sys/policy" + request.OptionalSlash, Canonicalize: canonicalListSlash, Ops: request.Ops{
+		acl.Read: request.Read(listOldPolicies),
+		acl.List: request.Read(listOldPolicies),
+	}},
+	{Path: "sys/policy/" + nameVar, Canonicalize: canonicalPolicyName, Ops: request.Ops{
+		acl.Read:   request.Query(oldPolicyFields, readOldPolicy),
+		acl.Update: request.Write(oldPolicyFields, writeOldPolicy),
+		acl.Delete: request.Write(oldPolicyFields, deletePolicy),
+	}},
+	{Path: "sys/capabilities-self", Ops: request.Ops{acl.Update: request.Query(capabilityFields, capabilitiesSelf)}},
+	{Path: "sys/capabilities", Ops: request.Ops{acl.Update: request.Query(capabilityFields, capabilities)}},
+	{Path: "sys/capabilities-accessor", Ops: request.Ops{acl.Update: request.Query(capabilityAccessorFields, capabilitiesAccessor)}},
+	{Path: "sys/internal/ui/resultant-acl", Ops: request.Ops{acl.Read: request.Read(resultantACL)}},
+}
+
+var leaseRoutes = []request.Route{
+	{Path: "sys/leases/lookup", Ops: request.Ops{acl.Update: request.Query(leaseField, lookupLease)}},
+	{Path: "sys/leases/lookup/", Sudo: true, LargeList: true, Ops: request.Ops{acl.List: request.Read(listLeases)}},
+	{Path: "sys/leases/lookup/" + request.PrefixVar, Sudo: true, LargeList: true, Ops: request.Ops{acl.List: request.Read(listLeases)}},
+	{Path: "sys/leases/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease)}},
+	{Path: "sys/leases/renew/" + leaseIDVar, Ops: request.Ops{
+		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease),
+	}},
+	{Path: "sys/leases/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease)}},
+	{Path: "sys/leases/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease)}},
+	{Path: "sys/leases/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
+		acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix),
+	}},
+	{Path: "sys/leases/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
+		acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix),
+	}},
+	{Path: "sys/leases/tidy", Ops: request.Ops{acl.Update: request.Query(nil, tokenapi.Tidy)}},
+	{Path: "sys/leases/count", LargeList: true, Ops: request.Ops{acl.Read: request.Query(irrevocableFields, countLeases)}},
+	{Path: "sys/leases", Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: request.Query(irrevocableFields, listIrrevocable)}},
+	{Path: "sys/grove/revocations", Sudo: true, LargeList: true, Ops: request.Ops{
+		acl.Read: request.Query(revocationFields, listRevocations),
+	}},
+	{Path: "sys/grove/revocations/" + revocationVar + "/retry", Sudo: true, Ops: request.Ops{
+		acl.Update: request.Write(nil, retryRevocation),
+	}},
+	{Path: "sys/grove/revocations/" + revocationVar + "/force", Sudo: true, Ops: request.Ops{
+		acl.Update: request.Write(nil, forceRevocation),
+	}},
+	{Path: "sys/grove/revocations/" + revocationVar, Sudo: true, Ops: request.Ops{acl.Read: request.Read(readRevocation)}},
+	{Path: "sys/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease)}},
+	{Path: "sys/renew/" + leaseIDVar, Ops: request.Ops{
+		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease),
+	}},
+	{Path: "sys/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease)}},
+	{Path: "sys/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease)}},
+	{Path: "sys/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
+		acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix),
+	}},
+	{Path: "sys/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
+		acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix),
+	}},
+	{Path: "sys/grove/forest", Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: request.Query(tokenTreeFields, readTokenTrees)}},
+}
+
+var keyringRoutes = []request.Route{
+	{Path: "sys/key-status", Ops: request.Ops{acl.Read: request.Read(keyStatus)}},
+	{Path: "sys/rotate", Sudo: true, Ops: request.Ops{acl.Update: request.Write(nil, rotateKey)}},
+	{Path: "sys/rotate/keyring", Sudo: true, Ops: request.Ops{acl.Update: request.Write(nil, rotateKey)}},
+	{Path: "sys/rotate/config", Ops: request.Ops{
+		acl.Read:   request.Query(rotateFields, readRotation),
+		acl.Update: request.Write(rotateFields, writeRotation),
+	}},
+}
+
+var auditRoutes = []request.Route{
+	{Path: "sys/audit", Sudo: true, Ops: request.Ops{acl.Read: request.Read(listAudit)}},
+	{Path: "sys/audit/" + mountPathVar, Canonicalize: canonicalMountPath, Sudo: true, Ops: request.Ops{
+		acl.Update: request.Write(auditFields, enableAudit),
+		acl.Delete: request.Write(nil, disableAudit),
+	}},
+	{Path: "sys/audit-hash/" + mountPathVar, Canonicalize: canonicalMountPath, Ops: request.Ops{
+		acl.Update: request.Query(auditHashFields, auditHash),
+	}},
+	{Path: "sys/config/auditing/request-headers", Sudo: true, Ops: request.Ops{acl.Read: request.Read(listAuditHeaders)}},
+	{Path: "sys/config/auditing/request-headers/{header:[^/]+}", Sudo: true, Canonicalize: canonicalLowerCase, Ops: request.Ops{
+		acl.Read:   request.Read(readAuditHeader),
+		acl.Update: request.Write(auditHeaderFields, putAuditHeader),
+		acl.Delete: request.Write(nil, deleteAuditHeader),
+	}},
+}
+
+var mountRoutes = []request.Route{
+	{Path: "sys/auth", Ops: request.Ops{acl.Read: request.Read(listAuth)}},
+	{Path: "sys/auth/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Sudo: true, Ops: request.Ops{
+		acl.Read:   request.Read(readTune),
+		acl.Update: request.Write(tuneFields, tuneAuth),
+	}},
+	{Path: "sys/auth/" + mountPathVar, Canonicalize: canonicalMountPath, Sudo: true, Ops: request.Ops{
+		acl.Read:   request.Query(enableFields, readAuth),
+		acl.Update: request.Write(enableFields, enableAuth),
+		acl.Delete: request.Write(enableFields, disableAuth),
+	}},
+	{Path: "sys/remount", Sudo: true, Ops: request.Ops{acl.Update: request.Write(remountFields, remount)}},
+	{Path: "sys/remount/status/{migration_id:.+}", Ops: request.Ops{acl.Read: request.Read(remountStatus)}},
+	{Path: "sys/locked-users", Ops: request.Ops{acl.Read: request.Query(lockedUserFields, listLockedUsers)}},
+	{Path: "sys/locked-users/{mount_accessor}/unlock/{alias_identifier:.+}", Ops: request.Ops{
+		acl.Update: request.Write(unlockFields, unlockUser),
+	}},
+	{Path: "sys/mounts", Ops: request.Ops{acl.Read: request.Read(listMounts)}},
+	{Path: "sys/mounts/auth/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Sudo: true, Ops: request.Ops{
+		acl.Read:   request.Read(readTune),
+		acl.Update: request.Write(tuneFields, tuneAuth),
+	}},
+	{Path: "sys/mounts/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Ops: request.Ops{
+		acl.Read:   request.Read(readSecretTune),
+		acl.Update: request.Write(tuneFields, tuneSecret),
+	}},
+	{Path: "sys/mounts/" + mountPathVar, Canonicalize: canonicalMountPath, Ops: request.Ops{
+		acl.Read:   request.Query(enableFields, readSecret),
+		acl.Update: request.Write(enableFields, enableSecret),
+		acl.Delete: request.Write(enableFields, disableSecret),
+	}},
+}
+
+func visibleMountRoutes(slots *limit.Concurrency) []request.Route {
+	return []request.Route{
+		{Path: "sys/internal/ui/mounts", Unauthenticated: true, Ops: request.Ops{acl.Read: request.Read(withSlot(slots, listVisibleMounts))}},
+		{Path: "sys/internal/ui/mounts/" + mountPathVar, Unauthenticated: true, Ops: request.Ops{
+			acl.Read: request.Query(engine.Fields{"path": engine.Text}, withSlot(slots, findVisibleMount)),
+		}},
+	}
+}

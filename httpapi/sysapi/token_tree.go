@@ -1,0 +1,85 @@
+package sysapi
+
+import (
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var tokenTreeFields = engine.Fields{"accessor": engine.Text, "path": engine.Text, "limit": engine.Integer}
+
+// subtreeData describes a token and the size of its subtree.
+type subtreeData struct {
+	Accessor     token.Accessor `json:"accessor"`
+	Children     uint64         `json:"children"`
+	CreationTime int64          `json:"creation_time"`
+	DisplayName  string         `json:"display_name"`
+	ExpireTime   *time.Time     `json:"expire_time"`
+	Parent       token.Accessor `json:"parent"` // "" at the top of a listed tree
+	Path         string         `json:"path"`
+	Policies     []string       `json:"policies"`
+	Tokens       uint64         `json:"tokens"`
+}
+
+// readTokenTrees reports the sizes and largest branches of token trees: all trees, the tree of one
+// token, or those that revoking a path would remove.
+func readTokenTrees(rq *request.Context) (*wire.Response, error) {
+	limit := int64(50)
+	if rq.Fields.Has("limit") {
+		limit = rq.Fields.Integer("limit")
+	}
+	path := strings.TrimRight(rq.Fields.Text("path"), "/")
+	switch {
+	case limit < 0 || limit > fsm.MaxBranches:
+		return nil, apierror.BadRequest("limit %d: 0 to %d branches can be shown", limit, fsm.MaxBranches)
+	case path != "" && rq.Fields.Text("accessor") != "":
+		return nil, apierror.BadRequest("accessor and path exclude each other: name the top of a tree, or where trees were issued")
+	}
+	s, err := tokenTreeStats(rq, path, int(limit))
+	if err != nil {
+		return nil, err
+	}
+	accessors := map[token.Hash]token.Accessor{}
+	branches := make([]subtreeData, len(s.Branches))
+	for i := range s.Branches {
+		b := &s.Branches[i]
+		rec := wire.NewTokenData(&b.Record, "", rq.State.Now)
+		accessors[b.Record.Hash] = rec.Accessor
+		branches[i] = subtreeData{
+			Accessor: rec.Accessor, Children: b.Children, CreationTime: rec.CreationTime, DisplayName: rec.DisplayName,
+			ExpireTime: rec.ExpireTime,
+			Parent:     accessors[b.Record.Parent], Path: rec.Path, Policies: rec.Policies, Tokens: b.Tokens,
+		}
+	}
+	return &wire.Response{Data: map[string]any{"tokens": s.Tokens, "trees": s.Trees, "branches": branches}, MountType: "system"}, nil
+}
+
+// tokenTreeStats measures the trees that the request selects.
+func tokenTreeStats(rq *request.Context, path string, limit int) (forest.TreeStats, error) {
+	var top token.Record
+	if rq.Fields.Text("accessor") != "" {
+		var err error
+		if top, err = rq.FindAccessor(); err != nil {
+			return forest.TreeStats{}, err
+		}
+	}
+	f, err := rq.Node.Store.Freeze()
+	if err != nil {
+		return forest.TreeStats{}, err
+	}
+	if top.Hash.IsZero() {
+		return f.TreeStats(path, limit, rq.State.Now), nil
+	}
+	s, ok := f.TokenTreeStats(top.Hash, limit, rq.State.Now)
+	if !ok {
+		return s, apierror.ErrInvalidAccessor // expired or revoked since the lookup
+	}
+	return s, nil
+}

@@ -1,0 +1,191 @@
+package sysapi
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/idempotency"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var (
+	errNotWrapping = apierror.New(http.StatusBadRequest, fsm.NotWrapping)
+	errWrapNeeded  = apierror.New(http.StatusBadRequest, "endpoint requires response wrapping to be used")
+)
+
+// invalidWrappingToken refuses a request that names no wrapping token.
+func invalidWrappingToken(text string) error {
+	return apierror.New(http.StatusForbidden, "error validating wrapping token: "+text)
+}
+
+// unwrappedResponse is a wrapping token with its decrypted response.
+type unwrappedResponse struct {
+	rec  token.Record
+	body string
+}
+
+// wrappingID returns the wrapping token from the body, or else the caller's token.
+func wrappingID(rq *request.Context) (token.ID, error) {
+	v := rq.Input.Data["token"]
+	text, ok := v.(string)
+	switch {
+	case v == nil && rq.Input.Token == "":
+		return "", invalidWrappingToken("token is empty")
+	case v == nil:
+		return rq.Input.Token, nil
+	case !ok:
+		return "", invalidWrappingToken("could not decode token in request body")
+	case text == "":
+		return "", invalidWrappingToken("empty token in request body")
+	}
+	return token.ID(text), nil
+}
+
+// findWrapped finds the wrapping token on the local replica.
+func findWrapped(rq *request.Context) (id token.ID, rec token.Record, sealed []byte, err error) {
+	if id, err = wrappingID(rq); err != nil {
+		return id, rec, nil, err
+	}
+	found := false
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.ReadClock(m)
+		rec, sealed, found = m.Wrapped(rq.Hash(id), rq.State.Now)
+	})
+	if !found {
+		return id, rec, nil, errNotWrapping
+	}
+	return id, rec, sealed, nil
+}
+
+// MissingTokenError returns the error for a request without a token. On routes that take a wrapping
+// token, an error about that token comes first.
+func MissingTokenError(rq *request.Context, rt *request.Route) error {
+	if rt != nil && rt.TakesWrappingToken {
+		if _, err := wrappingID(rq); err != nil {
+			return err
+		}
+	}
+	return apierror.ErrMissingToken
+}
+
+// WrappingTokenError replaces the authorization error err if the route takes a wrapping token and
+// that token is invalid. Vault reports it first too, since it may also be the caller.
+func WrappingTokenError(rq *request.Context, rt *request.Route, err error) error {
+	if rt == nil || !rt.TakesWrappingToken {
+		return err
+	}
+	if _, _, _, e := findWrapped(rq); e != nil {
+		return e
+	}
+	return err
+}
+
+// openWrapped looks up the wrapping token and decrypts its response, which is immutable.
+func openWrapped(rq *request.Context) (*unwrappedResponse, error) {
+	id, rec, sealed, err := findWrapped(rq)
+	if err != nil {
+		return nil, err
+	}
+	b, err := rq.CubbyholeBox(id)
+	if err != nil {
+		return nil, err
+	}
+	plain, err := b.Open(sealed, fsm.WrappedResponseKey)
+	if err != nil {
+		return nil, fmt.Errorf("a wrapped answer: %w", err)
+	}
+	var kept map[string]string
+	if err := json.Unmarshal(plain, &kept); err != nil {
+		return nil, fmt.Errorf("a wrapped answer: %w", err)
+	}
+	return &unwrappedResponse{rec, kept[fsm.WrappedResponseKey]}, nil
+}
+
+// consumeWrappingToken revokes the wrapping token. Concurrent requests may all have decrypted the
+// response, but only the one that succeeds here may return it.
+func consumeWrappingToken(rq *request.Context, w *unwrappedResponse) error {
+	_, err := rq.Propose(&fsm.Unwrap{Caller: rq.CommandCaller(), Token: w.rec.Hash})
+	var e *fsm.Error
+	if errors.As(err, &e) && e.Code == fsm.Forbidden && w.rec.Hash == rq.Caller.Hash {
+		return errNotWrapping // a concurrent request has unwrapped it
+	}
+	return err
+}
+
+// wrapData wraps the request body.
+func wrapData(rq *request.Context) (*wire.Response, error) {
+	if rq.Input.WrapTTL <= 0 {
+		return nil, errWrapNeeded
+	}
+	data := map[string]any{}
+	if rq.Input.Data != nil {
+		data = rq.Input.Data
+	}
+	rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = nil, nil // all fields are data
+	rs, err := rq.Prerender(&wire.Response{Data: data, MountType: "system"})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller()}); err != nil {
+		return nil, err
+	}
+	return rs, nil
+}
+
+// unwrap returns a wrapped response exactly once.
+func unwrap(rq *request.Context) (*wire.Response, error) {
+	w, err := openWrapped(rq)
+	if err != nil {
+		return nil, err
+	}
+	if rq.Idempotency != nil && len(w.body) > idempotency.MaxBody {
+		return nil, apierror.BadRequest("this answer has %d bytes, at most %d can be remembered for an Idempotency-Key: send no key", len(w.body), idempotency.MaxBody)
+	}
+	// Data is only for the audit record.
+	rs, err := rq.Prerender(&wire.Response{RenderedBody: []byte(w.body + "\n"), Data: map[string]any{
+		"http_content_type": "application/json", "http_raw_body": w.body, "http_status_code": http.StatusOK,
+	}})
+	if err != nil {
+		return nil, err
+	}
+	if err := consumeWrappingToken(rq, w); err != nil {
+		return nil, err
+	}
+	return rs, nil
+}
+
+// rewrap moves a response to a new wrapping token with at most the original TTL.
+func rewrap(rq *request.Context) (*wire.Response, error) {
+	w, err := openWrapped(rq)
+	if err != nil {
+		return nil, err
+	}
+	rs, err := rq.WrapBody([]byte(w.body), &wire.WrapInfo{CreationPath: w.rec.Path}, request.MinNonZero(w.rec.TTL, rq.Input.WrapTTL, rq.Node.MaxTTL))
+	if err != nil {
+		return nil, err
+	}
+	if err := consumeWrappingToken(rq, w); err != nil {
+		return nil, err
+	}
+	return rs, nil
+}
+
+// lookupWrapping describes a wrapping token. It needs no other token and consumes no use.
+func lookupWrapping(rq *request.Context) (*wire.Response, error) {
+	if err := rq.Barrier(); err != nil {
+		return nil, err
+	}
+	_, rec, _, err := findWrapped(rq)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Data: map[string]any{
+		"creation_path": rec.Path, "creation_time": rec.Created.Time(), "creation_ttl": wire.Seconds(rec.TTL),
+	}}, nil
+}

@@ -1,0 +1,285 @@
+package tokenapi
+
+import (
+	"maps"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var createFields = engine.Fields{
+	"id": engine.Text, "display_name": engine.Text, "policies": engine.Array, "meta": engine.Pairs,
+	"no_parent": engine.Boolean, "no_default_policy": engine.Boolean,
+	"renewable": engine.Boolean, "ttl": engine.Text, "lease": engine.Text, "explicit_max_ttl": engine.Text,
+	"period": engine.Text, "type": engine.Text, "num_uses": engine.Integer,
+	"entity_alias": engine.Text,
+}
+
+func createToken(rq *request.Context) (*wire.Response, error) { return create(rq, nil, false) }
+
+func createOrphan(rq *request.Context) (*wire.Response, error) { return create(rq, nil, true) }
+
+func createWithRole(rq *request.Context) (*wire.Response, error) {
+	ro, ok := findRole(rq, rq.Fields.Text("role_name"))
+	if !ok {
+		return nil, apierror.BadRequest("unknown role %s", rq.Fields.Text("role_name"))
+	}
+	return create(rq, ro, false)
+}
+
+// tokenDraft is a token under construction, with the inputs of the creation rules.
+type tokenDraft struct {
+	rq       *request.Context
+	role     *tokenRole // nil without a role
+	rec      token.Record
+	id       token.ID
+	orphan   bool // requested through create-orphan
+	elevated bool
+	// The effective limits include those of the role, which the record does not store.
+	period, explicitMax time.Duration
+}
+
+// create issues a child of the caller. The checks run in Vault's order, so a request with several
+// faults gets the same error as from Vault.
+func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, error) {
+	d := &tokenDraft{rq: rq, role: ro, orphan: orphan, rec: token.Record{
+		Type: token.Service, Parent: rq.Caller.Hash, DisplayName: "token", Path: rq.Path,
+	}}
+	for _, step := range []func() error{
+		d.checkKind, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.parseTTLs, d.chooseTTL,
+	} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	if d.rec.Type == token.Batch {
+		return d.issueBatch()
+	}
+	if err := d.assignID(); err != nil {
+		return nil, err
+	}
+	switch {
+	case rq.Input.WrapTTL > 0:
+		return d.createWrapped()
+	case rq.Idempotency != nil:
+		return d.createIdempotently()
+	}
+	r, err := rq.Propose(d.command())
+	if err != nil {
+		return nil, err
+	}
+	if err := d.warnMissingPolicies(r.Index); err != nil {
+		return nil, err
+	}
+	return showToken(d.id, &r), nil
+}
+
+func (d *tokenDraft) command() fsm.Command {
+	return &fsm.CreateToken{Caller: d.rq.CommandCaller(), Token: d.rec, Elevated: d.elevated}
+}
+
+// createWrapped renders the response before it proposes. This is safe because apply changes none of
+// the rendered fields, and rejects the command as stale if a missing policy has been created.
+func (d *tokenDraft) createWrapped() (*wire.Response, error) {
+	d.addPolicyWarnings(d.missingPolicies())
+	rs, err := d.rq.Prerender(&wire.Response{Auth: wire.NewAuth(d.id, &d.rec, d.rec.TTL), MountType: "token"})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := d.rq.Propose(d.command()); err != nil {
+		return nil, err
+	}
+	return rs, nil
+}
+
+// createIdempotently adds the policy warnings before it proposes, so that the memo stores them.
+// Apply rejects the command as stale if those policies have changed.
+func (d *tokenDraft) createIdempotently() (*wire.Response, error) {
+	d.addPolicyWarnings(d.missingPolicies())
+	d.rq.Idempotency.Memo.ID = token.ID(d.rq.Fields.Text("id"))
+	r, err := d.rq.Propose(d.command())
+	return showCreated(d.rq, &r, err)
+}
+
+// showCreated renders the token that a request with an Idempotency-Key has created.
+func showCreated(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	if err != nil {
+		return nil, err
+	}
+	id := rq.Idempotency.Memo.ID
+	if id == "" {
+		if id, err = newTokenID(rq); err != nil {
+			return nil, err
+		}
+	}
+	return showToken(id, r), nil
+}
+
+func showToken(id token.ID, r *fsm.Result) *wire.Response {
+	return &wire.Response{Auth: wire.NewAuth(id, r.Token, r.Token.TTL), MountType: "token"}
+}
+
+// checkKind checks that the caller may create tokens, and validates type, uses and alias.
+func (d *tokenDraft) checkKind() error {
+	rq := d.rq
+	switch {
+	case rq.Caller.Type == token.Batch:
+		return errBatchChildren
+	case rq.Caller.UsesLeft == 1: // Vault has already revoked the token at this point
+		return apierror.BadRequest("parent token lookup failed: no parent found: restricted use token cannot generate child tokens")
+	case rq.Caller.Limited():
+		return apierror.BadRequest("restricted use token cannot generate child tokens")
+	}
+	switch d.kind() {
+	case "", "service":
+	case "batch":
+		if err := d.setBatchType(); err != nil {
+			return err
+		}
+	default:
+		return apierror.BadRequest("invalid 'token_type' value")
+	}
+	alias := strings.ToLower(rq.Fields.Text("entity_alias"))
+	switch {
+	case rq.Fields.Integer("num_uses") < 0:
+		return apierror.BadRequest("number of uses cannot be negative")
+	case alias == "":
+		return nil
+	case d.role == nil:
+		return apierror.BadRequest("'entity_alias' is only allowed in combination with token role")
+	case !matchesAny(alias, d.role.AllowedEntityAliases, d.role.AllowedEntityAliases):
+		return apierror.BadRequest("invalid 'entity_alias' value")
+	}
+	return apierror.BadRequest("'entity_alias' is not supported yet: there are no entities")
+}
+
+// kind returns the requested token type, unless the role overrides it.
+func (d *tokenDraft) kind() string {
+	kind := d.rq.Fields.Text("type")
+	if d.role == nil {
+		return kind
+	}
+	switch t := d.role.TokenType; {
+	case t == "service", t == "batch":
+		return t
+	case t == "default-batch" && kind == "":
+		return "batch"
+	}
+	return kind
+}
+
+// checkSizes refuses oversized fields before they are copied.
+func (d *tokenDraft) checkSizes() error {
+	rq := d.rq
+	for _, f := range []string{"display_name", "id"} {
+		if len(rq.Fields.Text(f)) > request.MaxNameBytes {
+			return apierror.BadRequest("field %s: at most %d bytes are allowed", f, request.MaxNameBytes)
+		}
+	}
+	if rq.Fields.Integer("num_uses") > request.MaxNumUses {
+		return apierror.BadRequest("field num_uses: at most %d uses can be counted", request.MaxNumUses)
+	}
+	size := 0
+	for k, v := range rq.Fields.Pairs("meta") {
+		size += len(k) + len(v)
+	}
+	if size > request.MaxMetaBytes {
+		return apierror.BadRequest("field meta: at most %d bytes are allowed", request.MaxMetaBytes)
+	}
+	return nil
+}
+
+// applyRole sets use limit, renewability and path from the request and the role.
+func (d *tokenDraft) applyRole() error {
+	rec, ro := &d.rec, d.role
+	rec.NumUses = uint32(d.rq.Fields.Integer("num_uses"))
+	rec.Renewable = !d.rq.Fields.Has("renewable") || d.rq.Fields.Boolean("renewable")
+	if ro == nil {
+		return nil
+	}
+	rec.Role = ro.Name
+	rec.Renewable = rec.Renewable && ro.Renewable
+	if ro.TokenNumUses > 0 && (rec.NumUses == 0 || ro.TokenNumUses < rec.NumUses) {
+		rec.NumUses = ro.TokenNumUses
+	}
+	if ro.PathSuffix != "" {
+		rec.Path += "/" + ro.PathSuffix
+	}
+	return nil
+}
+
+var notInDisplayNames = regexp.MustCompile(`[^a-zA-Z0-9-]`)
+
+// applyNames sets metadata, display name and custom ID. A custom ID requires sudo.
+func (d *tokenDraft) applyNames() error {
+	rq, rec := d.rq, &d.rec
+	if meta := rq.Fields.Pairs("meta"); len(meta) > 0 {
+		rec.Meta = maps.Clone(meta)
+	}
+	if n := rq.Fields.Text("display_name"); n != "" {
+		rec.DisplayName = strings.TrimSuffix(notInDisplayNames.ReplaceAllString("token-"+n, "-"), "-")
+	}
+	if d.id = token.ID(rq.Fields.Text("id")); d.id != "" && !rq.Auth.Decision.Sudo {
+		return apierror.BadRequest("root or sudo privileges required to specify token id")
+	}
+	return nil
+}
+
+// chooseParent decides whether the token is an orphan, and sets its bound CIDRs. These come from
+// the role; without a role, a child inherits those of its parent.
+func (d *tokenDraft) chooseParent() error {
+	rq, rec := d.rq, &d.rec
+	orphan := d.orphan
+	switch {
+	case d.role != nil:
+		orphan, rec.BoundCIDRs = d.role.Orphan, d.role.cidrs()
+	case rq.Fields.Boolean("no_parent"):
+		if !rq.Auth.Decision.Sudo {
+			return apierror.BadRequest("root or sudo privileges required to create orphan token")
+		}
+		orphan = true
+	}
+	if orphan {
+		rec.Parent = token.Hash{}
+	} else if d.role == nil {
+		rec.BoundCIDRs = rq.Caller.BoundCIDRs
+	}
+	return nil
+}
+
+// assignID generates the ID or validates the custom one, and generates the accessor.
+func (d *tokenDraft) assignID() error {
+	var err error
+	switch chosen := string(d.id); {
+	case chosen == "":
+		if d.id, err = newTokenID(d.rq); err != nil {
+			return err
+		}
+	case strings.HasPrefix(chosen, token.ServicePrefix):
+		return apierror.BadRequest("custom token ID cannot have the '%s' prefix", token.ServicePrefix)
+	case strings.HasPrefix(chosen, "s."):
+		return apierror.BadRequest("custom token ID cannot have the 's.' prefix")
+	case strings.Contains(chosen, "."):
+		return apierror.BadRequest("custom token ID cannot have a '.' in the value")
+	default:
+		d.rq.Warn("Supplying a custom ID for the token uses the weaker SHA1 hashing instead of the more secure SHA2-256 HMAC for token obfuscation. SHA1 hashed tokens on the wire leads to less secure lookups.")
+	}
+	d.rec.Hash = d.rq.Hash(d.id)
+	d.rec.Accessor, err = token.NewAccessor(d.rq.Node.Rand)
+	return err
+}
+
+// newTokenID returns a random token ID, or a reproducible one under an Idempotency-Key.
+func newTokenID(rq *request.Context) (token.ID, error) {
+	if rq.Idempotency != nil {
+		return rq.Idempotency.NewTokenID()
+	}
+	return token.NewID(rq.Node.Rand)
+}

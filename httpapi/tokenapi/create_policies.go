@@ -1,0 +1,121 @@
+package tokenapi
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// choosePolicies decides which policies the token gets.
+//
+// "default" is added first, checked with the others, and removed last if the caller opted out. This
+// is Vault's order, and it is visible in error messages.
+func (d *tokenDraft) choosePolicies() error {
+	rq, caller := d.rq, &d.rq.Caller
+	asked := rq.Fields.Strings("policies")
+	if len(asked) > request.MaxPolicyNames {
+		return apierror.BadRequest("field policies: at most %d are allowed", request.MaxPolicyNames)
+	}
+	wantDefault := !rq.Fields.Boolean("no_default_policy")
+	addDefault := false
+	switch {
+	case d.role != nil && d.role.restricts():
+		var err error
+		if asked, err = d.role.policies(asked, caller.Policies, wantDefault && !d.role.TokenNoDefaultPolicy); err != nil {
+			return err
+		}
+		d.elevated = true
+	case len(asked) == 0:
+		asked = caller.Policies
+	case rq.Auth.Decision.Sudo:
+		addDefault, d.elevated = wantDefault, true
+	default:
+		for _, p := range request.SanitizePolicies(asked, false) {
+			if !caller.HasPolicy(p) {
+				return apierror.BadRequest("child policies must be subset of parent")
+			}
+		}
+		addDefault = wantDefault && caller.HasPolicy(policy.Default)
+	}
+	ps := request.SanitizePolicies(asked, addDefault)
+	if !wantDefault {
+		ps = slices.DeleteFunc(ps, func(p string) bool { return p == policy.Default })
+	}
+	d.rec.Policies = ps
+	return request.CheckPolicies(ps, caller.HasPolicy(policy.Root))
+}
+
+// restricts reports whether the role has lists of allowed or disallowed policies.
+func (ro *tokenRole) restricts() bool {
+	return len(ro.AllowedPolicies)+len(ro.DisallowedPolicies)+len(ro.AllowedPoliciesGlob)+len(ro.DisallowedPoliciesGlob) > 0
+}
+
+// policies applies the role's lists, which replace the rule that a child has a subset of
+// its parent's policies.
+func (ro *tokenRole) policies(asked, parent []string, wantDefault bool) ([]string, error) {
+	addDefault := wantDefault && !matchesAny(policy.Default, ro.DisallowedPolicies, ro.DisallowedPoliciesGlob)
+	var final []string
+	if len(asked) > 0 {
+		final = request.SanitizePolicies(asked, addDefault)
+	}
+	switch {
+	case len(ro.AllowedPolicies)+len(ro.AllowedPoliciesGlob) == 0:
+		if len(final) == 0 {
+			final = request.SanitizePolicies(parent, addDefault)
+		}
+	case len(final) == 0:
+		final = request.SanitizePolicies(ro.AllowedPolicies, addDefault)
+	default:
+		allowed, globs := request.SanitizePolicies(ro.AllowedPolicies, addDefault), request.SanitizePolicies(ro.AllowedPoliciesGlob, false)
+		for _, p := range final {
+			if !matchesAny(p, allowed, globs) {
+				return nil, apierror.BadRequest("token policies (%q) must be subset of the role's allowed policies (%q) or glob policies (%q)", final, allowed, globs)
+			}
+		}
+	}
+	for _, p := range final {
+		if matchesAny(p, ro.DisallowedPolicies, ro.DisallowedPoliciesGlob) {
+			return nil, apierror.BadRequest("token policy %q is disallowed by this role", p)
+		}
+	}
+	return final, nil
+}
+
+// matchesAny reports whether p is one of a list or matches one of the globs.
+func matchesAny(p string, exact, globs []string) bool {
+	return slices.Contains(exact, p) || slices.ContainsFunc(globs, func(g string) bool { return engine.Glob(g, p) })
+}
+
+// warnMissingPolicies warns about policies that do not exist. It first waits for the replica to
+// reach the token's index, so that lag causes no false warning.
+func (d *tokenDraft) warnMissingPolicies(index uint64) error {
+	if len(d.missingPolicies()) == 0 {
+		return nil
+	}
+	if err := d.rq.Node.Store.WaitIndex(d.rq.Ctx, index); err != nil {
+		return fsm.Errorf(fsm.OutcomeUnknown, "the token was created, but this node has not caught up with it: %v", err)
+	}
+	d.addPolicyWarnings(d.missingPolicies())
+	return nil
+}
+
+func (d *tokenDraft) addPolicyWarnings(missing []string) {
+	for _, p := range missing {
+		d.rq.Warn("Policy %q does not exist", p)
+	}
+}
+
+func (d *tokenDraft) missingPolicies() (missing []string) {
+	d.rq.Node.Store.View(func(m *fsm.Machine) {
+		for _, p := range d.rec.Policies {
+			if _, ok := m.Policy(p); !ok && p != policy.Root {
+				missing = append(missing, p)
+			}
+		}
+	})
+	return missing
+}

@@ -1,0 +1,160 @@
+package tokenapi
+
+import (
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var (
+	renewFields         = engine.Fields{"token": engine.Text, "increment": engine.Seconds}
+	renewAccessorFields = engine.Fields{"accessor": engine.Text, "increment": engine.Seconds}
+)
+
+func renewToken(rq *request.Context) (*wire.Response, error) {
+	id, err := tokenID(rq)
+	if err != nil {
+		return nil, err
+	}
+	rec, ok, err := rq.FindTokenByID(id)
+	switch {
+	case err != nil:
+		return nil, err
+	case !ok:
+		return nil, errNotFoundToRenew
+	}
+	return renew(rq, id, &rec)
+}
+
+func renewSelf(rq *request.Context) (*wire.Response, error) {
+	return renew(rq, rq.Input.Token, &rq.Caller)
+}
+
+func renewAccessor(rq *request.Context) (*wire.Response, error) {
+	rec, err := rq.FindAccessor()
+	if err != nil {
+		return nil, err
+	}
+	return renew(rq, "", &rec)
+}
+
+// renew extends a token by the field "increment".
+func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response, error) {
+	if err := rq.CheckWrapAfterEffect(); err != nil {
+		return nil, err
+	}
+	switch {
+	case rec.Type == token.Batch:
+		return nil, errBatchRenewed
+	case rec.Hash == rq.Caller.Hash && rec.UsesLeft == 1:
+		return nil, errNotFoundToRenew // this request consumes the token's last use
+	case rec.Path == wire.RootTokenPath:
+		return nil, apierror.BadRequest("invalid lease ID")
+	case !rec.Login.IsZero():
+		return renewLogin(rq, id, rec)
+	}
+	c := &fsm.RenewToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}, Increment: rq.Fields.Seconds("increment")}
+	c.DefaultTTL, c.MaxTTL = rq.MountTTLs(request.TokenMount)
+	period := rec.Period
+	if rec.Role != "" {
+		if err := applyRoleTTLs(rq, c, rec); err != nil {
+			return nil, err
+		}
+		period = c.Period
+	}
+	return proposeRenewal(rq, c, id, periodAboveMax(period, c.MaxTTL, c.ExplicitMax, rec.ExplicitMax))
+}
+
+// renewLogin renews a token that an auth method has issued.
+func renewLogin(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response, error) {
+	c, err := mounts.LoginRenewal(rq, rec)
+	if err != nil {
+		return nil, err
+	}
+	return proposeRenewal(rq, c, id, periodAboveMax(c.Renew.Period, c.Renew.MaxTTL, c.Renew.ExplicitMax, rec.ExplicitMax))
+}
+
+func proposeRenewal(rq *request.Context, c fsm.Command, id token.ID, cappedPeriod time.Duration) (*wire.Response, error) {
+	if rq.Idempotency != nil {
+		rq.Idempotency.Memo.ID, rq.Idempotency.Memo.Period = id, cappedPeriod
+	}
+	r, err := rq.Propose(c)
+	return showRenewal(rq, id, cappedPeriod, &r, err)
+}
+
+// periodAboveMax returns period if it exceeds one of the maxima, and 0 otherwise.
+func periodAboveMax(period time.Duration, maxima ...time.Duration) time.Duration {
+	if period <= request.MinNonZero(maxima...) {
+		return 0
+	}
+	return period
+}
+
+// showRenewal renders a renewed token. period is the original period if it was capped, and 0
+// otherwise. A capped period may be capped again by the token's remaining lifetime, which gives two
+// warnings.
+func showRenewal(rq *request.Context, id token.ID, period time.Duration, r *fsm.Result, err error) (*wire.Response, error) {
+	if err != nil {
+		return nil, asInvalid(err)
+	}
+	if period > 0 && r.Asked != period {
+		rq.WarnCapped(period, r.Asked, true)
+		period = 0
+	}
+	rq.WarnCapped(r.Asked, r.Max, period > 0)
+	return &wire.Response{Auth: wire.NewAuth(id, r.Token, r.Granted), MountType: "token"}, nil
+}
+
+func showRenewed(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	return showRenewal(rq, rq.Idempotency.Memo.ID, rq.Idempotency.Memo.Period, r, err)
+}
+
+// applyRoleTTLs copies the role's current period and maximum TTL into c. A shorter period of the
+// token takes precedence, so that a renewal never grants more than the token was issued with.
+func applyRoleTTLs(rq *request.Context, c *fsm.RenewToken, rec *token.Record) error {
+	ro, ok := findRole(rq, rec.Role)
+	if !ok {
+		return apierror.BadRequest("original token role %q could not be found, not renewing", rec.Role)
+	}
+	c.Period, c.ExplicitMax = ro.period(), ro.explicitMax()
+	if rec.Period > 0 && (c.Period == 0 || rec.Period < c.Period) {
+		c.Period = rec.Period
+	}
+	return nil
+}
+
+var (
+	errMissingTokenID = apierror.New(http.StatusBadRequest, "missing token ID")
+	errNullTokenID    = apierror.New(http.StatusForbidden, "invalid token")
+
+	errNotFoundToRenew = apierror.New(http.StatusBadRequest, "token not found")
+)
+
+// tokenID returns the field "token".
+func tokenID(rq *request.Context) (token.ID, error) {
+	id := token.ID(rq.Fields.Text("token"))
+	switch {
+	case id != "":
+		return id, nil
+	case rq.Fields.Has("token") && rq.Input.Data["token"] == nil:
+		return "", errNullTokenID
+	}
+	return "", errMissingTokenID
+}
+
+// asInvalid turns a NotFound result into the 400 that Vault returns.
+func asInvalid(err error) error {
+	var e *fsm.Error
+	if errors.As(err, &e) && e.Code == fsm.NotFound {
+		return apierror.New(http.StatusBadRequest, e.Message)
+	}
+	return err
+}

@@ -1,0 +1,79 @@
+package tokenapi
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+func revokeToken(rq *request.Context) (*wire.Response, error) {
+	id, err := tokenID(rq)
+	if err != nil {
+		return nil, err
+	}
+	if err := refuseLiveBatchToken(rq, id); err != nil {
+		return nil, err
+	}
+	r, err := rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}})
+	return showRevoked(rq, &r, err)
+}
+
+// showRevoked reports the number of revoked tokens in a header, because Vault's response has no
+// body.
+func showRevoked(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	rq.Outcome.RevokedTokens = r.Count
+	return nil, err
+}
+
+func revokeSelf(rq *request.Context) (*wire.Response, error) {
+	if rq.Caller.Type == token.Batch {
+		return nil, errBatchRevoked
+	}
+	r, err := rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Caller.Hash}})
+	return showRevoked(rq, &r, err)
+}
+
+func revokeAccessor(rq *request.Context) (*wire.Response, error) {
+	a := rq.Fields.Text("accessor")
+	if a == "" {
+		return nil, apierror.ErrMissingAccessor
+	}
+	r, err := rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Accessor: token.Accessor(a)}})
+	return showRevokedAccessor(rq, &r, err)
+}
+
+func showRevokedAccessor(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	if err == nil && r.Count == 0 {
+		rq.Warn("No token found with this accessor")
+	}
+	return showRevoked(rq, r, err)
+}
+
+func revokeOrphan(rq *request.Context) (*wire.Response, error) {
+	id, err := tokenID(rq)
+	if err != nil {
+		return nil, err
+	}
+	if err := refuseLiveBatchToken(rq, id); err != nil {
+		return nil, err
+	}
+	r, err := rq.Propose(&fsm.RevokeOrphan{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}})
+	return showRevokedOrphan(rq, &r, err)
+}
+
+func showRevokedOrphan(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	return showRevoked(rq, r, asInvalid(err))
+}
+
+// Tidy does nothing and exists for compatibility. Tokens and their indexes are updated together, so
+// there is nothing to clean up.
+func Tidy(*request.Context) (*wire.Response, error) {
+	return &wire.Response{
+		Status:   http.StatusAccepted,
+		Warnings: []string{"Tidy operation successfully started. Any information from the operation will be printed to Vault's server logs."},
+	}, nil
+}

@@ -1,0 +1,163 @@
+package tokenapi
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gorilla/mux"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var roleFields = engine.Fields{
+	"allowed_policies": engine.Strings, "disallowed_policies": engine.Strings,
+	"allowed_policies_glob": engine.Strings, "disallowed_policies_glob": engine.Strings,
+	"orphan": engine.Boolean, "period": engine.Seconds, "path_suffix": engine.Text,
+	"explicit_max_ttl": engine.Seconds, "renewable": engine.Boolean, "bound_cidrs": engine.Strings,
+	"allowed_entity_aliases": engine.Strings, "token_type": engine.Text, "token_period": engine.Seconds,
+	"token_explicit_max_ttl": engine.Seconds, "token_num_uses": engine.Integer,
+	"token_bound_cidrs": engine.Strings, "token_no_default_policy": engine.Boolean,
+}
+
+// tokenRole adds accessors to a role that fall back to the deprecated fields.
+type tokenRole struct{ role.Role }
+
+func (ro *tokenRole) period() time.Duration { return cmp.Or(ro.TokenPeriod, ro.Period) }
+
+func (ro *tokenRole) explicitMax() time.Duration {
+	return cmp.Or(ro.TokenExplicitMaxTTL, ro.ExplicitMaxTTL)
+}
+
+func (ro *tokenRole) cidrs() []string {
+	if len(ro.TokenBoundCIDRs) > 0 {
+		return ro.TokenBoundCIDRs
+	}
+	return ro.BoundCIDRs
+}
+
+func roleExists(rq *request.Context, m *fsm.Machine) bool {
+	_, ok := m.Role(mux.Vars(rq.Input.HTTP)["role_name"])
+	return ok
+}
+
+// findRole reads a role from the local replica.
+func findRole(rq *request.Context, name string) (ro *tokenRole, ok bool) {
+	ro = new(tokenRole)
+	rq.Node.Store.View(func(m *fsm.Machine) { ro.Role, ok = m.Role(name) })
+	return ro, ok
+}
+
+func listRoles(rq *request.Context) (*wire.Response, error) {
+	var names []string
+	rq.Node.Store.View(func(m *fsm.Machine) { names = m.RoleNames() })
+	return wire.List(names, "token")
+}
+
+func readRole(rq *request.Context) (*wire.Response, error) {
+	ro, ok := findRole(rq, rq.Fields.Text("role_name"))
+	if !ok {
+		return nil, apierror.ErrNotFound
+	}
+	return &wire.Response{Data: ro.show(), MountType: "token"}, nil
+}
+
+func (ro *tokenRole) show() map[string]any {
+	data := map[string]any{
+		"name": ro.Name, "orphan": ro.Orphan, "renewable": ro.Renewable, "path_suffix": ro.PathSuffix,
+		"period": wire.Seconds(ro.Period), "token_period": wire.Seconds(ro.period()),
+		"explicit_max_ttl": wire.Seconds(ro.ExplicitMaxTTL), "token_explicit_max_ttl": wire.Seconds(ro.explicitMax()),
+		"allowed_policies": wire.OrEmpty(ro.AllowedPolicies), "disallowed_policies": wire.OrEmpty(ro.DisallowedPolicies),
+		"allowed_policies_glob": wire.OrEmpty(ro.AllowedPoliciesGlob), "disallowed_policies_glob": wire.OrEmpty(ro.DisallowedPoliciesGlob),
+		"token_type": ro.TokenType, "allowed_entity_aliases": ro.AllowedEntityAliases, "token_no_default_policy": ro.TokenNoDefaultPolicy,
+	}
+	if cidrs := ro.cidrs(); len(cidrs) > 0 {
+		data["token_bound_cidrs"] = cidrs
+	}
+	if len(ro.BoundCIDRs) > 0 {
+		data["bound_cidrs"] = ro.BoundCIDRs
+	}
+	if ro.TokenNumUses > 0 {
+		data["token_num_uses"] = ro.TokenNumUses
+	}
+	return data
+}
+
+// writeRole updates the fields that were sent. A concurrent change of the role makes the command
+// stale, and the pipeline retries.
+func writeRole(rq *request.Context) (*wire.Response, error) {
+	ro, ok := findRole(rq, rq.Fields.Text("role_name"))
+	if !ok {
+		ro.Role = role.Role{Name: rq.Fields.Text("role_name"), Renewable: true, TokenType: "default-service"}
+	}
+	for _, step := range []func(*request.Context, *tokenRole) error{setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setTimes} {
+		if err := step(rq, ro); err != nil {
+			return nil, err
+		}
+	}
+	if err := ro.check(); err != nil {
+		return nil, err
+	}
+	_, err := rq.Propose(&fsm.PutRole{Caller: rq.CommandCaller(), Role: ro.Role})
+	return nil, err
+}
+
+var pathSuffix = regexp.MustCompile(`\w[\w-.]+\w`)
+
+func setPlain(rq *request.Context, ro *tokenRole) error {
+	engine.Set(rq.Fields, "orphan", &ro.Orphan)
+	engine.Set(rq.Fields, "renewable", &ro.Renewable)
+	engine.Set(rq.Fields, "path_suffix", &ro.PathSuffix)
+	switch s := ro.PathSuffix; {
+	case s != "" && !pathSuffix.MatchString(s):
+		return apierror.BadRequest("given role path suffix contains invalid characters; must match %s", pathSuffix)
+	case strings.Contains(s, ".."):
+		return apierror.BadRequest("error registering path suffix: path cannot contain parent references")
+	case len(s) > request.MaxNameBytes:
+		return apierror.BadRequest("field path_suffix: at most %d bytes are allowed", request.MaxNameBytes)
+	}
+	return nil
+}
+
+// setPolicies stores the policy and alias lists in lower case, like policy names.
+func setPolicies(rq *request.Context, ro *tokenRole) error {
+	if rq.Fields.Has("allowed_policies") {
+		ro.AllowedPolicies = request.SanitizePolicies(rq.Fields.Strings("allowed_policies"), false)
+	}
+	if rq.Fields.Has("allowed_policies_glob") {
+		ro.AllowedPoliciesGlob = request.SanitizePolicies(rq.Fields.Strings("allowed_policies_glob"), false)
+	}
+	if rq.Fields.Has("disallowed_policies") {
+		ro.DisallowedPolicies = sortedLower(rq.Fields.Strings("disallowed_policies"))
+	}
+	if rq.Fields.Has("disallowed_policies_glob") {
+		ro.DisallowedPoliciesGlob = sortedLower(rq.Fields.Strings("disallowed_policies_glob"))
+	}
+	if rq.Fields.Has("allowed_entity_aliases") {
+		ro.AllowedEntityAliases = sortedLower(rq.Fields.Strings("allowed_entity_aliases"))
+	}
+	return nil
+}
+
+func sortedLower(in []string) []string {
+	out := []string{}
+	for _, s := range in {
+		if s = strings.ToLower(strings.TrimSpace(s)); s != "" {
+			out = append(out, s)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+func deleteRole(rq *request.Context) (*wire.Response, error) {
+	_, err := rq.Propose(&fsm.DeleteRole{Caller: rq.CommandCaller(), Name: rq.Fields.Text("role_name")})
+	return nil, err
+}

@@ -1,0 +1,59 @@
+// Package tokenapi serves the token store (auth/token/) and the cubbyhole.
+package tokenapi
+
+import (
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// roleNameVar matches the role names that Vault accepts.
+const roleNameVar = `{role_name:\w(?:[\w.-]*\w)?}`
+
+// Routes returns the routes of this package, the most frequently used first.
+func Routes() []request.Route {
+	return []request.Route{
+		{Path: "auth/token/lookup-self", Ops: request.Ops{
+			acl.Read:   request.QueryCaller(tokenField, lookupSelf),
+			acl.Update: request.QueryCaller(tokenField, lookupSelf),
+		}},
+		{Path: "auth/token/create", Ops: request.Ops{acl.Update: request.WriteWithReplay(createFields, createToken, showCreated)}},
+		{Path: "auth/token/renew-self", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewSelf, showRenewed)}},
+		{Path: "auth/token/revoke", Ops: request.Ops{acl.Update: request.WriteWithReplay(tokenField, revokeToken, showRevoked)}},
+		{Path: "auth/token/lookup", Ops: request.Ops{
+			acl.Read:   request.Query(tokenField, lookupToken),
+			acl.Update: request.Query(tokenField, lookupToken),
+		}},
+		{Path: "auth/token/create-orphan", Ops: request.Ops{acl.Update: request.WriteWithReplay(createFields, createOrphan, showCreated)}},
+		{Path: "auth/token/create/" + roleNameVar, Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(createFields, createWithRole, showCreated),
+		}},
+		{Path: "auth/token/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewToken, showRenewed)}},
+		{Path: "auth/token/revoke-self", Ops: request.Ops{acl.Update: request.WriteWithReplay(nil, revokeSelf, showRevoked)}},
+		{Path: "auth/token/lookup-accessor", Ops: request.Ops{acl.Update: request.Query(accessorField, lookupAccessor)}},
+		{Path: "auth/token/renew-accessor", Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(renewAccessorFields, renewAccessor, showRenewed),
+		}},
+		{Path: "auth/token/revoke-accessor", Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(accessorField, revokeAccessor, showRevokedAccessor),
+		}},
+		{Path: "auth/token/revoke-orphan", Sudo: true, Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(tokenField, revokeOrphan, showRevokedOrphan),
+		}},
+		{Path: "auth/token/accessors" + request.OptionalSlash, Sudo: true, LargeList: true, Ops: request.Ops{
+			acl.List: request.Read(listAccessors),
+		}},
+		{Path: "auth/token/roles" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listRoles)}},
+		{Path: "auth/token/roles/" + roleNameVar, Exists: roleExists, Ops: request.Ops{
+			acl.Read:   request.Query(roleFields, readRole),
+			acl.Update: request.Write(roleFields, writeRole),
+			acl.Delete: request.Write(roleFields, deleteRole),
+		}},
+		{Path: "auth/token/tidy", Ops: request.Ops{acl.Update: request.Query(nil, Tidy)}},
+		{Path: "cubbyhole/{_:.*}", Exists: cubbyholeEntryExists, Ops: request.Ops{
+			acl.Read:   request.ReadThenCharge(readCubbyhole),
+			acl.Update: request.Write(nil, writeCubbyhole),
+			acl.Delete: request.Write(nil, deleteCubbyhole),
+			acl.List:   request.ReadThenCharge(listCubbyhole),
+		}},
+	}
+}

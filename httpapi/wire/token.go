@@ -1,0 +1,98 @@
+package wire
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Auth is the part of a response that describes an issued or renewed token.
+type Auth struct {
+	ClientToken    token.ID          `json:"client_token"`
+	Accessor       token.Accessor    `json:"accessor"`
+	Policies       []string          `json:"policies"`
+	TokenPolicies  []string          `json:"token_policies,omitempty"`
+	Metadata       map[string]string `json:"metadata"`
+	LeaseDuration  int64             `json:"lease_duration"`
+	Renewable      bool              `json:"renewable"`
+	EntityID       string            `json:"entity_id"`
+	TokenType      string            `json:"token_type"`
+	Orphan         bool              `json:"orphan"`
+	MFARequirement any               `json:"mfa_requirement"`
+	NumUses        uint32            `json:"num_uses"`
+	// These fields appear only in audit records.
+	DisplayName string        `json:"-"`
+	Created     token.Instant `json:"-"` // 0 if the response was rendered before apply
+}
+
+// NewAuth describes a token. id is "" if the request named the token by its accessor.
+func NewAuth(id token.ID, rec *token.Record, ttl time.Duration) *Auth {
+	policies := OrEmpty(rec.Policies)
+	return &Auth{
+		ClientToken: id, Accessor: rec.Accessor, Policies: policies, TokenPolicies: policies, Metadata: rec.Meta,
+		LeaseDuration: Seconds(ttl), Renewable: rec.Renewable, EntityID: rec.Login.Entity,
+		TokenType: rec.Type.String(), Orphan: rec.Orphan(), NumUses: rec.NumUses,
+		DisplayName: rec.DisplayName, Created: rec.Created,
+	}
+}
+
+// TokenData is the data of a token lookup. The fields are in alphabetical order, as in Vault.
+type TokenData struct {
+	Accessor        token.Accessor    `json:"accessor"`
+	BoundCIDRs      []string          `json:"bound_cidrs,omitempty"`
+	CreationTime    int64             `json:"creation_time"`
+	CreationTTL     int64             `json:"creation_ttl"`
+	DisplayName     string            `json:"display_name"`
+	EntityID        string            `json:"entity_id"`
+	ExpireTime      *time.Time        `json:"expire_time"`
+	ExplicitMaxTTL  int64             `json:"explicit_max_ttl"`
+	ID              token.ID          `json:"id"`
+	IssueTime       *time.Time        `json:"issue_time,omitempty"`
+	LastRenewal     *time.Time        `json:"last_renewal,omitempty"`
+	LastRenewalTime int64             `json:"last_renewal_time,omitempty"`
+	Meta            map[string]string `json:"meta"`
+	NumUses         uint32            `json:"num_uses"`
+	Orphan          bool              `json:"orphan"`
+	Path            string            `json:"path"`
+	Period          int64             `json:"period,omitempty"`
+	Policies        []string          `json:"policies"`
+	Renewable       *bool             `json:"renewable,omitempty"`
+	Role            string            `json:"role,omitempty"`
+	TTL             int64             `json:"ttl"`
+	Type            string            `json:"type"`
+}
+
+// RootTokenPath is the creation path of the initial root token, which has no lease.
+const RootTokenPath = "auth/token/root"
+
+// NewTokenData describes a token. id is "" if the request named the token by its accessor.
+func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData {
+	d := &TokenData{
+		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: rec.Created.Time().Unix(), CreationTTL: Seconds(rec.TTL),
+		DisplayName: rec.DisplayName, EntityID: rec.Login.Entity, ExplicitMaxTTL: Seconds(rec.ExplicitMax), ID: id,
+		Meta: rec.Meta, NumUses: rec.UsesLeft,
+		Orphan: rec.Orphan(), Path: rec.Path, Period: Seconds(rec.Period), Policies: OrEmpty(rec.Policies), Role: rec.Role,
+		TTL: RemainingSeconds(rec.Deadline, now), Type: rec.Type.String(),
+	}
+	if rec.Path != RootTokenPath {
+		issued := rec.Created.Time()
+		d.IssueTime, d.Renewable = &issued, &rec.Renewable
+	}
+	if rec.Deadline != 0 {
+		expires := rec.Deadline.Time()
+		d.ExpireTime = &expires
+	}
+	if rec.Renewed != 0 {
+		renewed := rec.Renewed.Time()
+		d.LastRenewal, d.LastRenewalTime = &renewed, renewed.Unix()
+	}
+	return d
+}
+
+// RemainingSeconds is the time from now to a deadline in whole seconds, as lookups show it.
+func RemainingSeconds(deadline, now token.Instant) int64 {
+	if deadline == 0 {
+		return 0
+	}
+	return Seconds(deadline.Time().Sub(now.Time().Round(time.Second)))
+}

@@ -1,0 +1,91 @@
+package wire
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Writer sends one response and logs a failure to do so.
+type Writer struct {
+	HTTP http.ResponseWriter
+	Log  hclog.Logger
+}
+
+// bufferPool recycles encoding buffers of up to maxBuffer bytes.
+var bufferPool = sync.Pool{New: func() any { return new([]byte) }}
+
+const maxBuffer = 16 << 10
+
+// WriteEnvelope sends rs in Vault's standard envelope.
+func (w Writer) WriteEnvelope(rs *Response, requestID string, warnings []string) {
+	status := cmp.Or(rs.Status, http.StatusOK)
+	e := envelope{
+		RequestID: requestID, Data: rs.Data, Warnings: warnings, Auth: rs.Auth, MountType: rs.MountType,
+		LeaseID: rs.Lease.ID, Renewable: rs.Lease.Renewable, LeaseDuration: Seconds(rs.Lease.TTL),
+	}
+	if rs.Wrap != nil {
+		e = envelope{WrapInfo: rs.Wrap}
+	}
+	if m, ok := rs.Data.(map[string]any); ok && rs.RepeatAtTopLevel {
+		w.writeJSON(status, e.flatten(m))
+		return
+	}
+	buf := bufferPool.Get().(*[]byte)
+	j := jsonWriter{b: (*buf)[:0]}
+	j.envelope(&e)
+	w.writeBody(status, append(j.b, '\n'), j.err)
+	if *buf = j.b; cap(j.b) <= maxBuffer {
+		bufferPool.Put(buf)
+	}
+}
+
+// WritePlain sends a response that has no envelope. path is for the log.
+func (w Writer) WritePlain(rs *Response, path string) {
+	status := cmp.Or(rs.Status, http.StatusOK)
+	switch {
+	case rs.Stream != nil:
+		w.writeStream(rs.Stream, path)
+	case rs.Raw != nil:
+		h := w.HTTP.Header()
+		h["Content-Type"] = []string{rs.Raw.ContentType}
+		for name, v := range rs.Raw.Headers {
+			h.Set(name, v)
+		}
+		w.writeBody(status, rs.Raw.Body, nil)
+	case rs.RenderedBody != nil:
+		w.writeBody(status, rs.RenderedBody, nil)
+	default:
+		w.writeJSON(status, rs.PlainBody)
+	}
+}
+
+// WriteError sends an error response.
+func (w Writer) WriteError(e *apierror.Error) {
+	if e.Status == http.StatusServiceUnavailable {
+		w.HTTP.Header().Set("Retry-After", "1")
+	}
+	w.writeJSON(e.Status, map[string][]string{"errors": OrEmpty(e.Messages)})
+}
+
+func (w Writer) writeJSON(status int, v any) {
+	b, err := json.Marshal(v)
+	w.writeBody(status, append(b, '\n'), err)
+}
+
+// writeBody sends b, or a 500 if encoding b has failed.
+func (w Writer) writeBody(status int, b []byte, encodeErr error) {
+	if encodeErr != nil {
+		w.Log.Error("failed to encode response", "error", encodeErr)
+		status, b = http.StatusInternalServerError, []byte("{\"errors\":[\"internal error\"]}\n")
+	}
+	w.HTTP.WriteHeader(status)
+	if _, err := w.HTTP.Write(b); err != nil {
+		w.Log.Debug("client disconnected before the response was sent", "error", err)
+	}
+}
