@@ -117,8 +117,8 @@ func auditRecordErrors(l map[string]any) (found []string) {
 	return found
 }
 
-// TestWrongWith: auditRecordErrors detects invalid records.
-func TestWrongWith(t *testing.T) {
+// TestAuditRecordErrors: auditRecordErrors detects invalid records.
+func TestAuditRecordErrors(t *testing.T) {
 	t.Parallel()
 	good := func() map[string]any {
 		return map[string]any{

@@ -141,8 +141,8 @@ func TestAuditDenial(t *testing.T) {
 	}
 }
 
-// TestAuditSilent: status routes are not audited and need no working device.
-func TestAuditSilent(t *testing.T) {
+// TestStatusRoutesAreNotAudited: status routes are not audited and need no working device.
+func TestStatusRoutesAreNotAudited(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
 	r.enable("f", r.file)
@@ -166,8 +166,8 @@ func (r *auditedServer) breakAll(paths ...string) {
 	}
 }
 
-// TestAuditRefuses: a request has an effect only if at least one device works.
-func TestAuditRefuses(t *testing.T) {
+// TestAuditFailureRefusesRequests: a request has an effect only if at least one device works.
+func TestAuditFailureRefusesRequests(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("no /dev/full")
@@ -266,7 +266,7 @@ func TestAuditedHeaders(t *testing.T) {
 	r.get(rootID, path+"/X-Forwarded-For").want(200).is("data.X-Forwarded-For.hmac", true)
 	r.get(rootID, path).want(200).is("data.headers.x-forwarded-for.hmac", true)
 	r.get(rootID, path+"/other").refused(400, "Could not find header in config")
-	r.put(rootID, path+"/a:b", nil).refused(400, "no name of a header")
+	r.put(rootID, path+"/a:b", nil).refused(400, "not a valid header name")
 	r.delete(rootID, path+"/x-forwarded-for").want(204)
 	r.get(rootID, path+"/X-Forwarded-For").refused(400, "Could not find")
 }

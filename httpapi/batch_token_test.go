@@ -244,8 +244,8 @@ func TestRotateConfig(t *testing.T) {
 	s.get(rootID, "sys/rotate/config").want(200).is("data.interval", 0)
 }
 
-// TestBatchTokenOnce: a retry with the same Idempotency-Key returns the same batch token.
-func TestBatchTokenOnce(t *testing.T) {
+// TestBatchTokenIsReplayed: a retry with the same Idempotency-Key returns the same batch token.
+func TestBatchTokenIsReplayed(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	body := obj{"type": "batch", "policies": arr{"default", "none"}, "ttl": "10m"}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestProxiesSayWhoTheClientIs(t *testing.T) {
+func TestForwardedClientAddress(t *testing.T) {
 	t.Parallel()
 	proxies := []string{"192.0.2.1", "2001:db8::/32"}
 	strict := Proxies{Addresses: proxies, RejectNotPresent: true, RejectNotAuthorized: true}

@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var errBatchKey = apierror.BadRequest("header Idempotency-Key: nothing is remembered for a batch token, which is stored nowhere: send the request without a key, or with a service token")
+var errBatchKey = apierror.BadRequest("header Idempotency-Key: responses cannot be stored for a batch token: send the request without a key, or with a service token")
 
 // parseIdempotencyKey validates the Idempotency-Key header and sets rq.Idempotency. The key is
 // ignored for reads that cannot be replayed.
@@ -136,7 +136,7 @@ func readIdempotently(rq *request.Context, op request.Operation) (*wire.Response
 			return nil, err
 		}
 		if len(m.Body) > idempotency.MaxBody {
-			return nil, apierror.BadRequest("this answer has %d bytes, at most %d can be remembered for an Idempotency-Key of a limited token: send no key", len(m.Body), idempotency.MaxBody)
+			return nil, apierror.BadRequest("the response has %d bytes, at most %d can be stored for an Idempotency-Key of a limited token: send no key", len(m.Body), idempotency.MaxBody)
 		}
 	}
 	r, err := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller()})

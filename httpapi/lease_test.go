@@ -326,7 +326,7 @@ func TestHandlerWithFollowUp(t *testing.T) {
 		}
 		return nil, nil
 	}
-	s.post(id, "bank/key", nil).refused(503, "changed by somebody else")
+	s.post(id, "bank/key", nil).refused(503, "changed concurrently")
 	s.get(rootID, "bank/key").is("data", obj{"key": "2", "next": ""})
 	b.then = nil
 	first := s.call("POST", id, "bank/key", obj{}, "Idempotency-Key", "k").want(200)
@@ -394,8 +394,9 @@ func (s *server) rowOf(id string) (r fsm.LeaseRevocation, ok bool) {
 	return r, ok
 }
 
-// TestSync: sync=true waits until the external resource is revoked, or reports the failure.
-func TestSync(t *testing.T) {
+// TestSyncRevocation: sync=true waits until the external resource is revoked, or reports the
+// failure.
+func TestSyncRevocation(t *testing.T) {
 	s, _ := newLeaseServer(t)
 	id := s.get(rootID, "bank/creds/a").text("lease_id")
 	end := func(c func(r fsm.LeaseRevocation) fsm.Command) chan struct{} {
@@ -414,7 +415,7 @@ func TestSync(t *testing.T) {
 	done := end(func(r fsm.LeaseRevocation) fsm.Command {
 		return &fsm.FailRevocation{ID: id, Turn: r.Revocation.Turn, Error: "the database is down", Wait: time.Hour}
 	})
-	s.put(rootID, "sys/leases/revoke", obj{"lease_id": id, "sync": true}).refused(500, "is tried again: the database is down")
+	s.put(rootID, "sys/leases/revoke", obj{"lease_id": id, "sync": true}).refused(500, "will be retried: the database is down")
 	<-done
 	s.put(rootID, "sys/leases/lookup", obj{"lease_id": id}).refused(400, "invalid lease")
 	id = s.get(rootID, "bank/creds/b").text("lease_id")

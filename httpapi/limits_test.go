@@ -97,9 +97,9 @@ func TestListsHoldNoSlotTooEarly(t *testing.T) {
 	waiting.Wait()
 }
 
-// TestLoginsTakeTurns: logins are queued fairly by client, so one client's guesses do not starve
-// another. Authenticated requests do not wait for logins.
-func TestLoginsTakeTurns(t *testing.T) {
+// TestLoginsAreQueuedFairly: logins are queued fairly by client, so one client's guesses do not
+// starve another. Authenticated requests do not wait for logins.
+func TestLoginsAreQueuedFairly(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	s.post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).want(204)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCleaned(t *testing.T) {
+func TestCleanRedirect(t *testing.T) {
 	t.Parallel()
 	for asked, want := range map[string]string{
 		"/v1/auth/token/lookup-self":       "",

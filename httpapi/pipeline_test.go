@@ -261,7 +261,7 @@ func TestStoreErrors(t *testing.T) {
 		{"a bug", nil, func() error { return fmt.Errorf("secret detail") }, "POST", "auth/token/create", 500, "internal error"},
 		{"a panic", nil, func() error { panic("secret detail") }, "POST", "auth/token/create", 500, "internal error"},
 		{"ha-status without a quorum", gone, gone, "GET", "sys/ha-status", 200, ""},
-		{"raft configuration without a quorum", gone, gone, "GET", "sys/storage/raft/configuration", 200, "may be old: no leader"},
+		{"raft configuration without a quorum", gone, gone, "GET", "sys/storage/raft/configuration", 200, "may be out of date: no leader"},
 		{"health without a quorum", gone, gone, "GET", "sys/health", 200, ""},
 		{"leader without a quorum", gone, gone, "GET", "sys/leader", 200, ""},
 		{"seal-status without a quorum", gone, gone, "GET", "sys/seal-status", 200, ""},

@@ -191,7 +191,7 @@ func accessServer(t *testing.T) (*server, *strings.Replacer) {
 	s := newServer(t, func(c *Config) {
 		c.Autopilot, c.RootKeyFile = &fakeAutopilot{}, filepath.Join(t.TempDir(), "key")
 	})
-	s.raise()
+	s.raiseClusterVersion()
 	s.post(rootID, "auth/token/roles/role", obj{}).want(204)
 	s.put(rootID, "sys/policies/acl/policy", obj{"policy": `path "x" { capabilities = ["read"] }`}).want(204)
 	s.put(rootID, "sys/policies/password/policy", obj{"policy": `length = 20 rule "charset" { charset = "ab" }`}).want(204)

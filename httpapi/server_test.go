@@ -230,8 +230,8 @@ func (s *server) rotate() {
 	}
 }
 
-// raise brings the cluster to the newest version, as a leader does.
-func (s *server) raise() {
+// raiseClusterVersion brings the cluster to the newest version, as a leader does.
+func (s *server) raiseClusterVersion() {
 	s.Helper()
 	if _, err := s.store.Propose(context.Background(), &fsm.SetClusterVersion{Version: fsm.ClusterVersion}); err != nil {
 		s.Fatal(err)

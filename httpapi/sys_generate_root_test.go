@@ -13,12 +13,13 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
-// newGenerating is a server that writes the key of a root generation into the returned file.
-func newGenerating(t *testing.T) (*server, string) {
+// newRootGenerationServer is a server that writes the key of a root generation into the returned
+// file.
+func newRootGenerationServer(t *testing.T) (*server, string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "generate-root.key")
 	s := newServer(t, func(c *Config) { c.RootKeyFile = file })
-	s.raise()
+	s.raiseClusterVersion()
 	return s, file
 }
 
@@ -53,7 +54,7 @@ const (
 // parent.
 func TestGenerateRoot(t *testing.T) {
 	t.Parallel()
-	s, file := newGenerating(t)
+	s, file := newRootGenerationServer(t)
 	s.get("", rootAttemptPath).want(200).is("started", false).is("required", 1).is("otp_length", token.IDLength).is("nonce", "")
 	for _, own := range []string{"", strings.Repeat("x", token.IDLength)} {
 		started := s.put("", rootAttemptPath, obj{"otp": own}).want(200).is("started", true).is("progress", 0).is("complete", false)
@@ -87,7 +88,7 @@ func TestGenerateRoot(t *testing.T) {
 // one does not end the attempt.
 func TestGenerateRootRefusals(t *testing.T) {
 	t.Parallel()
-	s, file := newGenerating(t)
+	s, file := newRootGenerationServer(t)
 	s.put("", rootUpdatePath, obj{"nonce": "", "key": ""}).refused(400, "no root generation in progress")
 	s.put("", rootAttemptPath, obj{"otp": "short"}).refused(400, "OTP string is wrong length")
 	s.put("", rootAttemptPath, obj{"pgp_key": "x"}).refused(400, "PGP keys are not supported")
@@ -104,7 +105,7 @@ func TestGenerateRootRefusals(t *testing.T) {
 		"incorrect nonce supplied":                {"nonce": first, "key": key},
 		"the key is wrong: it is in the file gen": {"nonce": nonce, "key": old},
 		"at most 24h":                             {"nonce": nonce, "key": key, "ttl": "25h"},
-		"more than nothing":                       {"nonce": nonce, "key": key, "ttl": 0},
+		"must be positive":                        {"nonce": nonce, "key": key, "ttl": 0},
 	} {
 		s.put("", rootUpdatePath, body).refused(400, text)
 	}
@@ -129,7 +130,7 @@ func TestGenerateRootUnavailable(t *testing.T) {
 	newBareServer(t, with).put("", rootAttemptPath, nil).refused(400, "not yet initialized")
 	s := newServer(t, with)
 	s.put("", rootAttemptPath, nil).refused(400, "once all servers run this release")
-	s.raise()
+	s.raiseClusterVersion()
 	s.put("", rootAttemptPath, nil).refused(500, "internal error") // the disk cannot be written
 	s.get("", rootAttemptPath).want(200).is("started", false)
 	last := s.get("", rootAttemptPath)
@@ -149,7 +150,7 @@ func TestGenerateRootIsAudited(t *testing.T) {
 	if r.handler, err = New(Config{Store: r.store, Cluster: r.cluster, Operations: Operations{Audit: r.trail, RootKeyFile: file}, Now: func() time.Time { return r.clock }}); err != nil {
 		t.Fatal(err)
 	}
-	r.raise()
+	r.raiseClusterVersion()
 	r.enable("f", r.file)
 	started := r.put("", rootAttemptPath, nil).want(200)
 	key := strings.TrimSpace(rootKeyIn(t, file))

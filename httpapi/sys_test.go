@@ -217,7 +217,7 @@ func TestJoin(t *testing.T) {
 	s := newBareServer(t)
 	s.post("", "sys/storage/raft/join", obj{}).refused(400, "leader_api_addr")
 	s.post("", "sys/storage/raft/join", obj{"leader_api_addr": "http://b", "leader_ca_cert": "x"}).refused(400, "leader_ca_cert has no certificate")
-	s.post("", "sys/storage/raft/join", obj{"leader_api_addr": "http://b", "leader_client_cert": "x"}).refused(400, "are no pair")
+	s.post("", "sys/storage/raft/join", obj{"leader_api_addr": "http://b", "leader_client_cert": "x"}).refused(400, "are not a valid key pair")
 	s.post("", "sys/storage/raft/join", obj{"leader_api_addr": "http://b"}).want(200).is("joined", true)
 	s.post("", "sys/storage/raft/join", obj{"leader_api_addr": "http://b", "join_token": "gjt.x"}).want(200).is("joined", true)
 	s.post("", "sys/storage/raft/join", obj{"leader_api_addr": "http://b", "non_voter": true}).want(200).is("joined", true)

@@ -27,8 +27,8 @@ func TestEnableRefused(t *testing.T) {
 	s.get(rootID, "sys/auth/x").is("data.config.default_lease_ttl", 0).is("data.config.force_no_cache", true)
 }
 
-// TestTuneKeeps: fields sent as "" or null keep their values.
-func TestTuneKeeps(t *testing.T) {
+// TestTuneKeepsEmptyFields: fields sent as "" or null keep their values.
+func TestTuneKeepsEmptyFields(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	unset := obj{"default_lease_ttl": "", "max_lease_ttl": "", "force_no_cache": false, "options": nil}
@@ -45,8 +45,9 @@ func TestTuneKeeps(t *testing.T) {
 	s.get(rootID, "sys/auth/x").is("data.config.user_lockout_config.user_lockout_threshold", 3)
 }
 
-// TestTuneRest: settings without effect are accepted, and stored if Vault returns them.
-func TestTuneRest(t *testing.T) {
+// TestTuneCompatibilityFields: settings without effect are accepted, and stored if Vault returns
+// them.
+func TestTuneCompatibilityFields(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	s.post(rootID, "sys/auth/x", obj{"type": "userpass", "config": obj{"trim_request_trailing_slashes": true, "allowed_managed_keys": arr{"k"}}}).want(204)

@@ -271,9 +271,9 @@ func TestRolesRefused(t *testing.T) {
 	}
 }
 
-// TestBatchRoleStaysOne: a batch role refuses settings that batch tokens lack, unless the request
-// sets the token type.
-func TestBatchRoleStaysOne(t *testing.T) {
+// TestBatchRoleRefusesServiceSettings: a batch role refuses settings that batch tokens lack, unless
+// the request sets the token type.
+func TestBatchRoleRefusesServiceSettings(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	const text = "error parsing role fields: 'token_type' cannot be 'batch' or 'default_batch' when set to generate "

@@ -9,7 +9,7 @@ func TestLocalMounts(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	s.post(rootID, "sys/mounts/db", obj{"type": "database", "local": true}).refused(400, "once all servers run this release")
-	s.raise()
+	s.raiseClusterVersion()
 	s.post(rootID, "sys/mounts/db", obj{"type": "database", "local": true}).want(204)
 	s.post(rootID, "sys/auth/people", obj{"type": "userpass", "local": true}).want(204)
 	s.get(rootID, "sys/mounts/db").is("data.local", true)

@@ -159,7 +159,7 @@ func TestWrapFails(t *testing.T) {
 	s.store.beforePropose = func() {
 		s.store.beforePropose = func() { s.store.propose = func() error { return fsm.Errorf(fsm.Unavailable, "no leader") } }
 	}
-	s.call("POST", rootID, "auth/token/renew", obj{"token": child}, wrapHeader, "60").refused(500, "the request was done, but its answer could not be wrapped: no leader")
+	s.call("POST", rootID, "auth/token/renew", obj{"token": child}, wrapHeader, "60").refused(500, "the request was done, but its response could not be wrapped: no leader")
 }
 
 func TestWrapTTL(t *testing.T) {
@@ -271,10 +271,10 @@ func TestRewrapped(t *testing.T) {
 	s.unwrap(rootID, a.text("wrap_info.token")).want(200).is("auth.accessor", first.text("wrap_info.wrapped_accessor"))
 }
 
-// TestWrappedAgain: a retry with the same key gets the same wrapping token or unwrapped response,
-// even if the wrapping token is the caller. A request that cannot be both wrapped and replayed is
-// refused without effect.
-func TestWrappedAgain(t *testing.T) {
+// TestWrappedResponseIsReplayed: a retry with the same key gets the same wrapping token or
+// unwrapped response, even if the wrapping token is the caller. A request that cannot be both
+// wrapped and replayed is refused without effect.
+func TestWrappedResponseIsReplayed(t *testing.T) {
 	s, _ := newLeaseServer(t)
 	s.createAppRole(obj{})
 	limited := s.token(obj{"num_uses": 9, "policies": arr{"default"}})
@@ -366,8 +366,8 @@ func TestWrapIsAudited(t *testing.T) {
 	}
 }
 
-// TestLongestWrapping: the wrap TTL is capped at the system's maximum TTL.
-func TestLongestWrapping(t *testing.T) {
+// TestWrapTTLIsCapped: the wrap TTL is capped at the system's maximum TTL.
+func TestWrapTTLIsCapped(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, func(c *Config) { c.MaxTTL = 48 * time.Hour })
 	first := s.call("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}, wrapHeader, "876000h").want(200).is("wrap_info.ttl", 48*3600).text("wrap_info.token")

@@ -19,6 +19,7 @@ type Error struct {
 	Messages []string
 }
 
+// Error joins the messages.
 func (f *Error) Error() string { return strings.Join(f.Messages, "; ") }
 
 // New returns an error response.

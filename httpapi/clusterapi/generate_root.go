@@ -125,7 +125,7 @@ func (a *API) updateRootGeneration(rq *request.Context) (*wire.Response, error) 
 		ttl = rq.Fields.Seconds("ttl")
 	}
 	if ttl <= 0 || ttl > maxRootTTL {
-		return nil, apierror.BadRequest("a generated root token lives for more than nothing and at most %s", wire.FormatDuration(maxRootTTL))
+		return nil, apierror.BadRequest("the TTL of a generated root token must be positive and at most %s", wire.FormatDuration(maxRootTTL))
 	}
 	if err := rq.Barrier(); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ import (
 // it returns the local view with a warning.
 func (a *API) raftConfiguration(rq *request.Context) (*wire.Response, error) {
 	if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
-		rq.Outcome.Warnings = append(rq.Outcome.Warnings, fmt.Sprintf("this is what this node knows, and may be old: %v", err))
+		rq.Outcome.Warnings = append(rq.Outcome.Warnings, fmt.Sprintf("this is the local view of this node and may be out of date: %v", err))
 	}
 	st := a.Cluster.Status()
 	servers := []map[string]any{}
@@ -106,7 +106,7 @@ func withJoinTLS(rq *request.Context) (context.Context, error) {
 	if cert+key != "" {
 		pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
 		if err != nil {
-			return nil, apierror.BadRequest("leader_client_cert and leader_client_key are no pair: %v", err)
+			return nil, apierror.BadRequest("leader_client_cert and leader_client_key are not a valid key pair: %v", err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

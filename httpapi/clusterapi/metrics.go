@@ -43,14 +43,14 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	n.Store.View(func(m *fsm.Machine) { f = m.Metrics() })
 	// Counting fails only while the node shuts down.
 	if count, err := CountLiveTokens(n.Store, n.LocalInstant(), maxDeadToScan); err == nil {
-		gauge("tokens", "Tokens that live, without batch tokens.", float64(count))
+		gauge("tokens", "Live tokens, excluding batch tokens.", float64(count))
 	}
-	gauge("leases", "Leases that live.", float64(f.Leases))
+	gauge("leases", "Live leases.", float64(f.Leases))
 	gauge("restores", "Snapshots that were restored in the history of this state.", float64(f.Restores))
 	// The registry sorts the metrics, so map order does not matter.
 	for state, n := range map[string]int{"pending": f.Revocations.Pending, "retrying": f.Revocations.Retrying, "parked": f.Revocations.Parked} {
 		yield(metric.Metric{
-			Name: "revocations", Help: "Dead leases whose things outside are not taken back yet.", Label: "state",
+			Name: "revocations", Help: "Ended leases whose external resources are not revoked yet.", Label: "state",
 			LabelValue: state, Value: float64(n),
 		})
 	}
@@ -59,19 +59,19 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	if st.IsLeader {
 		leads = 1
 	}
-	gauge("raft_leader", "1 on the node that leads.", leads)
+	gauge("raft_leader", "1 if this node is the leader.", leads)
 	gauge("raft_term", "Raft's term.", float64(st.Term))
 	gauge("raft_commit_index", "Last entry that this node knows to be committed.", float64(st.Committed))
 	gauge("raft_applied_index", "Last entry that this node has applied.", float64(st.Applied))
 	if !st.LastContact.IsZero() {
-		gauge("raft_last_contact_seconds", "Since this node last heard of its leader.", max(0, time.Since(st.LastContact).Seconds()))
+		gauge("raft_last_contact_seconds", "Time since the last contact with the leader.", max(0, time.Since(st.LastContact).Seconds()))
 	}
 	gauge("clock_skew_seconds", "How far this node's clock is from the median of the voters'.", float64(clockSkewMillis(st, st.NodeID))/1000)
 	if n.Audit != nil {
 		failures := n.Audit.Failures()
 		for _, path := range slices.Sorted(maps.Keys(failures)) {
 			yield(metric.Metric{
-				Name: "audit_failures_total", Help: "Records that an audit device has not taken.", Label: "device",
+				Name: "audit_failures_total", Help: "Records that an audit device failed to write.", Label: "device",
 				LabelValue: path, Value: float64(failures[path]), Counter: true,
 			})
 		}

@@ -21,7 +21,7 @@ const (
 	defaultProfileTime = 30 * time.Second
 )
 
-var errProfileRunning = apierror.New(http.StatusServiceUnavailable, "this node takes such a profile already: one at a time")
+var errProfileRunning = apierror.New(http.StatusServiceUnavailable, "a profile of this kind is already running on this node")
 
 // readProfile returns a profile of this node for go tool pprof or go tool trace.
 func readProfile(rq *request.Context) (*wire.Response, error) {
@@ -56,7 +56,7 @@ func recordProfile(rq *request.Context, start func() error, stop func()) error {
 		d = rq.Fields.Seconds("seconds")
 	}
 	if d <= 0 || d > maxProfileTime {
-		return apierror.BadRequest("seconds: a profile is of more than nothing and at most %s, not %s", maxProfileTime, d)
+		return apierror.BadRequest("seconds: the duration must be positive and at most %s, not %s", maxProfileTime, d)
 	}
 	if err := wire.ExtendDeadline(http.NewResponseController(rq.Input.Writer).SetWriteDeadline, d+wire.StreamIdleTimeout); err != nil {
 		return err

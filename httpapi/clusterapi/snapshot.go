@@ -62,7 +62,7 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 // restoreWarning tells the operator how a restore has changed the set of valid tokens.
 func restoreWarning(c fsm.RestoreReport) string {
 	return fmt.Sprintf("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, used up or never made here and WORK AGAIN; "+
-		"%d that were made since live no more. Revoke what must not work. Every node must have a clock that is right: what has expired since is dead.",
+		"%d tokens created since the snapshot are gone. Revoke the tokens that must not work. Check the clock of every node: tokens that have expired since stay invalid.",
 		c.At.Time().UTC().Format(time.RFC3339), c.Tokens, c.Returned, c.Lost)
 }
 

@@ -57,7 +57,7 @@ func (k *Request) SealMemo() ([]byte, error) {
 // OpenMemo decrypts a stored memo and adopts it and its nonce.
 func (k *Request) OpenMemo(sealed []byte) error {
 	if len(sealed) < nonceLength {
-		return errors.New("a memo that is too short")
+		return errors.New("stored memo is too short")
 	}
 	k.nonce, k.Memo = [nonceLength]byte(sealed), Memo{}
 	c, err := k.cipher()

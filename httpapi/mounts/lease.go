@@ -92,9 +92,9 @@ func newLeaseDraft(rq *request.Context, s *engine.Secret) (d fsm.LeaseDraft, err
 	plain, err := json.Marshal(s.Internal)
 	switch {
 	case err != nil:
-		return d, fmt.Errorf("encoding what is known of a lease: %w", err)
+		return d, fmt.Errorf("encoding the internal data of a lease: %w", err)
 	case len(plain) > engine.MaxInternal:
-		return d, apierror.BadRequest("what is known of a lease has at most %d bytes, this has %d", engine.MaxInternal, len(plain))
+		return d, apierror.BadRequest("the internal data of a lease is limited to %d bytes, got %d", engine.MaxInternal, len(plain))
 	case rq.Node.Engines.Sealer == nil:
 		return d, errNoSealer
 	}
@@ -103,7 +103,7 @@ func newLeaseDraft(rq *request.Context, s *engine.Secret) (d fsm.LeaseDraft, err
 }
 
 // errNoSealer refuses a lease whose internal data would have to be stored unencrypted.
-var errNoSealer = apierror.New(http.StatusServiceUnavailable, "this node has no key yet to seal what must be kept of a lease: try again later")
+var errNoSealer = apierror.New(http.StatusServiceUnavailable, "this node has no key yet to encrypt the internal data of a lease: try again later")
 
 // abandonLease gives up a lease that the client will not receive. If the proposal fails, the intent
 // expires at its deadline.
@@ -111,7 +111,7 @@ func abandonLease(rq *request.Context, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(rq.Ctx), abandonTimeout)
 	defer cancel()
 	if _, err := rq.Node.Store.Propose(ctx, &fsm.AbandonLease{ID: id}); err != nil {
-		rq.Node.Log.Warn("a lease that nobody was told of is revoked later", "lease", id, "error", err)
+		rq.Node.Log.Warn("failed to abandon lease: it is revoked when its intent expires", "lease", id, "error", err)
 	}
 }
 

@@ -48,7 +48,7 @@ func Login(rq *request.Context, attempt func() (*wire.Response, error)) (*wire.R
 		}
 		rq.Outcome.Warnings = nil
 	}
-	return nil, apierror.New(http.StatusServiceUnavailable, "what this login relies on changes faster than it can be worked out")
+	return nil, apierror.New(http.StatusServiceUnavailable, "the login conflicted with too many concurrent changes: try again")
 }
 
 // waitBackoff waits with exponential backoff and jitter, which spreads out conflicting logins.

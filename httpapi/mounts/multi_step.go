@@ -38,7 +38,7 @@ func runNextHandler(rq *request.Context, ctx context.Context, then engine.Handle
 }
 
 // errResultNotStored reports that an external change was made but its result could not be stored.
-var errResultNotStored = apierror.New(http.StatusServiceUnavailable, "what this engine keeps was changed by somebody else at the same time: look at it, and try again")
+var errResultNotStored = apierror.New(http.StatusServiceUnavailable, "the engine's data was changed concurrently: check its state and try again")
 
 // reloadMount takes a new snapshot of the mount's storage, at index or later.
 func reloadMount(rq *request.Context, index uint64) error {

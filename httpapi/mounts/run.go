@@ -118,7 +118,7 @@ func engineError(err error) error {
 	var e *fsm.Error
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return apierror.New(http.StatusServiceUnavailable, "what this engine needs outside did not answer in time")
+		return apierror.New(http.StatusServiceUnavailable, "the engine's external service did not answer in time")
 	case !errors.As(err, &e):
 		return err
 	case e.Code == fsm.Forbidden:

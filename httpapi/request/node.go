@@ -100,7 +100,7 @@ func (n *Node) tokenHasher(s token.Salt) *tokencrypto.Hasher {
 func (n *Node) randomRequestID() string {
 	var b [16]byte
 	if _, err := io.ReadFull(n.Rand, b[:]); err != nil {
-		n.Log.Error("no randomness for a request ID", "error", err)
+		n.Log.Error("failed to generate a request ID", "error", err)
 	}
 	return tokencrypto.FormatUUID(b)
 }

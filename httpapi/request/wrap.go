@@ -23,9 +23,9 @@ type wrappedResponse struct {
 
 // Reasons why a response cannot be wrapped.
 var (
-	ErrWrapStream     = apierror.BadRequest("this answer is a file or a page, which cannot be wrapped: send no X-Vault-Wrap-TTL")
-	errWrapWithKey    = apierror.BadRequest("the answer to this request is known only when it has happened: it can be wrapped, or be given again under an Idempotency-Key, but not both")
-	errCubbyholesFull = apierror.New(http.StatusServiceUnavailable, fmt.Sprintf("wrapped answers and cubbyholes of all tokens have %d MiB, which is all they may have: nothing was done; try again later", fsm.MaxCubbyholes>>20))
+	ErrWrapStream     = apierror.BadRequest("the response is a file or a page, which cannot be wrapped: send no X-Vault-Wrap-TTL")
+	errWrapWithKey    = apierror.BadRequest("the response depends on the result of the write: it can be wrapped or replayed with an Idempotency-Key, but not both")
+	errCubbyholesFull = apierror.New(http.StatusServiceUnavailable, fmt.Sprintf("wrapped responses and cubbyholes have reached their total limit of %d MiB: nothing was done; try again later", fsm.MaxCubbyholes>>20))
 )
 
 // wrappedAccessor returns the accessor of the token or secret ID in rs, which allows revoking it
@@ -64,7 +64,7 @@ func (rq *Context) WrapBody(body []byte, info *wire.WrapInfo, ttl time.Duration)
 	}
 	plain, err := json.Marshal(map[string]string{fsm.WrappedResponseKey: string(bytes.TrimSpace(body))})
 	if err != nil {
-		return nil, fmt.Errorf("wrapping an answer: %w", err)
+		return nil, fmt.Errorf("wrapping a response: %w", err)
 	}
 	b, err := rq.CubbyholeBox(info.Token)
 	if err != nil {
@@ -75,7 +75,7 @@ func (rq *Context) WrapBody(body []byte, info *wire.WrapInfo, ttl time.Duration)
 		return nil, err
 	}
 	if most := fsm.MaxCubbyholeBytes - len(fsm.WrappedResponseKey); len(sealed) > most {
-		return nil, apierror.BadRequest("this answer has %d bytes wrapped, at most %d are allowed: send no X-Vault-Wrap-TTL", len(sealed), most)
+		return nil, apierror.BadRequest("the wrapped response has %d bytes, at most %d are allowed: send no X-Vault-Wrap-TTL", len(sealed), most)
 	}
 	rq.Outcome.pendingWrap = &wrappedResponse{
 		info:    info,
@@ -149,7 +149,7 @@ func wrapFailure(rq *Context, err error) error {
 	if !rq.Outcome.Decided {
 		return err
 	}
-	return apierror.New(http.StatusInternalServerError, "the request was done, but its answer could not be wrapped: "+apierror.From(err).Error())
+	return apierror.New(http.StatusInternalServerError, "the request was done, but its response could not be wrapped: "+apierror.From(err).Error())
 }
 
 // CheckWrapAfterEffect must precede a write whose response depends on the command's result. It

@@ -156,7 +156,7 @@ const maxHeaderName = 256
 func putAuditHeader(rq *request.Context) (*wire.Response, error) {
 	name := strings.ToLower(rq.Fields.Text("header"))
 	if len(name) > maxHeaderName || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }) {
-		return nil, apierror.BadRequest("%q is no name of a header: at most %d letters, digits and dashes are allowed", name, maxHeaderName)
+		return nil, apierror.BadRequest("%q is not a valid header name: at most %d letters, digits and dashes are allowed", name, maxHeaderName)
 	}
 	return nil, changeAudit(rq, &fsm.PutAuditHeader{
 		Caller: rq.CommandCaller(), Header: table.Header{Name: name, HMAC: rq.Fields.Boolean("hmac")},

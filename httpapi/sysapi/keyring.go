@@ -25,7 +25,7 @@ func dataKeys(n *request.Node) (r *keyring.Ring) {
 func keyStatus(rq *request.Context) (*wire.Response, error) {
 	k := dataKeys(rq.Node).Last()
 	if k.Term == 0 {
-		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not made yet")
+		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not initialized yet")
 	}
 	return &wire.Response{Data: map[string]any{
 		"term": k.Term, "install_time": k.Installed.Time().Format(time.RFC3339Nano), "encryptions": 0,

@@ -140,7 +140,7 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 			counts[r.Mount.Path]++
 		}
 	default:
-		return nil, apierror.BadRequest("type %q is unknown: irrevocable is allowed, or none for all leases that live", kind)
+		return nil, apierror.BadRequest("type %q is unknown: irrevocable is allowed, or none for all live leases", kind)
 	}
 	total := 0
 	for _, n := range counts {

@@ -83,7 +83,7 @@ func warnNothingRevoked(rq *request.Context, prefix string) {
 		}
 	})
 	if !mounted {
-		rq.Warn("no stored token was alive that was issued at %q or below it: is the path right?", prefix)
+		rq.Warn("no live service token was issued at %q or below it: is the path right?", prefix)
 	}
 }
 
@@ -102,7 +102,7 @@ func revokeForce(rq *request.Context) (*wire.Response, error) {
 func revocationPrefix(rq *request.Context) (string, error) {
 	prefix := strings.TrimRight(rq.Fields.Text("prefix"), "/")
 	if strings.HasPrefix(wire.RootTokenPath+"/", prefix+"/") {
-		return "", apierror.BadRequest("prefix %q names the first root token, too: name what is to be revoked, such as auth/token/create", prefix)
+		return "", apierror.BadRequest("prefix %q names the first root token, too: use a narrower prefix, such as auth/token/create", prefix)
 	}
 	return prefix, nil
 }
@@ -132,12 +132,12 @@ func awaitRevoked(rq *request.Context, name, prefix string) error {
 		case left == 0:
 			return nil
 		case failed != "":
-			return apierror.New(http.StatusInternalServerError, fmt.Sprintf("%s is revoked, but what it stands for is not taken back yet, and is tried again: %s", name, failed))
+			return apierror.New(http.StatusInternalServerError, fmt.Sprintf("%s is revoked, but revoking its external resource failed and will be retried: %s", name, failed))
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return apierror.New(http.StatusInternalServerError, fmt.Sprintf("%s is revoked, but %d of what it stands for are not taken back yet: see sys/grove/revocations", name, left))
+			return apierror.New(http.StatusInternalServerError, fmt.Sprintf("%s is revoked, but %d external resources still await revocation: see sys/grove/revocations", name, left))
 		}
 	}
 }

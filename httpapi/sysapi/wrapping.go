@@ -98,11 +98,11 @@ func openWrapped(rq *request.Context) (*unwrappedResponse, error) {
 	}
 	plain, err := b.Open(sealed, fsm.WrappedResponseKey)
 	if err != nil {
-		return nil, fmt.Errorf("a wrapped answer: %w", err)
+		return nil, fmt.Errorf("reading a wrapped response: %w", err)
 	}
 	var kept map[string]string
 	if err := json.Unmarshal(plain, &kept); err != nil {
-		return nil, fmt.Errorf("a wrapped answer: %w", err)
+		return nil, fmt.Errorf("reading a wrapped response: %w", err)
 	}
 	return &unwrappedResponse{rec, kept[fsm.WrappedResponseKey]}, nil
 }
@@ -145,7 +145,7 @@ func unwrap(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if rq.Idempotency != nil && len(w.body) > idempotency.MaxBody {
-		return nil, apierror.BadRequest("this answer has %d bytes, at most %d can be remembered for an Idempotency-Key: send no key", len(w.body), idempotency.MaxBody)
+		return nil, apierror.BadRequest("the response has %d bytes, at most %d can be stored for an Idempotency-Key: send no key", len(w.body), idempotency.MaxBody)
 	}
 	// Data is only for the audit record.
 	rs, err := rq.Prerender(&wire.Response{RenderedBody: []byte(w.body + "\n"), Data: map[string]any{

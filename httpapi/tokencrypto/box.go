@@ -65,11 +65,11 @@ func (b *Box) Seal(plain []byte, name string) ([]byte, error) {
 func (b *Box) Open(sealed []byte, name string) ([]byte, error) {
 	n := b.aead.NonceSize()
 	if len(sealed) < n {
-		return nil, errors.New("what is sealed is too short")
+		return nil, errors.New("ciphertext is too short")
 	}
 	plain, err := b.aead.Open(nil, sealed[:n], sealed[n:], []byte(name))
 	if err != nil {
-		return nil, fmt.Errorf("opening what is sealed: %w", err)
+		return nil, fmt.Errorf("decrypting: %w", err)
 	}
 	return plain, nil
 }
