@@ -22,19 +22,19 @@ import (
 // newContext starts the context of a request. It ignores the cancellation of r, so that an admitted
 // request always finishes: net/http also cancels when the client half-closes the connection, and
 // after http_read_timeout, which a restore may outlast.
-func newContext(node *request.Node, r *http.Request) *request.Context {
+func newContext(node *request.Node, w http.ResponseWriter, r *http.Request) *request.Context {
 	path := strings.TrimPrefix(r.URL.Path, "/v1/")
 	return &request.Context{
 		Ctx: context.WithoutCancel(r.Context()), Node: node, Path: path,
-		Input: request.Input{HTTP: r, Path: path, Token: tokenFromHeader(r)},
+		Input: request.Input{HTTP: r, Writer: w, Path: path, Token: tokenFromHeader(r)},
 		State: request.State{Staleness: -1},
 	}
 }
 
 // decodeRequest decodes and validates the method, body, path and headers.
-func decodeRequest(rq *request.Context, w http.ResponseWriter, rt *request.Route) error {
+func decodeRequest(rq *request.Context, rt *request.Route) error {
 	authorizeBody(rq, rt)
-	if err := readData(rq, w, rt); err != nil {
+	if err := readData(rq, rt); err != nil {
 		return err
 	}
 	switch {
@@ -57,16 +57,15 @@ func decodeRequest(rq *request.Context, w http.ResponseWriter, rt *request.Route
 }
 
 // readData sets the operation and reads the body or the query.
-func readData(rq *request.Context, w http.ResponseWriter, rt *request.Route) (err error) {
+func readData(rq *request.Context, rt *request.Route) (err error) {
 	var query url.Values
 	if rq.Op, query, err = parseOperation(rq.Input.HTTP); err != nil {
 		return err
 	}
 	switch {
 	case rt != nil && rt.Streamed && rq.Op == acl.Update: // the handler reads the body
-		rq.Input.Writer = w
 	case rq.Op == acl.Update, rq.Op == acl.Patch:
-		rq.Input.Data, err = field.ReadBody(w, rq.Input.HTTP)
+		rq.Input.Data, err = field.ReadBody(rq.Input.Writer, rq.Input.HTTP)
 	case len(query) > 0:
 		rq.Input.Data, err = field.ReadQuery(query)
 	}

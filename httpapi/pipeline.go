@@ -33,9 +33,9 @@ type pipeline struct {
 }
 
 // serve is the path of a request: decode, limit, authorize and handle, charge, audit.
-func (p *pipeline) serve(w http.ResponseWriter) (*wire.Response, error) {
+func (p *pipeline) serve() (*wire.Response, error) {
 	rq, rt := p.rq, p.route
-	if err := decodeRequest(rq, w, rt); err != nil {
+	if err := decodeRequest(rq, rt); err != nil {
 		return p.refuseEarly(err)
 	}
 	if err := waitForIndex(rq); err != nil {

@@ -131,13 +131,13 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 	routeTimer := metrics.RouteTimer(routeLabel(rt))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
-		rq := newContext(ro.node, r)
+		rq := newContext(ro.node, w, r)
 		p := pipeline{router: ro, rq: rq, route: rt, audit: auditTrail{rq: rq}}
 		defer p.releaseListSlot()
 		if mounts.HasDotDot(rq.Path) {
 			p.route = nil
 		}
-		rs, err := p.serve(w)
+		rs, err := p.serve()
 		status := p.respond(w, rs, err)
 
 		timer := routeTimer

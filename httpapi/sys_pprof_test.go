@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestProfiles(t *testing.T) {
@@ -20,4 +22,29 @@ func TestProfiles(t *testing.T) {
 	s.get(rootID, "sys/pprof/profile?seconds=0").refused(400, "at most 5m0s, not 0s")
 	s.get(rootID, "sys/pprof/profile?seconds=301").refused(400, "at most 5m0s, not 5m1s")
 	s.get("", "sys/pprof/heap").refused(403, "permission denied")
+}
+
+// deadlineRecorder records the write deadline that a handler sets.
+type deadlineRecorder struct {
+	*httptest.ResponseRecorder
+	deadline time.Time
+}
+
+func (d *deadlineRecorder) SetWriteDeadline(t time.Time) error {
+	d.deadline = t
+	return nil
+}
+
+// TestProfileExtendsWriteDeadline: a profile may take longer than the server's write timeout. The
+// test is not parallel, because a process can run only one trace at a time.
+func TestProfileExtendsWriteDeadline(t *testing.T) {
+	s := newServer(t)
+	r := httptest.NewRequest("GET", "/v1/sys/pprof/trace?seconds=1", nil)
+	r.Header.Set("X-Vault-Token", rootID)
+	w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
+	end := time.Now().Add(time.Second)
+	s.handler.ServeHTTP(w, r)
+	if w.Code != 200 || !w.deadline.After(end) {
+		t.Errorf("status %d, write deadline %v; want 200 and a deadline after %v", w.Code, w.deadline, end)
+	}
 }

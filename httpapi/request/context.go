@@ -43,7 +43,7 @@ type Context struct {
 // Input is the request as the client sent it.
 type Input struct {
 	HTTP    *http.Request
-	Writer  http.ResponseWriter // only for extending deadlines
+	Writer  http.ResponseWriter // only for deadlines and body limits
 	Path    string              // without /v1/; ends with a slash for a list
 	Data    map[string]any      // body or query
 	Token   token.ID
