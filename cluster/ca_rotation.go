@@ -10,7 +10,16 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/propose"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -25,6 +34,20 @@ import (
 // their links. A server that is down holds a rotation up, since it would be locked out
 // otherwise: it comes back, or is taken out of the configuration.
 
+// caManager rotates the cluster's certificate authority (CA), and issues and renews certificates.
+type caManager struct {
+	cfg      *Config
+	tasks    *task.Group
+	replica  *replica.Replica
+	peers    *peerNetwork
+	raft     *localraft.Handle
+	leader   *leadership.Tracker
+	members  *membership.Manager
+	proposer *propose.Proposer
+
+	enrollSem task.Semaphore // limits concurrent enrollments
+}
+
 const (
 	// rotationPollInterval is how often a node looks whether the cluster believes others than it
 	// does.
@@ -33,96 +56,67 @@ const (
 	authorityMargin = 365 * 24 * time.Hour
 )
 
-// nodeTrust is what a node says of its own trust.
-type nodeTrust struct {
-	Version   uint64 `json:"version"`
-	Authority string `json:"authority"` // fingerprint of the one that has signed its certificate
-}
-
-// RotateCA starts to replace the cluster's authority; it goes on by itself. It does nothing
-// when that is under way.
-func (n *Node) RotateCA(ctx context.Context) error {
-	if n.raft() == nil {
-		return errNoCluster()
-	}
-	_, err := n.callLeader(ctx, callRotate, nil)
-	return err
-}
-
-// TrustStatus says how far a rotation is.
-func (n *Node) TrustStatus(ctx context.Context) (fsm.TrustStatus, error) {
-	var st fsm.TrustStatus
-	if n.raft() == nil {
-		return st, errNoCluster()
-	}
-	b, err := n.callLeader(ctx, callTrust, nil)
-	if err == nil {
-		err = json.Unmarshal(b, &st)
-	}
-	return st, err
-}
-
 // agreedTrust is the trust that the machine holds.
-func (n *Node) agreedTrust() (t fsm.Trust) {
-	n.View(func(m *fsm.Machine) { t = m.Trust() })
+func (ca *caManager) agreedTrust() (t fsm.Trust) {
+	ca.replica.View(func(m *fsm.Machine) { t = m.Trust() })
 	return t
 }
 
 // serveRotate takes the first step.
-func (n *Node) serveRotate(ctx context.Context, _ []byte) ([]byte, error) {
-	if _, err := n.waitUntilReady(ctx); err != nil {
+func (ca *caManager) serveRotate(ctx context.Context, _ []byte) ([]byte, error) {
+	if _, err := ca.leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	n.joinMu.Lock()
-	defer n.joinMu.Unlock()
-	t, s := n.agreedTrust(), n.peerTLS.current.Load()
+	ca.members.JoinLock().Lock()
+	defer ca.members.JoinLock().Unlock()
+	t, s := ca.agreedTrust(), ca.peers.tls.Current()
 	switch {
 	case len(t.Authorities) > 1:
 		return nil, nil // under way
 	case s.Bundle.Version != t.Version:
-		return nil, errBusy // this node is about to follow
+		return nil, rpc.ErrBusy // this node is about to follow
 	}
-	return nil, n.addAuthority(ctx, t, s)
+	return nil, ca.addAuthority(ctx, t, s)
 }
 
 // addAuthority makes a new authority, and has the cluster believe it beside the one that signs. The
 // leader keeps its key in memory until it has followed the step itself; if it dies before, a
 // later leader makes another. n.joining is held.
-func (n *Node) addAuthority(ctx context.Context, t fsm.Trust, s *tlsState) error {
-	a, err := pki.NewAuthority(n.cfg.Rand, s.Name.Cluster, n.cfg.Now())
+func (ca *caManager) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.State) error {
+	a, err := pki.NewAuthority(ca.cfg.Rand, s.Name.Cluster, ca.cfg.Now())
 	if err != nil {
 		return err
 	}
-	n.peerTLS.setPendingAuthority(a)
-	n.log.Info("the cluster gets a new authority", "fingerprint", a.Fingerprint())
-	return n.proposeTrust(ctx, fsm.Trust{Version: t.Version + 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
+	ca.peers.tls.SetPendingAuthority(a)
+	ca.cfg.Logger.Info("the cluster gets a new authority", "fingerprint", a.Fingerprint())
+	return ca.proposeTrust(ctx, fsm.Trust{Version: t.Version + 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
 }
 
 // proposeTrust proposes one step.
-func (n *Node) proposeTrust(ctx context.Context, t fsm.Trust) error {
-	_, err := n.applyAsLeader(ctx, &fsm.PutTrust{Trust: t})
-	var no *fsm.Error
-	if errors.As(err, &no) {
-		return refusedError(no.Message)
+func (ca *caManager) proposeTrust(ctx context.Context, t fsm.Trust) error {
+	_, err := ca.proposer.Apply(ctx, &fsm.PutTrust{Trust: t})
+	var refused *fsm.Error
+	if errors.As(err, &refused) {
+		return rpc.RefusedError(refused.Message)
 	}
 	return err
 }
 
 // advanceRotation takes the next step of a rotation, on the leader, if every server is ready for
 // it. seen is what they said a moment ago.
-func (n *Node) advanceRotation(ctx context.Context, r *raft.Raft, seen map[raft.ServerID]nodeInfo) {
-	if !n.joinMu.TryLock() {
+func (ca *caManager) advanceRotation(ctx context.Context, r *raft.Raft, seen map[raft.ServerID]nodeinfo.Info) {
+	if !ca.members.JoinLock().TryLock() {
 		return // a node is being taken in, which might not be ready
 	}
-	defer n.joinMu.Unlock()
-	t, s := n.agreedTrust(), n.peerTLS.current.Load()
+	defer ca.members.JoinLock().Unlock()
+	t, s := ca.agreedTrust(), ca.peers.tls.Current()
 	if s.Bundle.Version != t.Version {
 		return
 	}
 	if len(t.Authorities) < 2 {
-		if n.cfg.Now().After(s.Bundle.Issuing().Certificate.NotAfter.Add(-authorityMargin)) {
-			n.log.Info("the cluster's authority is about to end")
-			n.logRetry("rotating the authority", n.addAuthority(ctx, t, s))
+		if ca.cfg.Now().After(s.Bundle.Issuing().Certificate.NotAfter.Add(-authorityMargin)) {
+			ca.cfg.Logger.Info("the cluster's authority is about to end")
+			ca.logRetry("rotating the authority", ca.addAuthority(ctx, t, s))
 		}
 		return
 	}
@@ -133,18 +127,18 @@ func (n *Node) advanceRotation(ctx context.Context, r *raft.Raft, seen map[raft.
 	if t.Issuer == 1 {
 		next.Authorities, next.Issuer = t.Authorities[1:], 0
 	}
-	n.log.Info("the rotation of the authority goes on", "version", next.Version, "authorities", len(next.Authorities), "issuer", next.Issuer)
-	n.logRetry("rotating the authority", n.proposeTrust(ctx, next))
+	ca.cfg.Logger.Info("the rotation of the authority goes on", "version", next.Version, "authorities", len(next.Authorities), "issuer", next.Issuer)
+	ca.logRetry("rotating the authority", ca.proposeTrust(ctx, next))
 }
 
-func (n *Node) logRetry(what string, err error) {
+func (ca *caManager) logRetry(what string, err error) {
 	if err != nil {
-		n.log.Debug(what+"; the leader tries again", "error", err)
+		ca.cfg.Logger.Debug(what+"; the leader tries again", "error", err)
 	}
 }
 
 // laggingServers returns the servers that have not done what step t asks of them.
-func laggingServers(t fsm.Trust, s *tlsState, servers []raft.Server, seen map[raft.ServerID]nodeInfo) []string {
+func laggingServers(t fsm.Trust, s *peertls.State, servers []raft.Server, seen map[raft.ServerID]nodeinfo.Info) []string {
 	signs := s.Bundle.Issuing().Fingerprint().String()
 	var ids []string
 	for _, sv := range servers {
@@ -157,21 +151,21 @@ func laggingServers(t fsm.Trust, s *tlsState, servers []raft.Server, seen map[ra
 }
 
 // serveTrust says on the leader how far a rotation is, and whom it waits for.
-func (n *Node) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
-	r, err := n.leaderRaft()
+func (ca *caManager) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
+	r, err := ca.raft.Leading()
 	if err != nil {
 		return nil, err
 	}
-	t, s := n.agreedTrust(), n.peerTLS.current.Load()
+	t, s := ca.agreedTrust(), ca.peers.tls.Current()
 	st := fsm.TrustStatus{Version: s.Bundle.Version, Rotating: len(t.Authorities) > 1 || s.Bundle.Version != t.Version}
 	for i, a := range s.Bundle.Authorities {
 		st.Authorities = append(st.Authorities, fsm.AuthorityStatus{Fingerprint: a.Fingerprint().String(), Signs: i == s.Bundle.Issuer, End: a.Certificate.NotAfter})
 	}
 	if st.Rotating {
 		servers := r.GetConfiguration().Configuration().Servers
-		seen := map[raft.ServerID]nodeInfo{}
+		seen := map[raft.ServerID]nodeinfo.Info{}
 		for _, sv := range servers {
-			if in, err := n.fetchNodeInfo(ctx, string(sv.ID), string(sv.Address)); err == nil && in.Member.ID == string(sv.ID) {
+			if in, err := ca.peers.info.Fetch(ctx, string(sv.ID), string(sv.Address)); err == nil && in.Member.ID == string(sv.ID) {
 				seen[sv.ID] = in
 			}
 		}
@@ -181,26 +175,26 @@ func (n *Node) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 }
 
 // followRotation makes this node believe what the cluster has agreed on, until the node closes.
-func (n *Node) followRotation() {
+func (ca *caManager) followRotation() {
 	tick := time.NewTicker(rotationPollInterval)
 	defer tick.Stop()
 	for last := ""; ; {
-		err := n.followRotationStep()
+		err := ca.followRotationStep()
 		if err != nil && err.Error() != last {
 			last = err.Error()
-			n.log.Warn("following a rotation of the authority", "error", err)
+			ca.cfg.Logger.Warn("following a rotation of the authority", "error", err)
 		}
 		select {
 		case <-tick.C:
-		case <-n.ctx.Done():
+		case <-ca.tasks.Done():
 			return
 		}
 	}
 }
 
 // followRotationStep takes one step on this node.
-func (n *Node) followRotationStep() error {
-	t, s := n.agreedTrust(), n.peerTLS.current.Load()
+func (ca *caManager) followRotationStep() error {
+	t, s := ca.agreedTrust(), ca.peers.tls.Current()
 	if t.Version <= s.Bundle.Version {
 		return nil
 	}
@@ -210,19 +204,19 @@ func (n *Node) followRotationStep() error {
 	}
 	for i := range b.Authorities {
 		if a := &b.Authorities[i]; a.Key == nil {
-			if *a, err = n.fetchAuthorityKey(t, s, *a); err != nil {
+			if *a, err = ca.fetchAuthorityKey(t, s, *a); err != nil {
 				return err
 			}
 		}
 	}
-	if err := n.peerTLS.updateBundle(b); err != nil {
+	if err := ca.peers.tls.UpdateBundle(b); err != nil {
 		return err
 	}
-	n.rekeyGossip()
+	ca.peers.gossip.Rekey()
 	if len(b.Authorities) < len(s.Bundle.Authorities) {
-		n.links.closeOlderThan(b.Version)
+		ca.peers.port.CloseOlderThan(b.Version)
 	}
-	n.log.Info("this node follows the rotation of the authority", "version", b.Version, "authorities", len(b.Authorities))
+	ca.cfg.Logger.Info("this node follows the rotation of the authority", "version", b.Version, "authorities", len(b.Authorities))
 	return nil
 }
 
@@ -231,25 +225,25 @@ var errAuthorityKeyLost = errors.New("no member holds the key of the new authori
 
 // fetchAuthorityKey asks the members for an authority's key. When all answer that they do not have
 // it, it was lost with the leader that made it; then the leader of now makes another authority.
-func (n *Node) fetchAuthorityKey(t fsm.Trust, s *tlsState, a pki.Authority) (pki.Authority, error) {
-	if spare, ok := n.peerTLS.findPendingAuthority(a.Fingerprint()); ok {
+func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Authority) (pki.Authority, error) {
+	if spare, ok := ca.peers.tls.FindPendingAuthority(a.Fingerprint()); ok {
 		return spare, nil
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, membershipTimeout)
+	ctx, cancel := context.WithTimeout(ca.tasks.Context(), membership.ChangeTimeout)
 	defer cancel()
 	f := a.Fingerprint()
-	seed, err := n.callMembers(ctx, callAuthority, f[:])
+	seed, err := ca.callMembers(ctx, rpc.CallAuthority, f[:])
 	switch {
 	case err == nil:
 		return a.WithKey(seed)
 	case !errors.Is(err, errNoMemberHasIt):
 		return a, fmt.Errorf("the key of the new authority: %w", err)
 	}
-	if _, err := n.leaderRaft(); err == nil && t.Issuer == 0 {
-		n.log.Warn("the key of the new authority was lost with a former leader; making another")
-		n.joinMu.Lock()
-		defer n.joinMu.Unlock()
-		if err := n.addAuthority(ctx, t, s); err != nil {
+	if _, err := ca.raft.Leading(); err == nil && t.Issuer == 0 {
+		ca.cfg.Logger.Warn("the key of the new authority was lost with a former leader; making another")
+		ca.members.JoinLock().Lock()
+		defer ca.members.JoinLock().Unlock()
+		if err := ca.addAuthority(ctx, t, s); err != nil {
 			return a, err
 		}
 	}
@@ -260,18 +254,18 @@ func (n *Node) fetchAuthorityKey(t fsm.Trust, s *tlsState, a pki.Authority) (pki
 var errNoMemberHasIt = errors.New("no other member has it")
 
 // callMembers asks the other members, one after the other, until one does not refuse.
-func (n *Node) callMembers(ctx context.Context, kind byte, arg []byte) ([]byte, error) {
+func (ca *caManager) callMembers(ctx context.Context, kind byte, arg []byte) ([]byte, error) {
 	silent := errNoMemberHasIt
-	for _, sv := range n.raft().GetConfiguration().Configuration().Servers {
-		if string(sv.ID) == n.self.ID {
+	for _, sv := range ca.raft.Servers() {
+		if string(sv.ID) == ca.raft.ID() {
 			continue
 		}
-		out, err := n.rpc.call(ctx, string(sv.Address), kind, arg)
-		var no refusedError
+		out, err := ca.peers.rpc.Call(ctx, string(sv.Address), kind, arg)
+		var refused rpc.RefusedError
 		switch {
 		case err == nil:
 			return out, nil
-		case !errors.As(err, &no):
+		case !errors.As(err, &refused):
 			silent = fmt.Errorf("asking %s: %w", sv.ID, err)
 		}
 	}
@@ -279,30 +273,16 @@ func (n *Node) callMembers(ctx context.Context, kind byte, arg []byte) ([]byte, 
 }
 
 // serveAuthority hands the key of an authority to a member.
-func (n *Node) serveAuthority(ctx context.Context, arg []byte) ([]byte, error) {
-	if from := callerOf(ctx); !n.isServer(from) {
-		return nil, refusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
+func (ca *caManager) serveAuthority(ctx context.Context, arg []byte) ([]byte, error) {
+	if from := rpc.CallerOf(ctx); !ca.raft.HasServer(from) {
+		return nil, rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
 	}
-	for _, a := range n.peerTLS.heldAuthorities() {
+	for _, a := range ca.peers.tls.HeldAuthorities() {
 		if f := a.Fingerprint(); bytes.Equal(f[:], arg) {
 			return a.Key.Seed(), nil
 		}
 	}
-	return nil, refusedError("this node does not hold the key of that authority")
-}
-
-// isServer reports whether the Raft configuration has a node.
-func (n *Node) isServer(id string) bool {
-	r := n.raft()
-	if r == nil {
-		return false
-	}
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if string(s.ID) == id {
-			return true
-		}
-	}
-	return false
+	return nil, rpc.RefusedError("this node does not hold the key of that authority")
 }
 
 // certificateCheckInterval is how often a node looks at its certificate. One that was made while
@@ -311,21 +291,21 @@ const certificateCheckInterval = 10 * time.Second
 
 // renewCertificates keeps the node's certificate young. Every member holds the authority that
 // signs, so that this waits for nobody.
-func (n *Node) renewCertificates() {
-	tick := time.NewTicker(min(certificateCheckInterval, n.cfg.Tune.CertificateLife/10))
+func (ca *caManager) renewCertificates() {
+	tick := time.NewTicker(min(certificateCheckInterval, ca.cfg.Tune.CertificateLife/10))
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-		case <-n.ctx.Done():
+		case <-ca.tasks.Done():
 			return
 		}
-		done, err := n.peerTLS.renew()
+		done, err := ca.peers.tls.Renew()
 		switch {
 		case err != nil:
-			n.log.Error("the certificate of this node", "error", err)
+			ca.cfg.Logger.Error("the certificate of this node", "error", err)
 		case done:
-			n.log.Info("the certificate of this node was renewed", "until", n.peerTLS.current.Load().Certificate.NotAfter)
+			ca.cfg.Logger.Info("the certificate of this node was renewed", "until", ca.peers.tls.Current().Certificate.NotAfter)
 		}
 	}
 }

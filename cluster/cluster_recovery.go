@@ -15,7 +15,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/gossip"
 	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/replica"
 )
 
 // A majority that is lost for good elects nobody, and nodes that have all moved at once do not find
@@ -37,8 +39,8 @@ func peersFile(dir string) string { return filepath.Join(dir, "raft", "peers.jso
 
 // recoverCluster makes the servers in peersFile the configuration, and deletes the file, if there
 // is one. After a crash in the middle it does the same again. Raft does not run yet. n.mu is held.
-func (n *Node) recoverCluster(c *raft.Config, store *raftlog.Store, snaps raft.SnapshotStore, trans raft.Transport) error {
-	file := peersFile(n.cfg.DataDir)
+func (rc *recovery) recoverCluster(c *raft.Config, store *raftlog.Store, snaps raft.SnapshotStore, trans raft.Transport) error {
+	file := peersFile(rc.cfg.DataDir)
 	b, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -49,34 +51,35 @@ func (n *Node) recoverCluster(c *raft.Config, store *raftlog.Store, snaps raft.S
 	}
 	var last uint64
 	if err == nil {
-		last, err = n.lastConfigurationIndex(store, snaps)
+		last, err = rc.lastConfigurationIndex(store, snaps)
 	}
 	if err == nil {
-		err = n.checkOwnAddress(to.Servers)
+		err = rc.checkOwnAddress(to.Servers)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was recovered: %s: %w", file, err)
 	}
-	n.log.Warn("recovering: an operator says who the members are", "file", file, "servers", to.Servers)
-	scratch := newReplica(n.log) // the node's own starts from the snapshot that this one makes
-	scratch.closing, scratch.dir = n.ctx.Done(), n.cfg.DataDir
-	scratch.hasher.spawn = func(func()) bool { return false }
+	rc.cfg.Logger.Warn("recovering: an operator says who the members are", "file", file, "servers", to.Servers)
+	// The node's own replica later starts from the snapshot that this temporary one writes.
+	scratch := replica.New(replica.Config{
+		Logger: rc.cfg.Logger, DataDir: rc.cfg.DataDir, Closing: rc.tasks.Done(), Spawn: func(func()) bool { return false },
+	})
 	if err := raft.RecoverCluster(c, scratch, truncatedLog{store, last}, store, snaps, trans, to); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
-	if err := n.advanceTerm(store, to); err != nil {
+	if err := rc.advanceTerm(store, to); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
 	if err := errors.Join(os.Remove(file), disk.SyncDir(filepath.Dir(file))); err != nil {
 		return fmt.Errorf("the cluster was recovered, but its file stays: delete it, or every start recovers again: %w", err)
 	}
-	n.log.Warn("recovered: the members are those that the file named, and it was deleted. Whoever else was one joins again with an empty data directory", "file", file, "servers", to.Servers)
+	rc.cfg.Logger.Warn("recovered: the members are those that the file named, and it was deleted. Whoever else was one joins again with an empty data directory", "file", file, "servers", to.Servers)
 	return nil
 }
 
 // lastConfigurationIndex is the last entry of the log that changes the configuration, or the end of
 // the latest snapshot if none comes after it.
-func (n *Node) lastConfigurationIndex(store *raftlog.Store, snaps raft.SnapshotStore) (uint64, error) {
+func (rc *recovery) lastConfigurationIndex(store *raftlog.Store, snaps raft.SnapshotStore) (uint64, error) {
 	last, err := store.LastIndex()
 	if err != nil {
 		return 0, err
@@ -85,7 +88,7 @@ func (n *Node) lastConfigurationIndex(store *raftlog.Store, snaps raft.SnapshotS
 	if err != nil {
 		return 0, err
 	}
-	if n.id.Bootstrapping || last == 0 && len(kept) == 0 {
+	if rc.identity.current.Bootstrapping || last == 0 && len(kept) == 0 {
 		return 0, errors.New("this node has no data to recover. Delete the file here, and the node joins as a new one")
 	}
 	var snapshot uint64
@@ -115,22 +118,21 @@ func (l truncatedLog) LastIndex() (uint64, error) { return l.last, nil }
 
 // advanceTerm moves the term on. The only voter need not wait to be sworn: nobody is left whom it
 // could have promised something.
-func (n *Node) advanceTerm(store *raftlog.Store, to raft.Configuration) error {
+func (rc *recovery) advanceTerm(store *raftlog.Store, to raft.Configuration) error {
 	term, err := store.GetUint64([]byte("CurrentTerm"))
 	if err == nil {
 		err = store.SetUint64([]byte("CurrentTerm"), term+recoveryTermIncrement)
 	}
-	others := slices.ContainsFunc(to.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != n.self.ID })
-	if err != nil || others || n.id.JoinIndex == 0 {
+	others := slices.ContainsFunc(to.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != rc.raft.ID() })
+	if err != nil || others || rc.identity.current.JoinIndex == 0 {
 		return err
 	}
-	id := n.id
+	id := rc.identity.current
 	id.JoinIndex = 0
-	if err := id.save(n.cfg.DataDir); err != nil {
+	if err := rc.identity.saveLocked(id); err != nil {
 		return err
 	}
-	n.id = id
-	n.joinIndex.Store(0)
+	rc.votes.joinIndex.Store(0)
 	return nil
 }
 
@@ -177,14 +179,14 @@ const peersFormatHint = `The file has every server that is to be a member: [{"id
 
 // checkOwnAddress refuses a list that has another port for this node than it serves its peers on,
 // such as that of its API: nobody would reach it. Hosts may differ, because one has several names.
-func (n *Node) checkOwnAddress(servers []raft.Server) error {
-	_, port, err := net.SplitHostPort(n.self.ClusterAddr)
+func (rc *recovery) checkOwnAddress(servers []raft.Server) error {
+	_, port, err := net.SplitHostPort(rc.raft.Addr())
 	if err != nil {
 		return fmt.Errorf("the cluster address of this node: %w", err)
 	}
 	for _, s := range servers {
-		if _, p, _ := net.SplitHostPort(string(s.Address)); string(s.ID) == n.self.ID && p != port {
-			return fmt.Errorf("the address of this node, %s, is %s in it, but its cluster address is %s. %s", s.ID, s.Address, n.self.ClusterAddr, peersFormatHint)
+		if _, p, _ := net.SplitHostPort(string(s.Address)); string(s.ID) == rc.raft.ID() && p != port {
+			return fmt.Errorf("the address of this node, %s, is %s in it, but its cluster address is %s. %s", s.ID, s.Address, rc.raft.Addr(), peersFormatHint)
 		}
 	}
 	return nil
@@ -192,7 +194,7 @@ func (n *Node) checkOwnAddress(servers []raft.Server) error {
 
 // checkPeer returns why s cannot be a server beside others.
 func checkPeer(others []raft.Server, s raft.Server) error {
-	host, next, err := gossipAddr(string(s.Address))
+	host, next, err := gossip.Addr(string(s.Address))
 	switch {
 	case s.ID == "":
 		return errors.New("a server has no id")

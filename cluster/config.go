@@ -8,11 +8,12 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tokengrove/grove/cluster/clockskew"
+	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/seal"
 )
@@ -102,26 +103,6 @@ type Tuning struct {
 	AddressTakeoverDelay time.Duration
 }
 
-// Times of a LAN; Multiplier stretches them. A killed leader is noticed after 1 to 2
-// heartbeat time-outs, and replaced within about one election time-out more.
-const (
-	heartbeatTimeout = 400 * time.Millisecond
-	electionTimeout  = 400 * time.Millisecond
-	leaderLease      = 300 * time.Millisecond
-	commitTimeout    = 200 * time.Millisecond // see parallelSender.sendCommitIndex
-	// leaderWaitTimeout is how long a request waits for a leader before it is asked whether there
-	// can be one: a refusal for want of a quorum comes within two seconds.
-	leaderWaitTimeout = 1200 * time.Millisecond
-	// probeTimeout bounds that question, unless Tuning says otherwise.
-	probeTimeout = 300 * time.Millisecond
-	// electionWaitTimeout is how long a request waits when a quorum is reachable, so that an
-	// election must be going on.
-	electionWaitTimeout = 10 * time.Second
-	// requestTimeout bounds a request that has a leader.
-	requestTimeout = 30 * time.Second
-	dialTimeout    = 2 * time.Second
-)
-
 // Validate checks c and fills in zero values.
 func (c *Config) Validate() error {
 	if c.DataDir == "" {
@@ -153,7 +134,7 @@ func (c *Config) Validate() error {
 	}
 	c.Tune.setDefaults()
 	if c.Tune.ProbeTimeout == 0 {
-		c.Tune.ProbeTimeout = c.scaleTimeout(probeTimeout)
+		c.Tune.ProbeTimeout = time.Duration(float64(leadership.DefaultProbeTimeout) * c.Multiplier)
 	}
 	return nil
 }
@@ -199,27 +180,9 @@ func (t *Tuning) setDefaults() {
 		t.AddressTakeoverDelay = time.Minute
 	}
 	if t.ClockSkew == 0 {
-		t.ClockSkew = defaultClockSkew
+		t.ClockSkew = clockskew.DefaultLimit
 	}
 	if t.CertificateLife == 0 {
 		t.CertificateLife = 30 * 24 * time.Hour
 	}
-}
-
-// scaleTimeout applies the multiplier.
-func (c *Config) scaleTimeout(d time.Duration) time.Duration {
-	return time.Duration(float64(d) * c.Multiplier)
-}
-
-// gossipAddr is the cluster address with the next port.
-func gossipAddr(cluster string) (host string, port int, err error) {
-	h, p, err := net.SplitHostPort(cluster)
-	if err != nil {
-		return "", 0, err
-	}
-	n, err := strconv.Atoi(p)
-	if err != nil || n >= 65535 {
-		return "", 0, fmt.Errorf("no gossip port after %s", cluster)
-	}
-	return h, n + 1, nil
 }

@@ -9,7 +9,10 @@ import (
 	"io"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -36,7 +39,7 @@ type joinSecret struct {
 }
 
 // errNoJoinSecret refuses a node that has neither a join token nor a cluster key.
-const errNoJoinSecret refusedError = "this node has nothing that lets it in: give it a join token (`grove operator join-token` on a member makes one), or the cluster key that the members have"
+const errNoJoinSecret rpc.RefusedError = "this node has nothing that lets it in: give it a join token (`grove operator join-token` on a member makes one), or the cluster key that the members have"
 
 // empty reports whether there is nothing in t that lets a node in.
 func (t *joinSecret) empty() bool { return t.token == nil && !t.clusterKey }
@@ -44,52 +47,52 @@ func (t *joinSecret) empty() bool { return t.token == nil && !t.clusterKey }
 // canRetry reports whether a node whose credentials were not taken can get others: the cluster key
 // lets it in as often as it likes.
 func (t *joinSecret) canRetry(err error) bool {
-	var no refusedError
-	var unsent notSentError
-	return t.clusterKey && (errors.As(err, &no) || errors.As(err, &unsent))
+	var refused rpc.RefusedError
+	var unsent rpc.NotSentError
+	return t.clusterKey && (errors.As(err, &refused) || errors.As(err, &unsent))
 }
 
 // findJoinSecret returns what the node has: the given token, else the cluster key, else the
 // configured token.
-func (n *Node) findJoinSecret(token string) (*joinSecret, error) {
-	if token == "" && n.peerTLS.clusterKey == nil {
-		token = n.cfg.Join.Token
+func (j *joiner) findJoinSecret(token string) (*joinSecret, error) {
+	if token == "" && !j.peers.tls.HasClusterKey() {
+		token = j.cfg.Join.Token
 	}
 	if token == "" {
-		return &joinSecret{clusterKey: n.peerTLS.clusterKey != nil}, nil
+		return &joinSecret{clusterKey: j.peers.tls.HasClusterKey()}, nil
 	}
 	t, err := pki.ParseJoinToken(token)
 	return &joinSecret{token: &t}, err
 }
 
 // requestCertificate asks the member that p points to for credentials.
-func (n *Node) requestCertificate(ctx context.Context, p clusterLocation, by *joinSecret) error {
+func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *joinSecret) error {
 	if by.empty() {
 		return errNoJoinSecret
 	}
-	a, err := n.peerTLS.loadApplicant(n.self.ID, n.incarnation())
+	a, err := j.peers.tls.LoadApplicant(j.raft.ID(), j.identity.incarnation())
 	if err != nil {
 		return err
 	}
-	request, err := a.Request(n.cfg.Rand)
+	request, err := a.Request(j.cfg.Rand)
 	if err != nil {
 		return err
 	}
-	cfg, err := n.peerTLS.enrollConfig(by.token)
+	cfg, err := j.peers.tls.EnrollConfig(by.token)
 	if err != nil {
 		return err
 	}
-	conn, err := n.links.dialTLS(p.Leader, dialTimeout, cfg)
+	conn, err := j.peers.port.DialTLS(p.Leader, peertls.DialTimeout, cfg)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	deadline, _ := ctx.Deadline()
 	conn.SetDeadline(deadline)
-	if err := writeFrame(conn, tagCertificateRequest, request); err != nil {
+	if err := rpc.WriteFrame(conn, tagCertificateRequest, request); err != nil {
 		return err
 	}
-	grant, err := readOutcome(conn, p.Leader)
+	grant, err := rpc.ReadOutcome(conn, p.Leader)
 	if err != nil {
 		return err
 	}
@@ -98,97 +101,81 @@ func (n *Node) requestCertificate(ctx context.Context, p clusterLocation, by *jo
 	case err != nil:
 		return err
 	case c.Name.Cluster != p.ClusterID:
-		return refusedError(fmt.Sprintf("the address is of cluster %s, but the member is of cluster %s", p.ClusterID, c.Name.Cluster))
+		return rpc.RefusedError(fmt.Sprintf("the address is of cluster %s, but the member is of cluster %s", p.ClusterID, c.Name.Cluster))
 	}
-	return n.peerTLS.storeIssued(c)
+	return j.peers.tls.StoreIssued(c)
 }
 
 // serveEnrollment answers a node that asks for a certificate.
-func (n *Node) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
+func (ca *caManager) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
 	defer conn.Close()
-	select {
-	case n.peerTLS.enrollSem <- struct{}{}:
-		defer func() { <-n.peerTLS.enrollSem }()
-	default:
-		writeOutcome(conn, nil, errBusy)
+	if !ca.enrollSem.TryAcquire() {
+		rpc.WriteOutcome(conn, nil, rpc.ErrBusy)
 		return
 	}
-	conn.SetDeadline(time.Now().Add(membershipTimeout))
-	ctx, cancel := context.WithTimeout(n.ctx, membershipTimeout)
+	defer ca.enrollSem.Release()
+	conn.SetDeadline(time.Now().Add(membership.ChangeTimeout))
+	ctx, cancel := context.WithTimeout(ca.tasks.Context(), membership.ChangeTimeout)
 	defer cancel()
-	out, err := n.issueCertificate(ctx, io.LimitReader(conn, maxCertificateRequest), st)
+	out, err := ca.issueCertificate(ctx, io.LimitReader(conn, maxCertificateRequest), st)
 	if err != nil {
-		n.log.Warn("refused a node that wants to join", "from", conn.RemoteAddr(), "error", err)
+		ca.cfg.Logger.Warn("refused a node that wants to join", "from", conn.RemoteAddr(), "error", err)
 	}
-	writeOutcome(conn, out, err)
+	rpc.WriteOutcome(conn, out, err)
 }
 
 // issueCertificate makes the grant for a newcomer. Only the leader does: it knows who is a member.
-func (n *Node) issueCertificate(ctx context.Context, r io.Reader, st tls.ConnectionState) ([]byte, error) {
-	tag, der, err := readFrame(bufio.NewReader(r))
+func (ca *caManager) issueCertificate(ctx context.Context, r io.Reader, st tls.ConnectionState) ([]byte, error) {
+	tag, der, err := rpc.ReadFrame(bufio.NewReader(r))
 	if err != nil || tag != tagCertificateRequest {
-		return nil, refusedError("malformed request for a certificate")
+		return nil, rpc.RefusedError("malformed request for a certificate")
 	}
 	node, key, err := pki.ParseRequest(der)
 	if err != nil {
-		return nil, refusedError(err.Error())
+		return nil, rpc.RefusedError(err.Error())
 	}
-	if _, err := n.waitUntilReady(ctx); err != nil {
+	if _, err := ca.leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	ra, err := n.leaderRaft()
+	ra, err := ca.raft.Leading()
 	if err != nil {
 		return nil, err
 	}
-	if err := n.checkMemberGone(ctx, ra, node); err != nil {
+	if err := ca.members.CheckMemberGone(ctx, ra, node); err != nil {
 		return nil, err
 	}
-	if st.NegotiatedProtocol == protoToken {
-		if err := n.useJoinToken(ctx, st, pki.HashKey(key)); err != nil {
+	if st.NegotiatedProtocol == peertls.ProtoToken {
+		if err := ca.useJoinToken(ctx, st, pki.HashKey(key)); err != nil {
 			return nil, err
 		}
 	}
-	if err := n.replaceIncarnation(ctx, ra, node); err != nil {
+	if err := ca.members.ReplaceIncarnation(ctx, ra, node); err != nil {
 		return nil, err
 	}
-	n.log.Info("a certificate for a node that joins", "id", node.Node, "by", st.NegotiatedProtocol)
-	s := n.peerTLS.current.Load()
-	if s.Bundle.Version < n.agreedTrust().Version {
-		return nil, errBusy // a rotation goes on, and this node is about to follow
+	ca.cfg.Logger.Info("a certificate for a node that joins", "id", node.Node, "by", st.NegotiatedProtocol)
+	s := ca.peers.tls.Current()
+	if s.Bundle.Version < ca.agreedTrust().Version {
+		return nil, rpc.ErrBusy // a rotation goes on, and this node is about to follow
 	}
-	return s.Grant(n.cfg.Rand, node, key, n.cfg.Now(), n.cfg.Tune.CertificateLife)
+	return s.Grant(ca.cfg.Rand, node, key, ca.cfg.Now(), ca.cfg.Tune.CertificateLife)
 }
 
 // useJoinToken uses up the token that the peer has proved to hold, for the key of a node.
-func (n *Node) useJoinToken(ctx context.Context, st tls.ConnectionState, node [32]byte) error {
+func (ca *caManager) useJoinToken(ctx context.Context, st tls.ConnectionState, node [32]byte) error {
 	key, err := pki.KeyOf(st.PeerCertificates[0])
 	if err != nil {
-		return refusedError(err.Error())
+		return rpc.RefusedError(err.Error())
 	}
 	c := &fsm.UseJoinToken{Hash: pki.HashKey(key), Node: node}
 	known := false
-	n.View(func(m *fsm.Machine) { _, known = m.JoinToken(c.Hash, token.InstantOf(n.cfg.Now())) })
+	ca.replica.View(func(m *fsm.Machine) { _, known = m.JoinToken(c.Hash, token.InstantOf(ca.cfg.Now())) })
 	if !known { // strangers do not get at the log
-		return refusedError(fsm.UnknownJoinToken)
+		return rpc.RefusedError(fsm.UnknownJoinToken)
 	}
-	_, err = n.applyAsLeader(ctx, c)
-	var no *fsm.Error
-	if errors.As(err, &no) {
-		return refusedError(no.Message)
+	_, err = ca.proposer.Apply(ctx, c)
+	var refused *fsm.Error
+	if errors.As(err, &refused) {
+		return rpc.RefusedError(refused.Message)
 	}
 	return err
-}
-
-// MintJoinToken makes a join token, and the hash under which the cluster is to know it: the token
-// lets nobody in before PutJoinToken is applied.
-func (n *Node) MintJoinToken() (text string, h fsm.JoinHash, err error) {
-	s := n.peerTLS.current.Load()
-	if s == nil {
-		return "", h, errNoCluster()
-	}
-	t, err := pki.NewJoinToken(n.cfg.Rand, s.Bundle.Issuing().Fingerprint())
-	if err != nil {
-		return "", h, err
-	}
-	return t.Text(), t.Hash(), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -11,34 +12,37 @@ import (
 // expireLimit bounds the tokens that one entry expires.
 const expireLimit = 1000
 
+// expiryPause is the longest pause after a failed proposal or between two reclaiming entries.
+const expiryPause = 500 * time.Millisecond
+
 // runExpiry expires tokens and leases when they are due, and lets the machine reclaim what died,
 // while this node leads. It sleeps until the next deadline or until something was applied.
-func (n *Node) runExpiry(ctx context.Context) {
+func (l *leaderLoop) runExpiry(ctx context.Context) {
 	for ctx.Err() == nil {
 		var next, lease token.Instant
 		var pending bool
-		n.View(func(m *fsm.Machine) {
+		l.replica.View(func(m *fsm.Machine) {
 			next, lease, pending = m.NextDeadline(), m.NextLeaseDeadline(), m.ReclaimPending()
 		})
-		now := token.InstantOf(n.cfg.Now())
+		now := token.InstantOf(l.cfg.Now())
 		wait := min(timeUntil(next, now), timeUntil(lease, now))
 		var err error
 		switch {
 		case timeUntil(next, now) == 0:
-			_, err = n.applyAsLeader(ctx, &fsm.ExpireTokens{Limit: expireLimit})
+			_, err = l.proposer.Apply(ctx, &fsm.ExpireTokens{Limit: expireLimit})
 		case wait == 0:
-			_, err = n.applyAsLeader(ctx, &fsm.Tick{}) // leases go with time
+			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // leases go with time
 		case pending:
 			// At half speed, so that requests keep a core: nobody waits for what is reclaimed.
 			begin := time.Now()
-			_, err = n.applyAsLeader(ctx, &fsm.Tick{})
-			n.sleep(ctx, min(time.Since(begin), memberPollInterval))
+			_, err = l.proposer.Apply(ctx, &fsm.Tick{})
+			task.Sleep(ctx, min(time.Since(begin), expiryPause))
 		default:
-			n.sleepUntilApplied(ctx, wait)
+			l.sleepUntilApplied(ctx, wait)
 		}
 		if err != nil && ctx.Err() == nil {
-			n.log.Debug("sweeping", "error", err)
-			n.sleepUntilApplied(ctx, memberPollInterval)
+			l.cfg.Logger.Debug("sweeping", "error", err)
+			l.sleepUntilApplied(ctx, expiryPause)
 		}
 	}
 }
@@ -55,22 +59,12 @@ func timeUntil(deadline, now token.Instant) time.Duration {
 	return min(time.Hour, deadline.Sub(now))
 }
 
-// sleep waits, whatever is applied meanwhile.
-func (n *Node) sleep(ctx context.Context, d time.Duration) {
+func (l *leaderLoop) sleepUntilApplied(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
-func (n *Node) sleepUntilApplied(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-n.replica.appliedSignal:
+	case <-l.replica.AppliedSignal():
 	case <-ctx.Done():
 	}
 }

@@ -3,13 +3,21 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/backup"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
@@ -30,58 +38,59 @@ func Secrets(dir, joinToken string) ([][]byte, error) {
 
 // Rejoin makes a node with the data of a member a member again, which Join refuses.
 func (n *Node) Rejoin(ctx context.Context, api string) error {
-	return n.join(ctx, joinRequest{api: api})
+	return n.joiner.join(ctx, joinRequest{api: api})
 }
 
 // LeaderChanged reports whether a transfer that Raft calls failed has made another node lead.
-func (n *Node) LeaderChanged(ctx context.Context) bool { return n.leaderChanged(ctx) }
+func (n *Node) LeaderChanged(ctx context.Context) bool { return n.admin.transfer.leaderChanged(ctx) }
 
 // Gossips returns how many nodes gossip knows, this one included.
 func (n *Node) Gossips() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.gossip == nil {
-		return 0
+	mu := privateField[sync.Mutex](n.peers.gossip, "mu")
+	mu.Lock()
+	defer mu.Unlock()
+	if list := *privateField[*memberlist.Memberlist](n.peers.gossip, "list"); list != nil {
+		return list.NumMembers()
 	}
-	return n.gossip.NumMembers()
+	return 0
 }
 
 // Signer is the fingerprint of the authority that has signed the node's certificate.
-func (n *Node) Signer() string { return n.peerTLS.current.Load().signer }
+func (n *Node) Signer() string { return n.peers.tls.Current().SignedBy }
 
 // Authorities is how many authorities the node believes.
-func (n *Node) Authorities() int { return len(n.peerTLS.current.Load().Bundle.Authorities) }
+func (n *Node) Authorities() int { return len(n.peers.tls.Current().Bundle.Authorities) }
 
 // LoseAuthority makes the cluster believe an authority of which nobody has the key, and returns
 // its fingerprint.
 func (n *Node) LoseAuthority() (string, error) {
-	s := n.peerTLS.current.Load()
+	s := n.peers.tls.Current()
 	a, err := pki.NewAuthority(n.cfg.Rand, s.Name.Cluster, n.cfg.Now())
 	if err != nil {
 		return "", err
 	}
-	return a.Fingerprint().String(), n.proposeTrust(n.ctx, fsm.Trust{Version: 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
+	return a.Fingerprint().String(), n.admin.ca.proposeTrust(n.tasks.Context(), fsm.Trust{Version: 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
 }
 
 // CallEverything makes every call that only members may make, and returns what became of each.
 func (n *Node) CallEverything(addr string) []error {
-	f := n.peerTLS.current.Load().Bundle.Issuing().Fingerprint()
+	f := n.peers.tls.Current().Bundle.Issuing().Fingerprint()
 	var errs []error
-	for _, kind := range []byte{callPropose, callReadIndex, callRemove, callStepDown, callRotate, callTrust, callAuthority} {
-		_, err := n.rpc.call(n.ctx, addr, kind, f[:])
+	for _, kind := range []byte{rpc.CallPropose, rpc.CallReadIndex, rpc.CallRemove, rpc.CallStepDown, rpc.CallRotate, rpc.CallTrust, rpc.CallAuthority} {
+		_, err := n.peers.rpc.Call(n.tasks.Context(), addr, kind, f[:])
 		errs = append(errs, err)
 	}
 	return errs
 }
 
-// ErrOtherNode is errOtherNode.
-var ErrOtherNode = errOtherNode
+// ErrOtherNode is peertls.ErrOtherNode.
+var ErrOtherNode = peertls.ErrOtherNode
 
 // DialAll dials a member in every way that members do.
 func (n *Node) DialAll(addr string) map[string]error {
 	errs := map[string]error{}
-	for _, proto := range []string{protoRaft, protoCalls, protoMux} {
-		conn, err := n.links.dial(proto, addr, 5*time.Second)
+	for _, proto := range []string{peertls.ProtoRaft, peertls.ProtoCalls, peertls.ProtoMux} {
+		conn, err := n.peers.port.Dial(proto, addr, 5*time.Second)
 		if err == nil {
 			conn.Close()
 		}
@@ -92,10 +101,11 @@ func (n *Node) DialAll(addr string) map[string]error {
 
 // OldLinks is how many links the node has that were made under an older trust.
 func (n *Node) OldLinks() (old int) {
-	n.links.mu.Lock()
-	defer n.links.mu.Unlock()
-	for c := range n.links.open {
-		if c.version < n.peerTLS.version() {
+	mu := privateField[sync.Mutex](n.peers.port, "mu")
+	mu.Lock()
+	defer mu.Unlock()
+	for _, c := range reflect.ValueOf(n.peers.port).Elem().FieldByName("open").MapKeys() {
+		if c.Elem().FieldByName("version").Uint() < n.peers.tls.Current().Bundle.Version {
 			old++
 		}
 	}
@@ -104,27 +114,26 @@ func (n *Node) OldLinks() (old int) {
 
 // Enroll gets credentials, and goes no further.
 func (n *Node) Enroll(ctx context.Context, api, token string) error {
-	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
+	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	by, err := n.findJoinSecret(token)
+	by, err := n.joiner.findJoinSecret(token)
 	if err != nil {
 		return err
 	}
-	p, err := n.locateCluster(ctx, api)
+	p, err := n.joiner.locateCluster(ctx, api)
 	if err != nil {
 		return err
 	}
-	return n.requestCertificate(ctx, p, by)
+	return n.joiner.requestCertificate(ctx, p, by)
 }
 
 // UnknownClocks is how many voters' clocks the node has not been told yet.
 func (n *Node) UnknownClocks() int {
-	others, _ := n.otherVoters()
-	return len(n.clocks.missingSamples(others))
+	return n.clocks.Unsampled()
 }
 
 // CampaignAnyway is for how long a node that must not lead waits for another leader.
-const CampaignAnyway = campaignAnyway * electionTimeout
+const CampaignAnyway = campaignAnyway * localraft.ElectionTimeout
 
 // WriteDeadline is raftlog.WriteDeadline.
 const WriteDeadline = raftlog.WriteDeadline
@@ -132,8 +141,8 @@ const WriteDeadline = raftlog.WriteDeadline
 // StallDisk makes writes of the log wait until release is called, and returns the last entry on the
 // disk: Raft may not have heard yet that it is there.
 func (n *Node) StallDisk() (last uint64, release func()) {
-	unblock := n.store.BlockWrites()
-	last, err := n.store.LastIndex()
+	unblock := n.raft.Store().BlockWrites()
+	last, err := n.raft.Store().LastIndex()
 	if err != nil {
 		panic(err) // no log fails so
 	}
@@ -141,11 +150,11 @@ func (n *Node) StallDisk() (last uint64, release func()) {
 }
 
 // LastIndex is the last index of the node's log.
-func (n *Node) LastIndex() uint64 { return n.lastIndex() }
+func (n *Node) LastIndex() uint64 { return n.raft.LastIndex() }
 
 // FirstIndex is the first index of the node's log.
 func (n *Node) FirstIndex() uint64 {
-	first, err := n.store.FirstIndex()
+	first, err := n.raft.Store().FirstIndex()
 	if err != nil {
 		panic(err) // no log fails so
 	}
@@ -153,65 +162,65 @@ func (n *Node) FirstIndex() uint64 {
 }
 
 // RaftLeads reports whether Raft has elected this node: it may not serve as the leader yet.
-func (n *Node) RaftLeads() bool { return n.raft().State() == raft.Leader }
+func (n *Node) RaftLeads() bool { return n.raft.Get().State() == raft.Leader }
 
 // Committed is the last index that the node knows to be committed.
-func (n *Node) Committed() uint64 { return n.commitIndex() }
+func (n *Node) Committed() uint64 { return n.raft.CommitIndex() }
 
 // IneligibleReason returns why the node must not lead.
-func (n *Node) IneligibleReason() string { return n.ineligibleReason() }
+func (n *Node) IneligibleReason() string { return n.runner.votes.ineligibleReason() }
 
 // Log puts an entry into the log as it is.
-func (n *Node) Log(entry []byte) { n.raft().Apply(entry, time.Minute) }
+func (n *Node) Log(entry []byte) { n.raft.Get().Apply(entry, time.Minute) }
 
 // RemoveDeadServer takes a node out as dead.
 func (n *Node) RemoveDeadServer(id string) error {
-	p := n.currentAutopilot.Load()
+	p := n.admin.members.Autopilot()
 	if p == nil {
-		return errNotLeader
+		return rpc.ErrNotLeader
 	}
-	return n.removeDeadServer(p, raft.ServerID(id))
+	return n.admin.members.RemoveDeadServer(p, raft.ServerID(id))
 }
 
 // Promote gives a node its vote.
 func (n *Node) Promote(id string) error {
-	s, _ := findServer(n.raft(), raft.ServerID(id))
-	return n.promote(n.ctx, n.raft(), s.ID, s.Address)
+	s, _ := localraft.FindServer(n.raft.Get(), raft.ServerID(id))
+	return n.admin.members.Promote(n.tasks.Context(), n.raft.Get(), s.ID, s.Address)
 }
 
 // RestoreLate hands Raft a snapshot as one that was frozen in the term before.
 func (n *Node) RestoreLate(file []byte) error {
-	r := n.raft()
-	return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: int64(len(file))}, termGuardReader{bytes.NewReader(file), n, raftlog.Position{Index: r.LastIndex() + 1, Term: r.CurrentTerm() - 1}}, 0)
+	r := n.raft.Get()
+	return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: int64(len(file))}, backup.TermGuardReader{Reader: bytes.NewReader(file), Raft: n.raft, End: raftlog.Position{Index: r.LastIndex() + 1, Term: r.CurrentTerm() - 1}}, 0)
 }
 
 // DemoteAndPromote takes the vote of a node and gives it back: two changes of the configuration.
 func (n *Node) DemoteAndPromote(id string) error {
-	n.membershipMu.Lock()
-	defer n.membershipMu.Unlock()
-	s, _ := findServer(n.raft(), raft.ServerID(id))
-	if err := n.demoteVoter(n.raft(), s.ID); err != nil {
+	n.admin.members.ChangeLock().Lock()
+	defer n.admin.members.ChangeLock().Unlock()
+	s, _ := localraft.FindServer(n.raft.Get(), raft.ServerID(id))
+	if err := n.admin.members.DemoteVoter(n.raft.Get(), s.ID); err != nil {
 		return err
 	}
-	return n.waitForFuture(n.raft().AddVoter(s.ID, s.Address, 0, membershipTimeout))
+	return n.raft.WaitForFuture(n.raft.Get().AddVoter(s.ID, s.Address, 0, membership.ChangeTimeout))
 }
 
 // AutopilotAge is for how long the node's autopilot runs; 0: it has none yet.
 func (n *Node) AutopilotAge() time.Duration {
-	p := n.currentAutopilot.Load()
+	p := n.admin.members.Autopilot()
 	if p == nil {
 		return 0
 	}
-	return time.Since(p.started)
+	return time.Since(*privateField[time.Time](p, "started"))
 }
 
 // Diverge flips a bit in the hash of the youngest token on this replica alone, and returns what it
 // was.
 func (n *Node) Diverge() (gone token.Hash, err error) {
-	r := n.replica
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	f := r.machine.Freeze()
+	mu, machine := privateField[sync.RWMutex](n.replica, "mu"), privateField[*fsm.Machine](n.replica, "machine")
+	mu.Lock()
+	defer mu.Unlock()
+	f := (*machine).Freeze()
 	count, seen := 0, 0
 	if err := f.Encoded(func(k fsm.RowKind, _ []byte) error {
 		if k == fsm.RowToken {
@@ -240,37 +249,54 @@ func (n *Node) Diverge() (gone token.Hash, err error) {
 	if err != nil {
 		return gone, err
 	}
-	r.machine, err = to.Finish()
+	*machine, err = to.Finish()
 	return gone, err
 }
 
 // Running reports whether Raft runs.
-func (n *Node) Running() bool { return n.raft() != nil }
+func (n *Node) Running() bool { return n.raft.Get() != nil }
 
 // Vote notes a vote as Raft would, for the term that the node has voted in.
 func (n *Node) Vote() error {
-	term, err := n.store.GetUint64([]byte("LastVoteTerm"))
+	term, err := n.raft.Store().GetUint64([]byte("LastVoteTerm"))
 	if err != nil {
 		term = 0 // it has not voted yet
 	}
-	return n.store.SetUint64([]byte("LastVoteTerm"), term)
+	return n.raft.Store().SetUint64([]byte("LastVoteTerm"), term)
 }
 
 // VoteAt is Vote of a node that was let in when the leader had entry admitted. It also stands.
 func (n *Node) VoteAt(admitted uint64) error {
-	before := n.joinIndex.Swap(admitted)
-	defer n.joinIndex.Store(before)
-	if n.candidacyError() == nil {
+	before := n.runner.votes.joinIndex.Swap(admitted)
+	defer n.runner.votes.joinIndex.Store(before)
+	if n.runner.votes.candidacyError() == nil {
 		return nil
 	}
 	return n.Vote()
 }
 
 // Incarnation is that of the node's data directory.
-func (n *Node) Incarnation() string { return n.incarnation() }
+func (n *Node) Incarnation() string { return n.runner.identity.incarnation() }
 
 // KnownIndex is how far the log of a member went when this node led, by what the member said.
-func (n *Node) KnownIndex(birth string) uint64 { return n.reports.positions()[birth].Index }
+func (n *Node) KnownIndex(incarnation string) uint64 {
+	return n.admin.members.Reports().Positions()[incarnation].Index
+}
 
 // TakeSnapshot makes the node take a snapshot of its state, and cut its log before it.
-func (n *Node) TakeSnapshot() error { return n.waitForFuture(n.raft().Snapshot()) }
+func (n *Node) TakeSnapshot() error { return n.raft.WaitForFuture(n.raft.Get().Snapshot()) }
+
+// privateField returns a pointer to an unexported field of a struct in another package. Tests use
+// it to inject faults and to inspect state, so that the packages need no hooks for tests.
+func privateField[T any](structPointer any, path ...string) *T {
+	v := reflect.ValueOf(structPointer).Elem()
+	for _, name := range path {
+		v = v.FieldByName(name)
+	}
+	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Interface().(*T)
+}
+
+// BlockTransfer leaves Raft as a failed transfer does: it refuses entries for ever.
+func (n *Node) BlockTransfer() {
+	atomic.StoreInt32(privateField[int32](n.raft.Get(), "leaderState", "leadershipTransferInProgress"), 1)
+}

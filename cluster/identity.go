@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync"
 
 	"github.com/tokengrove/grove/cluster/disk"
 )
@@ -159,4 +160,61 @@ func (id identity) save(dir string) error {
 	sum, _ := identityChecksum(b)
 	b = checksumField.ReplaceAll(b, fmt.Appendf(nil, `"checksum": %q`, sum))
 	return disk.WriteFile(identityFile(dir), b)
+}
+
+// identityStore holds the identity of a running node.
+type identityStore struct {
+	cfg *Config
+
+	mu      sync.Mutex // also held while Raft starts
+	current identity
+}
+
+// saveLocked writes id to disk and then makes it current. The caller holds s.mu.
+func (s *identityStore) saveLocked(id identity) error {
+	if err := id.save(s.cfg.DataDir); err != nil {
+		return err
+	}
+	s.current = id
+	return nil
+}
+
+func (s *identityStore) clusterID() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current.ClusterID
+}
+
+func (s *identityStore) incarnation() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current.Incarnation
+}
+
+func (s *identityStore) isBootstrapping() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current.Bootstrapping
+}
+
+// markBootstrapped notes that the cluster is made.
+func (s *identityStore) markBootstrapped() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.current.Bootstrapping {
+		return nil
+	}
+	id := s.current
+	id.Bootstrapping = false
+	if err := s.saveLocked(id); err != nil {
+		return err
+	}
+	return nil
+}
+
+// nonVoter reports whether the node wants no vote.
+func (s *identityStore) nonVoter() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cfg.Join.NonVoter || s.current.NonVoter
 }

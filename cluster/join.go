@@ -6,68 +6,32 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"strings"
+	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
-const (
-	// retryJoinInterval is how long a node waits before it asks around again.
-	retryJoinInterval = 250 * time.Millisecond
-	// retryJoinWarnInterval is how often a node warns that it is still in no cluster.
-	retryJoinWarnInterval = time.Minute
-	// locateTimeout bounds one question to an API address.
-	locateTimeout = 5 * time.Second
-)
+// joiner is the client side of joining: it finds the cluster, obtains a certificate and asks the
+// leader for admission. The leader's side is in package membership.
+type joiner struct {
+	cfg      *Config
+	tasks    *task.Group
+	peers    *peerNetwork
+	raft     *localraft.Handle
+	leader   *leadership.Tracker
+	members  *membership.Manager
+	identity *identityStore
+	runner   *raftRunner
+	votes    *voteGuard
+	reporter *infoReporter
 
-// clusterLocation is what a node answers to GET /v1/sys/grove/cluster.
-type clusterLocation struct {
-	Initialized bool   `json:"initialized"`
-	ClusterID   string `json:"cluster_id"`
-	Leader      string `json:"leader_cluster_address"`
-	untrusted   error  // the certificate of the address was not accepted
-}
-
-// locateCluster asks a member's API where its cluster is.
-func (n *Node) locateCluster(ctx context.Context, api string) (clusterLocation, error) {
-	var p clusterLocation
-	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
-	defer cancel()
-	url := strings.TrimRight(api, "/") + "/v1/sys/grove/cluster"
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return p, fmt.Errorf("address %q: %w", api, err)
-	}
-	client := *n.cfg.Join.HTTP
-	// an address answers for itself only
-	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	resp, err := client.Do(req)
-	if err != nil {
-		return p, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return p, fmt.Errorf("%s answers %s", url, resp.Status)
-	}
-	if err := json.NewDecoder(http.MaxBytesReader(nil, resp.Body, 1<<16)).Decode(&p); err != nil {
-		return p, fmt.Errorf("%s: %w", url, err)
-	}
-	if !p.Initialized || p.ClusterID == "" {
-		return p, fmt.Errorf("%s is not initialized", api)
-	}
-	if p.Leader == "" {
-		return p, fmt.Errorf("%s knows no leader", api)
-	}
-	return p, nil
-}
-
-// errAlreadyMember refuses a request to join by a node that is in a cluster.
-func errAlreadyMember() error {
-	return fsm.Errorf(fsm.Invalid, "this node is in a cluster already: to have it join one, stop it, empty its data directory and start it again")
+	requestMu sync.Mutex // held while an operator's join request is served
 }
 
 // Join is an operator's request to make this node a member of the cluster that any member's API
@@ -79,14 +43,28 @@ func errAlreadyMember() error {
 // that the node is in a cluster, has nothing that lets it in, or that a member has refused it; what
 // an address that proves no membership answers is Unavailable.
 func (n *Node) Join(ctx context.Context, api, token string, nonVoter bool) error {
-	if n.raft() != nil {
+	if n.raft.Get() != nil {
 		return errAlreadyMember()
 	}
-	if !n.joinRequestMu.TryLock() {
+	if !n.joiner.requestMu.TryLock() {
 		return fsm.Errorf(fsm.Unavailable, "joining: another request to join is under way")
 	}
-	defer n.joinRequestMu.Unlock()
-	return n.join(ctx, joinRequest{api: api, token: token, nonVoter: nonVoter, keepCredentials: n.clusterID() != ""})
+	defer n.joiner.requestMu.Unlock()
+	return n.joiner.join(ctx, joinRequest{api: api, token: token, nonVoter: nonVoter, keepCredentials: n.runner.identity.clusterID() != ""})
+}
+
+const (
+	// retryJoinInterval is how long a node waits before it asks around again.
+	retryJoinInterval = 250 * time.Millisecond
+	// retryJoinWarnInterval is how often a node warns that it is still in no cluster.
+	retryJoinWarnInterval = time.Minute
+	// locateTimeout bounds one question to an API address.
+	locateTimeout = 5 * time.Second
+)
+
+// errAlreadyMember refuses a request to join by a node that is in a cluster.
+func errAlreadyMember() error {
+	return fsm.Errorf(fsm.Invalid, "this node is in a cluster already: to have it join one, stop it, empty its data directory and start it again")
 }
 
 // joinRequest is how a node joins a cluster.
@@ -99,211 +77,141 @@ type joinRequest struct {
 }
 
 // join makes this node a member. Nothing is stored before a member has proved that it is one.
-func (n *Node) join(ctx context.Context, by joinRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
+func (j *joiner) join(ctx context.Context, by joinRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	key, err := n.findJoinSecret(by.token)
+	key, err := j.findJoinSecret(by.token)
 	if err != nil {
 		return fsm.Errorf(fsm.Invalid, "joining: %v", err)
 	}
-	if key.empty() && n.peerTLS.clusterID() == "" {
+	if key.empty() && j.peers.tls.ClusterID() == "" {
 		return fsm.Errorf(fsm.Invalid, "joining: %v", errNoJoinSecret)
 	}
 	var admitted uint64
 	for apply := by.token != "" && !by.keepCredentials; ; {
-		p, err := n.locateCluster(ctx, by.api)
+		p, err := j.locateCluster(ctx, by.api)
 		if err != nil {
 			return fsm.Errorf(fsm.Unavailable, "joining: %v", err)
 		}
-		if own := n.clusterID(); own != "" && own != p.ClusterID {
+		if own := j.identity.clusterID(); own != "" && own != p.ClusterID {
 			return fsm.Errorf(fsm.Unavailable, "joining: %s is in cluster %s, the data directory of this node in cluster %s", by.api, p.ClusterID, own)
 		}
-		fresh := !by.keepCredentials && (apply || n.peerTLS.clusterID() != p.ClusterID)
+		fresh := !by.keepCredentials && (apply || j.peers.tls.ClusterID() != p.ClusterID)
 		if fresh {
-			err = n.requestCertificate(ctx, p, key)
+			err = j.requestCertificate(ctx, p, key)
 			apply = apply && err != nil
 		}
 		if err == nil {
-			admitted, err = n.requestJoin(ctx, p.Leader, p.ClusterID, false, by.nonVoter)
+			admitted, err = j.requestJoin(ctx, p.Leader, p.ClusterID, false, by.nonVoter)
 		}
-		var no refusedError
+		var refused rpc.RefusedError
 		switch {
 		case err == nil:
-			return n.completeJoin(p.ClusterID, admitted, by.nonVoter)
+			return j.completeJoin(p.ClusterID, admitted, by.nonVoter)
 		case !fresh && !by.keepCredentials && key.canRetry(err):
 			apply = true // what the node holds may be of before a rotation
 			continue
-		case errors.As(err, &no) && by.keepCredentials:
+		case errors.As(err, &refused) && by.keepCredentials:
 			return fsm.Errorf(fsm.Invalid, "joining through %s again: %v. With an empty data directory this node joins as a new one", p.Leader, err)
-		case errors.As(err, &no):
+		case errors.As(err, &refused):
 			return fsm.Errorf(fsm.Invalid, "joining through %s: %v", p.Leader, err)
-		case !errors.Is(err, errNotLeader) || ctx.Err() != nil:
+		case !errors.Is(err, rpc.ErrNotLeader) || ctx.Err() != nil:
 			return fsm.Errorf(fsm.Unavailable, "joining through %s: %v", p.Leader, err)
 		}
-		n.waitForLeaderChange(ctx, n.ctx)
+		j.leader.WaitForChange(ctx, j.tasks.Context())
 	}
-}
-
-// nonVoter reports whether the node wants no vote.
-func (n *Node) nonVoter() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.cfg.Join.NonVoter || n.id.NonVoter
 }
 
 // completeJoin starts Raft as a member of a cluster that has taken the node in, with an empty log:
 // it does not vote before that holds the entry at admitted.
-func (n *Node) completeJoin(cluster string, admitted uint64, nonVoter bool) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (j *joiner) completeJoin(cluster string, admitted uint64, nonVoter bool) error {
+	j.identity.mu.Lock()
+	defer j.identity.mu.Unlock()
 	switch {
-	case n.id.ClusterID != "" && n.id.ClusterID != cluster:
-		return fsm.Errorf(fsm.Invalid, "this node is in cluster %s already", n.id.ClusterID)
-	case n.raft() == nil:
-		id := n.id
+	case j.identity.current.ClusterID != "" && j.identity.current.ClusterID != cluster:
+		return fsm.Errorf(fsm.Invalid, "this node is in cluster %s already", j.identity.current.ClusterID)
+	case j.raft.Get() == nil:
+		id := j.identity.current
 		id.ClusterID, id.JoinIndex, id.NonVoter = cluster, admitted, id.NonVoter || nonVoter
-		if err := id.save(n.cfg.DataDir); err != nil {
+		if err := j.identity.saveLocked(id); err != nil {
 			return fmt.Errorf("joining: %w", err)
 		}
-		n.id = id
-		n.joinIndex.Store(admitted)
+		j.votes.joinIndex.Store(admitted)
 	}
-	if n.raft() != nil {
+	if j.raft.Get() != nil {
 		return nil
 	}
-	if err := n.startRaft(nil); err != nil {
+	if err := j.runner.startRaft(nil); err != nil {
 		return fmt.Errorf("joining: %w", err)
 	}
-	n.peerTLS.clearApplicant()
+	j.peers.tls.ClearApplicant()
 	return nil
 }
 
 // requestJoin asks the leader at addr to add this node, or, of a returning one, to note its
 // address. It returns the last entry that the leader had then.
-func (n *Node) requestJoin(ctx context.Context, addr, cluster string, returning, nonVoter bool) (uint64, error) {
-	in := n.nodeInfo()
-	in.Cluster, in.Returning, in.Incarnation, in.Empty, in.NonVoter = cluster, returning, n.incarnation(), n.raft() == nil, in.NonVoter || nonVoter
+func (j *joiner) requestJoin(ctx context.Context, addr, cluster string, returning, nonVoter bool) (uint64, error) {
+	in := j.reporter.localInfo()
+	in.Cluster, in.Returning, in.Incarnation, in.Empty, in.NonVoter = cluster, returning, j.identity.incarnation(), j.raft.Get() == nil, in.NonVoter || nonVoter
 	arg, err := json.Marshal(in)
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
+	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	out, err := n.rpc.call(ctx, addr, callJoin, arg)
+	out, err := j.peers.rpc.Call(ctx, addr, rpc.CallJoin, arg)
 	if err != nil || len(out) != 8 { // a leader of an earlier build says nothing
 		return 0, err
 	}
 	return binary.BigEndian.Uint64(out), nil
 }
 
-// serveJoin adds a node as a non-voter, or notes its new address.
-func (n *Node) serveJoin(ctx context.Context, arg []byte) ([]byte, error) {
-	var in nodeInfo
-	if err := json.Unmarshal(arg, &in); err != nil || in.Member.ID == "" || in.Member.ClusterAddr == "" {
-		return nil, refusedError("malformed join request")
-	}
-	if from := callerOf(ctx); from != "" && from != in.Member.ID {
-		return nil, refusedError(fmt.Sprintf("node %s speaks for node %s", from, in.Member.ID))
-	}
-	if in.Cluster != n.clusterID() {
-		return nil, refusedError(fmt.Sprintf("this is cluster %s, not %s", n.clusterID(), in.Cluster))
-	}
-	if _, err := n.waitUntilReady(ctx); err != nil {
-		return nil, err
-	}
-	r, err := n.leaderRaft()
-	if err != nil {
-		return nil, err
-	}
-	n.joinMu.RLock()
-	defer n.joinMu.RUnlock()
-	n.membershipMu.Lock()
-	defer n.membershipMu.Unlock()
-	if err := n.addServer(ctx, r, in); err != nil {
-		return nil, err
-	}
-	return binary.BigEndian.AppendUint64(nil, r.LastIndex()), nil
-}
-
-// addServer gives a node the place in the configuration that it asks for. n.changing is held.
-func (n *Node) addServer(ctx context.Context, r *raft.Raft, in nodeInfo) error {
-	if err := n.refuseOldBuild(in); err != nil {
-		return err
-	}
-	id, addr := raft.ServerID(in.Member.ID), raft.ServerAddress(in.Member.ClusterAddr)
-	if in.Empty {
-		if err := n.demoteVoter(r, id); err != nil {
-			return err
-		}
-	}
-	s, known := findServer(r, id)
-	switch {
-	case known && n.incarnationOf(in.Member.ID) != "" && in.Incarnation != n.incarnationOf(in.Member.ID):
-		return refusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", id))
-	case in.Returning && !known:
-		return refusedError(fmt.Sprintf("node %s is not a member of the cluster (any more)", id))
-	case !known && in.Trust.Version < n.agreedTrust().Version:
-		return refusedError(fmt.Sprintf("the credentials of node %s are of before a rotation of the cluster's authority: join with a new join token", id))
-	}
-	if known && s.Address != addr && id != raft.ServerID(n.self.ID) {
-		if conn, err := n.links.dial(protoCalls, string(s.Address), dialTimeout); err == nil {
-			conn.Close()
-			return refusedError(fmt.Sprintf("node %s runs at %s: another process must not use a copy of its data directory", id, s.Address))
-		}
-	}
-	if err := n.reclaimAddress(r, addr, id, known); err != nil {
-		return err
-	}
-	if err := n.recordIncarnation(ctx, in.Member.ID, in.Incarnation); err != nil {
-		return err
-	}
-	switch {
-	case known && s.Address == addr:
-		return nil
-	case known && s.Suffrage == raft.Voter:
-		n.log.Info("a node has moved", "id", id, "from", s.Address, "to", addr)
-		return membershipError(n.waitForFuture(r.AddVoter(id, addr, 0, membershipTimeout)))
-	}
-	n.log.Info("a node joins", "id", id, "address", addr)
-	return membershipError(n.waitForFuture(r.AddNonvoter(id, addr, 0, membershipTimeout)))
-}
-
 // retryJoin tries the configured addresses in turn until this node is in a cluster.
-func (n *Node) retryJoin() {
+func (j *joiner) retryJoin() {
 	tick := time.NewTicker(retryJoinInterval)
 	defer tick.Stop()
 	warned := time.Now()
 	for last := map[string]string{}; ; {
-		for _, api := range n.cfg.Join.Addresses {
-			if n.ctx.Err() != nil || n.hasConfiguration() {
+		for _, api := range j.cfg.Join.Addresses {
+			if j.tasks.Context().Err() != nil || j.hasConfiguration() {
 				return
 			}
-			err := n.join(n.ctx, joinRequest{api: api})
+			err := j.join(j.tasks.Context(), joinRequest{api: api})
 			if err == nil {
-				n.log.Info("joined", "through", api)
+				j.cfg.Logger.Info("joined", "through", api)
 				return
 			}
 			if err.Error() != last[api] {
 				last[api] = err.Error()
-				n.log.Info("looking for a cluster", "error", err)
+				j.cfg.Logger.Info("looking for a cluster", "error", err)
 			}
 		}
 		if time.Since(warned) >= retryJoinWarnInterval {
 			warned = time.Now()
 			for api, why := range last { // order: each is a message
-				n.log.Warn("this node is still in no cluster", "retry_join", api, "error", why)
+				j.cfg.Logger.Warn("this node is still in no cluster", "retry_join", api, "error", why)
 			}
 		}
 		select {
 		case <-tick.C:
-		case <-n.ctx.Done():
+		case <-j.tasks.Done():
 			return
 		}
 	}
 }
 
 // hasConfiguration reports whether the node makes or has a cluster, so that it needs no other.
-func (n *Node) hasConfiguration() bool {
-	r := n.raft()
+func (j *joiner) hasConfiguration() bool {
+	r := j.raft.Get()
 	return r != nil && len(r.GetConfiguration().Configuration().Servers) > 0
+}
+
+// rejoinWithoutLog joins again with an empty log.
+func (j *joiner) rejoinWithoutLog() {
+	if len(j.cfg.Join.Addresses) == 0 {
+		j.cfg.Logger.Error("this node has no log: it was lost, or the node got none before it stopped. Without retry_join it cannot ask the cluster to take it in again: use `grove operator raft join`", "cluster", j.identity.current.ClusterID)
+		return
+	}
+	j.cfg.Logger.Warn("this node has no log: it was lost, or the node got none before it stopped. It asks the cluster to take it in again", "cluster", j.identity.current.ClusterID)
+	j.tasks.Go(j.retryJoin)
 }

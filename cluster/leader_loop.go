@@ -6,13 +6,82 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/clockskew"
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/propose"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
+// leaderLoop starts the leader's background work after an election, and stops it when leadership
+// ends.
+type leaderLoop struct {
+	cfg      *Config
+	tasks    *task.Group
+	replica  *replica.Replica
+	leader   *leadership.Tracker
+	clocks   *clockskew.Monitor
+	proposer *propose.Proposer
+
+	// onReady starts further work when this node is ready to lead. ctx ends with the leadership.
+	onReady func(ctx context.Context, r *raft.Raft)
+}
+
+// watchLeadership follows Raft's observations until the node closes.
+func (l *leaderLoop) watchLeadership(r *raft.Raft, notify <-chan bool) {
+	seen := make(chan raft.Observation, 16)
+	o := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
+		switch o.Data.(type) {
+		case raft.LeaderObservation, raft.RaftState:
+			return true
+		}
+		return false
+	})
+	r.RegisterObserver(o)
+	defer r.DeregisterObserver(o)
+	stop := func() {}
+	defer func() { stop() }()
+	// Observations are dropped when the channel is full; the ticker sees what was missed.
+	tick := time.NewTicker(500 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case <-l.tasks.Done():
+			return
+		case <-seen:
+		case <-tick.C:
+		case leads := <-notify:
+			stop()
+			stop = func() {}
+			if leads {
+				stop = l.startLeadership(r)
+			}
+		}
+		l.leader.Update(r, time.Now())
+	}
+}
+
+// forwardLatest keeps Raft from ever blocking on its notifications: the latest value wins.
+func (l *leaderLoop) forwardLatest(from <-chan bool, to chan bool) {
+	for {
+		select {
+		case v := <-from:
+			select {
+			case <-to:
+			default:
+			}
+			to <- v
+		case <-l.tasks.Done():
+			return
+		}
+	}
+}
+
 // startLeadership starts everything that only a leader does, and returns what ends it.
-func (n *Node) startLeadership(r *raft.Raft) context.CancelFunc {
-	ctx, cancel := context.WithCancel(n.ctx)
-	n.spawn(func() { n.establishLeadership(ctx, r) })
+func (l *leaderLoop) startLeadership(r *raft.Raft) context.CancelFunc {
+	ctx, cancel := context.WithCancel(l.tasks.Context())
+	l.tasks.Go(func() { l.establishLeadership(ctx, r) })
 	return cancel
 }
 
@@ -22,63 +91,25 @@ func (n *Node) startLeadership(r *raft.Raft) context.CancelFunc {
 // §8). It is a Tick, not a Barrier, so that the machine sees it too: its index then reaches every
 // commit index. The term is read first: should leadership be lost and won again
 // meanwhile, the node is ready for a term that is over, which is harmless.
-func (n *Node) establishLeadership(ctx context.Context, r *raft.Raft) {
+func (l *leaderLoop) establishLeadership(ctx context.Context, r *raft.Raft) {
 	term := r.CurrentTerm()
-	if others, _ := n.otherVoters(); len(n.clocks.missingSamples(others)) > 0 {
-		n.sampleClocks(ctx) // before anything is stamped
+	if l.clocks.Unsampled() > 0 {
+		l.clocks.Sample(ctx) // before anything is stamped
 	}
 	for {
-		_, err := n.applyAsLeader(ctx, &fsm.Tick{})
+		_, err := l.proposer.Apply(ctx, &fsm.Tick{})
 		if err == nil {
 			break
 		}
-		n.log.Debug("first entry of the term", "error", err)
-		n.waitForLeaderChange(ctx, n.ctx)
+		l.cfg.Logger.Debug("first entry of the term", "error", err)
+		l.leader.WaitForChange(ctx, l.tasks.Context())
 		if ctx.Err() != nil {
 			return
 		}
 	}
-	n.leadership.setReady(term)
-	n.leadership.update(r, n.self.ID, time.Now())
-	n.log.Info("this node leads", "term", term)
-	n.spawn(func() { n.runExpiry(ctx) })
-	n.spawn(func() { n.monitorReplicas(ctx) })
-	n.spawn(func() { n.monitorMembers(ctx, r) })
-	n.spawn(func() { n.raiseClusterVersion(ctx, r) })
-	n.spawn(func() { n.runSnapshotSchedules(ctx) })
-	n.spawn(func() { n.rotateDataKeys(ctx) })
-	if n.cfg.LeaderTask != nil {
-		n.spawn(func() { n.cfg.LeaderTask(ctx, n) })
-	}
-}
-
-// waitUntilReady returns the term that this node leads in, once it can serve. A node that is no
-// leader says so at once.
-func (n *Node) waitUntilReady(ctx context.Context) (uint64, error) {
-	for {
-		t, ok, era := n.leadership.current(n.self.ID)
-		if ok && t.local {
-			return t.term, nil
-		}
-		if _, err := n.leaderRaft(); err != nil {
-			return 0, err
-		}
-		n.waitForLeaderChange(ctx, era)
-		if err := ctx.Err(); err != nil {
-			return 0, errNotLeader
-		}
-	}
-}
-
-// applyAsLeader proposes a command of the system itself on the leader that this node is.
-func (n *Node) applyAsLeader(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	k, body, err := fsm.EncodeCommand(c)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	rs, err := n.proposer.submit(ctx, fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}})
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	return rs[0], rs[0].Err()
+	l.leader.SetReady(term)
+	l.leader.Update(r, time.Now())
+	l.cfg.Logger.Info("this node leads", "term", term)
+	l.tasks.Go(func() { l.runExpiry(ctx) })
+	l.onReady(ctx, r)
 }

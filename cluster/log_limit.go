@@ -16,8 +16,8 @@ import (
 // limitLogSize takes a snapshot when the log has grown too large, or when an entry cannot be read
 // any more: this node could not send it to another one, and the snapshot takes its place. It also
 // shortens the log that Raft leaves behind a snapshot.
-func (n *Node) limitLogSize(r *raft.Raft, s *raftlog.Store) {
-	tick := time.NewTicker(n.cfg.Tune.SnapshotInterval)
+func (rr *raftRunner) limitLogSize(r *raft.Raft, s *raftlog.Store) {
+	tick := time.NewTicker(rr.cfg.Tune.SnapshotInterval)
 	defer tick.Stop()
 	for {
 		unreadable := false
@@ -26,24 +26,24 @@ func (n *Node) limitLogSize(r *raft.Raft, s *raftlog.Store) {
 		case <-s.Grown():
 		case <-s.Unreadable():
 			unreadable = true
-		case <-n.ctx.Done():
+		case <-rr.tasks.Done():
 			return
 		}
 		size, err := s.Size()
 		if err != nil {
-			n.log.Warn("cannot tell how large the log is", "error", err)
+			rr.cfg.Logger.Warn("cannot tell how large the log is", "error", err)
 		}
-		if size <= n.cfg.Tune.MaxLogBytes && !unreadable {
+		if size <= rr.cfg.Tune.MaxLogBytes && !unreadable {
 			continue
 		}
-		n.log.Debug("taking a snapshot early", "log_bytes", size, "unreadable", unreadable)
-		if err := n.waitForFuture(r.Snapshot()); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			n.log.Warn("the log is too large, and a snapshot that would shorten it failed", "log_bytes", size, "error", err)
+		rr.cfg.Logger.Debug("taking a snapshot early", "log_bytes", size, "unreadable", unreadable)
+		if err := rr.raft.WaitForFuture(r.Snapshot()); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			rr.cfg.Logger.Warn("the log is too large, and a snapshot that would shorten it failed", "log_bytes", size, "error", err)
 			continue
 		}
 		snapshot, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64) // raft has formatted it
-		if err := s.Compact(n.cfg.Tune.MaxLogBytes/2, snapshot); err != nil {
-			n.log.Warn("the log is too large, and cannot be shortened", "log_bytes", size, "error", err)
+		if err := s.Compact(rr.cfg.Tune.MaxLogBytes/2, snapshot); err != nil {
+			rr.cfg.Logger.Warn("the log is too large, and cannot be shortened", "log_bytes", size, "error", err)
 		}
 	}
 }

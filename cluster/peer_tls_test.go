@@ -13,11 +13,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
@@ -40,7 +43,7 @@ func TestPlainConnectionsAreRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(conn)
-		if len(got) > 0 && got[0] == linkOK {
+		if len(got) > 0 && got[0] == 0 { // the byte that accepts a connection
 			t.Errorf("%.10q was answered with %q, %v", text, got, err)
 		}
 		conn.Close()
@@ -49,7 +52,7 @@ func TestPlainConnectionsAreRefused(t *testing.T) {
 
 // dialWithConfig dials n as cfg says, and returns what becomes of it.
 func dialWithConfig(n *Node, cfg *tls.Config) error {
-	conn, err := n.links.dialTLS(n.Addr(), time.Minute, cfg)
+	conn, err := n.peers.port.DialTLS(n.Addr(), time.Minute, cfg)
 	if err == nil {
 		conn.Close()
 	}
@@ -64,7 +67,7 @@ func insecureClientConfig(proto string, certs ...tls.Certificate) *tls.Config {
 func TestCertificatesOfMembers(t *testing.T) {
 	t.Parallel()
 	n, other := newSingleNode(t), newSingleNode(t)
-	own := n.peerTLS.current.Load()
+	own := n.peers.tls.Current()
 	bare, err := pki.SelfSigned(rand.Reader, own.Key)
 	if err != nil {
 		t.Fatal(err)
@@ -79,34 +82,34 @@ func TestCertificatesOfMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	expired := tls.Certificate{Certificate: [][]byte{late.Raw}, PrivateKey: own.Key}
-	tls12 := insecureClientConfig(protoCalls, own.TLS())
+	tls12 := insecureClientConfig(peertls.ProtoCalls, own.TLS())
 	tls12.MaxVersion = tls.VersionTLS12
-	two := insecureClientConfig(protoCalls, own.TLS())
-	two.NextProtos = []string{protoCalls, protoRaft}
+	two := insecureClientConfig(peertls.ProtoCalls, own.TLS())
+	two.NextProtos = []string{peertls.ProtoCalls, peertls.ProtoRaft}
 	none := insecureClientConfig("", own.TLS())
 	none.NextProtos = nil
 	for name, c := range map[string]struct {
 		cfg *tls.Config
 		ok  bool
 	}{
-		"a member":                        {insecureClientConfig(protoCalls, own.TLS()), true},
-		"a member's pipe":                 {insecureClientConfig(protoMux, own.TLS()), true},
-		"a pipe without certificate":      {insecureClientConfig(protoMux), false},
-		"a member, for Raft":              {insecureClientConfig(protoRaft, own.TLS()), true},
-		"no certificate":                  {insecureClientConfig(protoCalls), false},
-		"no certificate, for Raft":        {insecureClientConfig(protoRaft), false},
-		"its own certificate":             {insecureClientConfig(protoCalls, bare), false},
-		"another cluster":                 {insecureClientConfig(protoCalls, other.peerTLS.current.Load().TLS()), false},
-		"another authority of that name":  {insecureClientConfig(protoCalls, rogue.TLS()), false},
-		"an expired certificate":          {insecureClientConfig(protoCalls, expired), false},
+		"a member":                        {insecureClientConfig(peertls.ProtoCalls, own.TLS()), true},
+		"a member's pipe":                 {insecureClientConfig(peertls.ProtoMux, own.TLS()), true},
+		"a pipe without certificate":      {insecureClientConfig(peertls.ProtoMux), false},
+		"a member, for Raft":              {insecureClientConfig(peertls.ProtoRaft, own.TLS()), true},
+		"no certificate":                  {insecureClientConfig(peertls.ProtoCalls), false},
+		"no certificate, for Raft":        {insecureClientConfig(peertls.ProtoRaft), false},
+		"its own certificate":             {insecureClientConfig(peertls.ProtoCalls, bare), false},
+		"another cluster":                 {insecureClientConfig(peertls.ProtoCalls, other.peers.tls.Current().TLS()), false},
+		"another authority of that name":  {insecureClientConfig(peertls.ProtoCalls, rogue.TLS()), false},
+		"an expired certificate":          {insecureClientConfig(peertls.ProtoCalls, expired), false},
 		"TLS 1.2":                         {tls12, false},
 		"no protocol":                     {none, false},
 		"two protocols":                   {two, false},
 		"an unknown protocol":             {insecureClientConfig("h2", own.TLS()), false},
 		"the former version":              {insecureClientConfig("grove-calls/1", own.TLS()), false},
-		"a join without certificate":      {insecureClientConfig(protoToken), false},
-		"a join key that the node lacks":  {insecureClientConfig(protoKey, bare), false},
-		"a member that joins by its cert": {insecureClientConfig(protoKey, own.TLS()), false},
+		"a join without certificate":      {insecureClientConfig(peertls.ProtoToken), false},
+		"a join key that the node lacks":  {insecureClientConfig(peertls.ProtoKey, bare), false},
+		"a member that joins by its cert": {insecureClientConfig(peertls.ProtoKey, own.TLS()), false},
 	} {
 		if err := dialWithConfig(n, c.cfg); (err == nil) != c.ok {
 			t.Errorf("%s: %v, want it taken: %v", name, err, c.ok)
@@ -120,18 +123,18 @@ func TestForeignNodes(t *testing.T) {
 	t.Parallel()
 	a, b := newSingleNode(t), newSingleNode(t)
 	for from, to := range map[*Node]*Node{a: b, b: a} {
-		if _, err := from.links.dial(protoCalls, to.Addr(), time.Minute); !errors.Is(err, pki.ErrForeignPeer) {
+		if _, err := from.peers.port.Dial(peertls.ProtoCalls, to.Addr(), time.Minute); !errors.Is(err, pki.ErrForeignPeer) {
 			t.Errorf("dialing another cluster: %v, want ErrForeign", err)
 		}
-		if _, err := from.rpc.call(context.Background(), to.Addr(), callInfo, nil); !notApplied(err) {
+		if _, err := from.peers.rpc.Call(context.Background(), to.Addr(), rpc.CallInfo, nil); !rpc.NotApplied(err) {
 			t.Errorf("a call to another cluster: %v, want one that certainly did nothing", err)
 		}
 	}
-	cfg, err := a.peerTLS.clientConfig(protoCalls, "somebody")
+	cfg, err := a.peers.tls.ClientConfig(peertls.ProtoCalls, "somebody")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := dialWithConfig(a, cfg); !errors.Is(err, errOtherNode) || !strings.Contains(err.Error(), "belongs to node somebody") {
+	if err := dialWithConfig(a, cfg); !errors.Is(err, peertls.ErrOtherNode) || !strings.Contains(err.Error(), "belongs to node somebody") {
 		t.Errorf("another member at the address: %v, want errOtherNode", err)
 	}
 	outside, err := Open(Config{DataDir: t.TempDir(), ClusterAddr: "127.0.0.1:0"})
@@ -139,10 +142,10 @@ func TestForeignNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer outside.Close()
-	if _, err := outside.links.dial(protoCalls, a.Addr(), time.Minute); err == nil || !strings.Contains(err.Error(), "in no cluster") {
+	if _, err := outside.peers.port.Dial(peertls.ProtoCalls, a.Addr(), time.Minute); err == nil || !strings.Contains(err.Error(), "in no cluster") {
 		t.Errorf("a node without a cluster dials: %v", err)
 	}
-	if _, err := a.links.dial(protoCalls, outside.Addr(), time.Minute); err == nil {
+	if _, err := a.peers.port.Dial(peertls.ProtoCalls, outside.Addr(), time.Minute); err == nil {
 		t.Error("a node without a cluster takes links")
 	}
 }
@@ -153,7 +156,7 @@ func TestSessionsAreResumed(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
 	resumed := func() bool {
-		conn, err := n.links.dial(protoRaft, n.Addr(), time.Minute)
+		conn, err := n.peers.port.Dial(peertls.ProtoRaft, n.Addr(), time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -166,11 +169,11 @@ func TestSessionsAreResumed(t *testing.T) {
 	if !resumed() {
 		t.Error("the second link was not resumed")
 	}
-	c, err := n.peerTLS.current.Load().Renew(rand.Reader, time.Now(), time.Hour)
+	c, err := n.peers.tls.Current().Renew(rand.Reader, time.Now(), time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.peerTLS.storeIssued(c); err != nil {
+	if err := n.peers.tls.StoreIssued(c); err != nil {
 		t.Fatal(err)
 	}
 	if resumed() {
@@ -191,28 +194,28 @@ func TestRenewal(t *testing.T) {
 		return n
 	}
 	n := open(nil)
-	if _, err := n.bootstrap("one"); err != nil {
+	if _, err := n.runner.bootstrap("one"); err != nil {
 		t.Fatal(err)
 	}
-	first := n.peerTLS.current.Load().Certificate
+	first := n.peers.tls.Current().Certificate
 	deadline := time.Now().Add(30 * time.Second)
-	for !n.peerTLS.current.Load().Certificate.NotAfter.After(first.NotAfter) && time.Now().Before(deadline) {
+	for !n.peers.tls.Current().Certificate.NotAfter.After(first.NotAfter) && time.Now().Before(deadline) {
 		time.Sleep(10 * time.Millisecond)
 	}
-	second := n.peerTLS.current.Load().Certificate
+	second := n.peers.tls.Current().Certificate
 	if second.Equal(first) || !second.NotAfter.After(first.NotAfter) {
 		t.Error("the certificate was not renewed while the node ran")
 	}
 	n.Close()
 	n = open(func() time.Time { return time.Now().Add(48 * time.Hour) })
 	defer n.Close()
-	if third := n.peerTLS.current.Load().Certificate; third.NotAfter.Sub(second.NotAfter) < 47*time.Hour {
+	if third := n.peers.tls.Current().Certificate; third.NotAfter.Sub(second.NotAfter) < 47*time.Hour {
 		t.Errorf("the certificate was not renewed at the start: until %v", third.NotAfter)
 	}
 	var err error
 	// that may be over, and the next one is on its way
 	waitForCondition(t, "a link with the renewed certificate", func() bool {
-		_, err = n.links.dial(protoCalls, n.Addr(), time.Minute)
+		_, err = n.peers.port.Dial(peertls.ProtoCalls, n.Addr(), time.Minute)
 		if err != nil {
 			t.Log(err)
 		}
@@ -268,10 +271,55 @@ func TestCredentialsAtStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer again.Close()
-	if c := again.peerTLS.current.Load(); !c.Certificate.Equal(n.peerTLS.current.Load().Certificate) || !c.Key.Equal(n.peerTLS.current.Load().Key) {
+	if c := again.peers.tls.Current(); !c.Certificate.Equal(n.peers.tls.Current().Certificate) || !c.Key.Equal(n.peers.tls.Current().Key) {
 		t.Error("the node came back with another identity")
 	}
-	if cert := again.peerTLS.current.Load().Certificate; cert.ExtKeyUsage[0] != x509.ExtKeyUsageServerAuth {
+	if cert := again.peers.tls.Current().Certificate; cert.ExtKeyUsage[0] != x509.ExtKeyUsageServerAuth {
 		t.Errorf("usage %v", cert.ExtKeyUsage)
 	}
+}
+
+// TestSilentConnectionsAreClosed: connections that say nothing are closed beyond a number, and keep
+// no member out for longer than their time-out.
+func TestSilentConnectionsAreClosed(t *testing.T) {
+	t.Parallel()
+	n := newSingleNode(t)
+	var conns []net.Conn
+	for range peertls.MaxHandshakesPerHost + 1 {
+		c, err := net.DialTimeout("tcp", n.Addr(), 10*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		conns = append(conns, c)
+	}
+	for _, c := range conns {
+		c.SetReadDeadline(time.Now().Add(30 * time.Second))
+		if b, err := io.ReadAll(c); len(b) > 0 || err != nil && isTimeout(err) {
+			t.Fatalf("a silent connection got %q, %v; want its end", b, err)
+		}
+	}
+	conn, err := n.peers.port.Dial(peertls.ProtoCalls, n.Addr(), 10*time.Second)
+	if err != nil {
+		t.Fatalf("a member after the strangers: %v", err)
+	}
+	conn.Close()
+	left := func() int {
+		mu := privateField[sync.Mutex](n.peers.port, "handshakes", "mu")
+		mu.Lock()
+		defer mu.Unlock()
+		return *privateField[int](n.peers.port, "handshakes", "total")
+	}
+	deadline := time.Now().Add(30 * time.Second)
+	// the last one is counted until its byte is written
+	for tick := time.NewTicker(time.Millisecond); left() != 0; <-tick.C {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d strangers are left", left())
+		}
+	}
+}
+
+func isTimeout(err error) bool {
+	e, ok := err.(net.Error)
+	return ok && e.Timeout()
 }

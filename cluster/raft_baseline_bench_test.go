@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"testing"
 	"time"
@@ -13,8 +12,8 @@ import (
 
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/rafttransport"
 	"github.com/tokengrove/grove/cluster/seal"
-	"github.com/tokengrove/grove/fsm"
 )
 
 // BenchmarkBareApply is what a bare Raft costs one client: three nodes with a Grove node's stores,
@@ -77,7 +76,7 @@ func startRaftOnlyCluster(b *testing.B, n int) *raft.Raft {
 	for i := range n {
 		nd := newRaftOnlyNode(b, fmt.Sprintf("n%d", i+1), &founder)
 		nodes = append(nodes, nd)
-		voters.Servers = append(voters.Servers, raft.Server{ID: raft.ServerID(nd.self.ID), Address: raft.ServerAddress(nd.self.ClusterAddr)})
+		voters.Servers = append(voters.Servers, raft.Server{ID: raft.ServerID(nd.raft.ID()), Address: raft.ServerAddress(nd.raft.Addr())})
 	}
 	var rafts []*raft.Raft
 	for _, nd := range nodes {
@@ -100,44 +99,33 @@ func newRaftOnlyNode(b *testing.B, name string, founder **pki.Credentials) *Node
 	b.Helper()
 	// as the harness has
 	cfg := Config{DataDir: b.TempDir(), NodeID: name, ClusterAddr: "127.0.0.1:0", Multiplier: 2}
-	if err := cfg.Validate(); err != nil {
-		b.Fatal(err)
-	}
-	l, err := net.Listen("tcp", cfg.ClusterAddr)
+	n, err := Open(cfg)
 	if err != nil {
 		b.Fatal(err)
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger, self: fsm.Member{ID: name, ClusterAddr: l.Addr().String()}}
-	n.peerTLS = &peerTLS{
-		dir: cfg.DataDir, now: cfg.Now, random: cfg.Rand, certificateLife: cfg.Tune.CertificateLife,
-		checkIncarnation: func(pki.Name) error { return nil },
-	}
-	c, err := pki.Bootstrap(cfg.Rand, pki.Name{Cluster: "bare", Node: name}, cfg.Now(), n.peerTLS.certificateLife, seal.Key{})
+	b.Cleanup(func() { n.Close() })
+	c, err := pki.Bootstrap(n.cfg.Rand, pki.Name{Cluster: "bare", Node: name}, n.cfg.Now(), n.cfg.Tune.CertificateLife, seal.Key{})
 	if *founder == nil {
 		*founder = c
 	} else if err == nil {
-		c, err = issueTestCredentials(*founder, name, n.peerTLS)
+		c, err = issueTestCredentials(*founder, name, n.cfg)
 	}
 	if err == nil {
-		err = n.peerTLS.activate(c)
+		err = n.peers.tls.StoreIssued(c)
 	}
 	if err != nil {
 		b.Fatal(err)
 	}
-	n.links = newLinks(n, l)
-	n.spawn(n.links.serve)
-	b.Cleanup(n.goroutines.wg.Wait)
-	b.Cleanup(n.links.close)
 	return n
 }
 
 // issueTestCredentials makes credentials of the founder's authority.
-func issueTestCredentials(founder *pki.Credentials, name string, t *peerTLS) (*pki.Credentials, error) {
-	a, err := pki.NewApplicant(t.random, name, "")
+func issueTestCredentials(founder *pki.Credentials, name string, cfg *Config) (*pki.Credentials, error) {
+	a, err := pki.NewApplicant(cfg.Rand, name, "")
 	if err != nil {
 		return nil, err
 	}
-	req, err := a.Request(t.random)
+	req, err := a.Request(cfg.Rand)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +133,7 @@ func issueTestCredentials(founder *pki.Credentials, name string, t *peerTLS) (*p
 	if err != nil {
 		return nil, err
 	}
-	grant, err := founder.Grant(t.random, node, key, t.now(), t.certificateLife)
+	grant, err := founder.Grant(cfg.Rand, node, key, cfg.Now(), cfg.Tune.CertificateLife)
 	if err != nil {
 		return nil, err
 	}
@@ -155,22 +143,22 @@ func issueTestCredentials(founder *pki.Credentials, name string, t *peerTLS) (*p
 // startRaftOnly is startRaft without what Grove does around Raft.
 func (n *Node) startRaftOnly(b *testing.B, voters raft.Configuration) *raft.Raft {
 	b.Helper()
-	store, err := raftlog.OpenEmpty(n.cfg.DataDir, n.log)
+	store, err := raftlog.OpenEmpty(n.cfg.DataDir, n.cfg.Logger)
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { store.Close() })
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streamLayer{n.links}, MaxPool: 4, Timeout: 10 * time.Second, Logger: n.log,
+		Stream: n.peers.port.StreamLayer(), MaxPool: 4, Timeout: 10 * time.Second, Logger: n.cfg.Logger,
 	})
 	b.Cleanup(func() { trans.Close() })
-	c := n.raftConfig(make(chan bool, 16)) // who leads changes less often
+	c := n.runner.raftConfig(make(chan bool, 16)) // who leads changes less often
 	snaps := raft.NewInmemSnapshotStore()
-	err = raft.BootstrapCluster(c, store, store, snaps, transport{NetworkTransport: trans}, voters)
+	err = raft.BootstrapCluster(c, store, store, snaps, rafttransport.Transport{NetworkTransport: trans}, voters)
 	if err != nil {
 		b.Fatal(err)
 	}
-	r, err := raft.NewRaft(c, emptyFSM{}, store, store, snaps, transport{NetworkTransport: trans})
+	r, err := raft.NewRaft(c, emptyFSM{}, store, store, snaps, rafttransport.Transport{NetworkTransport: trans})
 	if err != nil {
 		b.Fatal(err)
 	}

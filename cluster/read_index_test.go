@@ -2,92 +2,71 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
+	"net"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
-// TestCoalescer: who asks while a round is under way is not served by it.
-func TestCoalescer(t *testing.T) {
+// TestReadIndexOfAnotherTerm: a follower in another term than the leader proves nothing.
+func TestReadIndexOfAnotherTerm(t *testing.T) {
 	t.Parallel()
-	began, finish := make(chan time.Time), make(chan uint64)
-	q := &coalescer{
-		request: func(start time.Time) (uint64, error) { began <- start; return <-finish, nil },
-		spawn:   func(f func()) bool { go f(); return true },
-		closed:  make(chan struct{}),
+	n := newSingleNode(t)
+	if _, err := n.reads.serveReadIndex(context.Background(), []byte("short")); err == nil {
+		t.Error("a malformed question was answered")
 	}
-	get := func() chan uint64 {
-		c := make(chan uint64, 1)
-		go func() {
-			i, err := q.get(context.Background())
-			if err != nil {
-				t.Error(err)
-			}
-			c <- i
-		}()
-		return c
+	before := n.raft.Get().CommitIndex()
+	b, err := n.reads.serveReadIndex(context.Background(), binary.BigEndian.AppendUint64(nil, 99))
+	if err != nil || binary.BigEndian.Uint64(b) < before || binary.BigEndian.Uint64(b) > n.raft.Get().CommitIndex() {
+		t.Errorf("a leader that is a majority alone: %x, %v", b, err)
 	}
-	first := get()
-	<-began
-	before := time.Now()
-	second := get()
-	waitForNextRequest(t, q)
-	third := get()
-	finish <- 1
-	if i := <-first; i != 1 {
-		t.Errorf("first got %d", i)
+	term := n.raft.Get().CurrentTerm()
+	if n.raft.LeadsInTerm(term + 1) {
+		t.Error("the node says that it leads in a term to come")
 	}
-	if start := <-began; start.Before(before) {
-		t.Error("the second round is less patient than the first who asked for it")
+	servers, need := n.raft.OtherVoters()
+	if len(servers) != 0 || need != 0 {
+		t.Errorf("%d other voters, %d needed; want none", len(servers), need)
 	}
-	finish <- 2
-	if i := <-second; i != 2 {
-		t.Errorf("one who asked during round 1 got %d, want 2", i)
+	if n.reads.majorityInTerm(context.Background(), term, servers, 1) {
+		t.Error("a majority was found where there is nobody to ask")
 	}
-	select {
-	case i := <-third:
-		if i != 2 {
-			t.Errorf("third got %d", i)
-		}
-	case <-began: // it came after the second round had begun
-		finish <- 3
-		if i := <-third; i != 3 {
-			t.Errorf("third got %d, want 3", i)
-		}
+	if got, err := n.reads.serveTerm(context.Background(), nil); err != nil || binary.BigEndian.Uint64(got) != term {
+		t.Errorf("term %x, %v", got, err)
 	}
 }
 
-// waitForNextRequest waits until somebody has asked for the next round.
-func waitForNextRequest(t *testing.T, q *coalescer) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(10 * time.Second); ; {
-		q.mu.Lock()
-		asked := q.next != nil
-		q.mu.Unlock()
-		if asked {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("nobody asked")
-		}
-		<-tick.C
-	}
-}
-
-func TestCoalescerClose(t *testing.T) {
+// TestPreferredVoter: a leader asks the voter that answered last, and the others when it is silent.
+func TestPreferredVoter(t *testing.T) {
 	t.Parallel()
-	block := make(chan struct{})
-	defer close(block)
-	closed := make(chan struct{})
-	q := &coalescer{request: func(time.Time) (uint64, error) { <-block; return 0, nil }, spawn: func(f func()) bool { go f(); return true }, closed: closed}
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := q.get(ctx); err == nil {
-		t.Error("get outlived its context")
+	n := newSingleNode(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and says nothing
+	if err != nil {
+		t.Fatal(err)
 	}
-	close(closed)
-	if _, err := q.get(context.Background()); err == nil {
-		t.Error("get outlived the node")
+	defer l.Close()
+	silent := raft.Server{ID: "silent", Address: raft.ServerAddress(l.Addr().String())}
+	talks := raft.Server{ID: "talks", Address: raft.ServerAddress(n.Addr())}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	term := n.raft.Get().CurrentTerm()
+	n.reads.preferredVoter.Store(&silent.ID)
+	for range 3 {
+		if !n.reads.majorityInTerm(ctx, term, []raft.Server{silent, talks}, 1) {
+			t.Fatal("no majority, though one voter answers")
+		}
+	}
+	if preferred := n.reads.preferredVoter.Load(); preferred == nil || *preferred != talks.ID {
+		t.Errorf("the favourite is %v, want the voter that talks", preferred)
+	}
+	if n.reads.majorityInTerm(ctx, term+1, []raft.Server{talks}, 1) {
+		t.Error("a voter of another term counts")
+	}
+	gone := raft.ServerID("gone")
+	n.reads.preferredVoter.Store(&gone)
+	if !n.reads.majorityInTerm(ctx, term, []raft.Server{talks}, 1) {
+		t.Error("no majority after the favourite was taken out")
 	}
 }

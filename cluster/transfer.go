@@ -3,10 +3,31 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/propose"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
 )
+
+// leaderTransfer hands leadership over to another voter.
+type leaderTransfer struct {
+	cfg      *Config
+	tasks    *task.Group
+	peers    *peerNetwork
+	raft     *localraft.Handle
+	leader   *leadership.Tracker
+	proposer *propose.Proposer
+
+	mu                 sync.Mutex // held during a transfer or a restore
+	lastFailedTransfer time.Time
+}
 
 // transferLeadership makes another voter lead. Raft's own transfer sends the next leader into its
 // election without knowing what that one has, can wait ten seconds for one that does not answer,
@@ -14,54 +35,54 @@ import (
 // is used only when it cannot fail for such a reason: this node proposes nothing more, everything
 // under way has ended, and the next leader has just answered and said that it has the whole log. If
 // there is no such voter, nothing has happened. Requests wait meanwhile.
-func (n *Node) transferLeadership(ctx context.Context) error {
-	if !n.transferMu.TryLock() {
-		return refusedError("leadership is being transferred already")
+func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
+	if !lt.mu.TryLock() {
+		return rpc.RefusedError("leadership is being transferred already")
 	}
-	defer n.transferMu.Unlock()
-	r, err := n.leaderRaft()
+	defer lt.mu.Unlock()
+	r, err := lt.raft.Leading()
 	if err != nil {
 		return err
 	}
-	if wait := n.cfg.scaleTimeout(2*electionTimeout) - time.Since(n.lastFailedTransfer); wait > 0 {
-		return refusedError("leadership was not transferred a moment ago: wait " + wait.Round(time.Millisecond).String())
+	if wait := lt.raft.Scale(2*localraft.ElectionTimeout) - time.Since(lt.lastFailedTransfer); wait > 0 {
+		return rpc.RefusedError("leadership was not transferred a moment ago: wait " + wait.Round(time.Millisecond).String())
 	}
-	to, err := n.selectSuccessor(ctx)
+	to, err := lt.selectSuccessor(ctx)
 	if err != nil {
 		return err
 	}
-	resume := n.proposer.pause(ctx)
+	resume := lt.proposer.Pause(ctx)
 	defer resume()
-	if to, err = n.waitForCatchUp(ctx, r, to); err != nil {
+	if to, err = lt.waitForCatchUp(ctx, r, to); err != nil {
 		return err
 	}
 	begin := time.Now()
-	if err := n.waitForFuture(r.LeadershipTransferToServer(raft.ServerID(to.Member.ID), raft.ServerAddress(to.Member.ClusterAddr))); err != nil {
+	if err := lt.raft.WaitForFuture(r.LeadershipTransferToServer(raft.ServerID(to.Member.ID), raft.ServerAddress(to.Member.ClusterAddr))); err != nil {
 		resume()
-		if !n.leaderChanged(ctx) {
-			n.lastFailedTransfer = time.Now()
-			return refusedError(fmt.Sprintf("leadership was not transferred: %v", err))
+		if !lt.leaderChanged(ctx) {
+			lt.lastFailedTransfer = time.Now()
+			return rpc.RefusedError(fmt.Sprintf("leadership was not transferred: %v", err))
 		}
 	}
 	// who reads this answer must not find this node leading any more
-	n.leadership.update(r, n.self.ID, time.Now())
-	n.log.Info("another node leads now", "id", to.Member.ID, "took", time.Since(begin))
+	lt.leader.Update(r, time.Now())
+	lt.cfg.Logger.Info("another node leads now", "id", to.Member.ID, "took", time.Since(begin))
 	return nil
 }
 
 // leaderChanged reports whether another node leads, or does so within the time of an election. Raft
 // calls a transfer failed that takes too long, although the next leader may have been told to start
 // its election.
-func (n *Node) leaderChanged(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.scaleTimeout(2*electionTimeout))
+func (lt *leaderTransfer) leaderChanged(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, lt.raft.Scale(2*localraft.ElectionTimeout))
 	defer cancel()
 	for {
-		t, known, era := n.leadership.current(n.self.ID)
-		if known && !t.local {
+		t, known, leaderCtx := lt.leader.Current()
+		if known && !t.Local {
 			return true
 		}
 		select {
-		case <-era.Done():
+		case <-leaderCtx.Done():
 		case <-ctx.Done():
 			return false
 		}
@@ -70,25 +91,25 @@ func (n *Node) leaderChanged(ctx context.Context) bool {
 
 // selectSuccessor asks the other voters, and returns the one that has most of the log among those
 // that answer and can lead.
-func (n *Node) selectSuccessor(ctx context.Context) (nodeInfo, error) {
-	others, _ := n.otherVoters()
+func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (nodeinfo.Info, error) {
+	others, _ := lt.raft.OtherVoters()
 	if len(others) == 0 {
-		return nodeInfo{}, refusedError("leadership was not transferred: this node is the only voter")
+		return nodeinfo.Info{}, rpc.RefusedError("leadership was not transferred: this node is the only voter")
 	}
-	answers := make(chan nodeInfo, len(others))
+	answers := make(chan nodeinfo.Info, len(others))
 	for _, s := range others {
-		if !n.spawn(func() {
-			in, err := n.fetchNodeInfo(ctx, string(s.ID), string(s.Address))
+		if !lt.tasks.Go(func() {
+			in, err := lt.peers.info.Fetch(ctx, string(s.ID), string(s.Address))
 			if err != nil || in.Member.ID != string(s.ID) {
-				in = nodeInfo{IneligibleReason: "does not answer"}
+				in = nodeinfo.Info{IneligibleReason: "does not answer"}
 			}
 			in.Member.ID, in.Member.ClusterAddr = string(s.ID), string(s.Address)
 			answers <- in
 		}) {
-			return nodeInfo{}, errNotLeader
+			return nodeinfo.Info{}, rpc.ErrNotLeader
 		}
 	}
-	var best nodeInfo
+	var best nodeinfo.Info
 	why := ""
 	for range others {
 		in := <-answers // fetchNodeInfo has a time-out
@@ -99,26 +120,30 @@ func (n *Node) selectSuccessor(ctx context.Context) (nodeInfo, error) {
 		}
 	}
 	if best.Member.ID == "" {
-		return best, refusedError("leadership was not transferred: no other voter can lead" + why)
+		return best, rpc.RefusedError("leadership was not transferred: no other voter can lead" + why)
 	}
 	return best, nil
 }
 
 // waitForCatchUp waits until the next leader has the whole log of this one, which does not grow.
-func (n *Node) waitForCatchUp(ctx context.Context, r *raft.Raft, to nodeInfo) (nodeInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.scaleTimeout(electionTimeout))
+func (lt *leaderTransfer) waitForCatchUp(ctx context.Context, r *raft.Raft, to nodeinfo.Info) (nodeinfo.Info, error) {
+	ctx, cancel := context.WithTimeout(ctx, lt.raft.Scale(localraft.ElectionTimeout))
 	defer cancel()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
-		in, err := n.fetchNodeInfo(ctx, to.Member.ID, to.Member.ClusterAddr)
+		in, err := lt.peers.info.Fetch(ctx, to.Member.ID, to.Member.ClusterAddr)
 		if err == nil && in.IneligibleReason == "" && in.LastIndex >= r.LastIndex() {
 			return to, nil
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return to, refusedError(fmt.Sprintf("leadership was not transferred: %s has the log up to %d of %d", to.Member.ID, in.LastIndex, r.LastIndex()))
+			return to, rpc.RefusedError(fmt.Sprintf("leadership was not transferred: %s has the log up to %d of %d", to.Member.ID, in.LastIndex, r.LastIndex()))
 		}
 	}
+}
+
+func (lt *leaderTransfer) serveStepDown(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, lt.transferLeadership(ctx)
 }

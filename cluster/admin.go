@@ -1,0 +1,180 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/backup"
+	"github.com/tokengrove/grove/cluster/consistency"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// adminServices holds the components behind the operator API. They do most of their work on the
+// leader, and the other nodes reach them by RPC.
+type adminServices struct {
+	members  *membership.Manager
+	transfer *leaderTransfer
+	backup   *backup.Manager
+	checker  *consistency.Checker
+	ca       *caManager
+	keys     *dataKeyManager
+}
+
+// startLeaderLoops starts the background work of the services. ctx ends with the leadership.
+func (a *adminServices) startLeaderLoops(ctx context.Context, tasks *task.Group, r *raft.Raft) {
+	tasks.Go(func() { a.checker.Run(ctx) })
+	tasks.Go(func() { a.members.Monitor(ctx, r, a.ca.advanceRotation) })
+	tasks.Go(func() { a.members.RaiseClusterVersion(ctx, r) })
+	tasks.Go(func() { a.backup.RunSchedules(ctx) })
+	tasks.Go(func() { a.keys.rotateDataKeys(ctx) })
+}
+
+// SaveSnapshot exports a state that contains every write acknowledged before the call. See
+// backup.Manager.Save.
+func (n *Node) SaveSnapshot(ctx context.Context) (fsm.SnapshotExport, error) {
+	return n.admin.backup.Save(ctx)
+}
+
+// RestoreSnapshot replaces the state of the whole cluster with a snapshot. After an Invalid or
+// Unavailable error nothing was restored. See backup.Manager.Restore.
+func (n *Node) RestoreSnapshot(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
+	return n.admin.backup.Restore(ctx, body, force)
+}
+
+// RemovePeer takes a node out of the cluster, from any member. The node keeps its data and
+// refuses requests. An unknown ID is Invalid.
+func (n *Node) RemovePeer(ctx context.Context, id string) error {
+	if n.raft.Get() == nil {
+		return localraft.NoClusterError()
+	}
+	if !n.raft.HasServer(id) {
+		return fsm.Errorf(fsm.Invalid, "no node %q in the raft configuration", id)
+	}
+	_, err := n.leader.Call(ctx, rpc.CallRemove, []byte(id))
+	return err
+}
+
+// StepDown makes the leader hand over to another voter, from any member.
+func (n *Node) StepDown(ctx context.Context) error {
+	if n.raft.Get() == nil {
+		return localraft.NoClusterError()
+	}
+	_, err := n.leader.Call(ctx, rpc.CallStepDown, nil)
+	return err
+}
+
+const (
+	// transferTimeout bounds how long a node that stops tries to hand leadership over, leaveTimeout
+	// how long one that leaves asks to be taken out.
+	transferTimeout = 3 * time.Second
+	leaveTimeout    = 10 * time.Second
+)
+
+// Yield hands leadership over if this node has it and somebody can take it: requests then wait for
+// an election's moment, not for its time-outs. The node stays a member.
+func (n *Node) Yield(ctx context.Context) {
+	r, err := n.raft.Leading()
+	if err != nil || localraft.CountVoters(r) < 2 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.raft.Scale(transferTimeout))
+	defer cancel()
+	if err := n.admin.transfer.transferLeadership(ctx); err != nil {
+		n.cfg.Logger.Warn("stopping as the leader: leadership could not be handed over", "error", err)
+		return
+	}
+	n.cfg.Logger.Info("leadership was handed over")
+}
+
+// Leave asks the leader to take this node out of the configuration. It is refused when too few
+// voters would be left. A node that left comes back with an empty data directory.
+func (n *Node) Leave(ctx context.Context) error {
+	if n.raft.Get() == nil {
+		return localraft.NoClusterError()
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	_, err := n.leader.Call(ctx, rpc.CallLeave, []byte(n.raft.ID()))
+	return err
+}
+
+// AutopilotStatus returns what the leader makes of the members, from any member.
+func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error) {
+	var st fsm.AutopilotStatus
+	if n.raft.Get() == nil {
+		return st, localraft.NoClusterError()
+	}
+	b, err := n.leader.Call(ctx, rpc.CallAutopilot, nil)
+	if err != nil {
+		return st, err
+	}
+	return st, json.Unmarshal(b, &st)
+}
+
+// RotateCA starts to replace the cluster's authority; it goes on by itself. It does nothing
+// when that is under way.
+func (n *Node) RotateCA(ctx context.Context) error {
+	if n.raft.Get() == nil {
+		return localraft.NoClusterError()
+	}
+	_, err := n.leader.Call(ctx, rpc.CallRotate, nil)
+	return err
+}
+
+// TrustStatus says how far a rotation is.
+func (n *Node) TrustStatus(ctx context.Context) (fsm.TrustStatus, error) {
+	var st fsm.TrustStatus
+	if n.raft.Get() == nil {
+		return st, localraft.NoClusterError()
+	}
+	b, err := n.leader.Call(ctx, rpc.CallTrust, nil)
+	if err == nil {
+		err = json.Unmarshal(b, &st)
+	}
+	return st, err
+}
+
+// MintJoinToken makes a join token, and the hash under which the cluster is to know it: the token
+// lets nobody in before PutJoinToken is applied.
+func (n *Node) MintJoinToken() (text string, h fsm.JoinHash, err error) {
+	s := n.peers.tls.Current()
+	if s == nil {
+		return "", h, localraft.NoClusterError()
+	}
+	t, err := pki.NewJoinToken(n.cfg.Rand, s.Bundle.Issuing().Fingerprint())
+	if err != nil {
+		return "", h, err
+	}
+	return t.Text(), t.Hash(), nil
+}
+
+// CheckReplicas compares the replicas now and verifies every invariant of each, from any node. It
+// takes seconds for a large state.
+func (n *Node) CheckReplicas(ctx context.Context) (fsm.CheckReport, error) {
+	return n.requestCheck(ctx, nil)
+}
+
+// LastCheck is what the leader found when it last compared the replicas.
+func (n *Node) LastCheck(ctx context.Context) (fsm.CheckReport, error) {
+	return n.requestCheck(ctx, []byte("last"))
+}
+
+func (n *Node) requestCheck(ctx context.Context, arg []byte) (r fsm.CheckReport, err error) {
+	if n.raft.Get() == nil {
+		return r, localraft.NoClusterError()
+	}
+	out, err := n.leader.Call(ctx, rpc.CallCheckAll, arg)
+	if err != nil {
+		return r, err
+	}
+	return r, json.Unmarshal(out, &r)
+}

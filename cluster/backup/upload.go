@@ -1,0 +1,206 @@
+package backup
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/snapshot"
+)
+
+const (
+	// restoreTimeout bounds a restore from the moment on at which the whole file has arrived.
+	restoreTimeout = 10 * time.Minute
+	// restoreRetryInterval is how long a node waits before it sends a file again.
+	restoreRetryInterval = 500 * time.Millisecond
+	// pieceTimeout is how long one piece of a file may take from node to node.
+	pieceTimeout = 30 * time.Second
+	// lastPiece is more than io.Copy writes at once: an error of the last piece does not say that
+	// it has not arrived.
+	lastPiece = 64 << 10
+	// SpoolPattern names files in the data directory that are deleted when they were used, and at
+	// start.
+	SpoolPattern = "upload-*.tmp"
+)
+
+// restoreHeader says which snapshot follows on a call's stream.
+type restoreHeader struct {
+	Size  int64 `json:"size"`
+	Force bool  `json:"force"`
+}
+
+// Restore makes a snapshot the state of the whole cluster, from any node, while it serves.
+// body is read to its end, at its own pace, before anything else happens; the file is verified
+// whole before anything is restored. An error that is Invalid or Unavailable means that nothing
+// was.
+func (bm *Manager) Restore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
+	if bm.cfg.Raft.Get() == nil {
+		return fsm.RestoreReport{}, localraft.NoClusterError()
+	}
+	if !bm.uploadSem.TryAcquire() {
+		return fsm.RestoreReport{}, fsm.Errorf(fsm.Unavailable, "another snapshot is being restored through this node: try again later")
+	}
+	defer bm.uploadSem.Release()
+	// a leader of an earlier release knows no archives
+	file, size, err := bm.spoolUpload(snapshot.Unpack(body))
+	if err != nil {
+		return fsm.RestoreReport{}, err
+	}
+	defer closeAndRemove(file)
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
+	defer cancel()
+	start := time.Now()
+	for {
+		t, leaderCtx, err := bm.cfg.Leader.Wait(ctx, start)
+		if err != nil {
+			return fsm.RestoreReport{}, err
+		}
+		var c fsm.RestoreReport
+		if t.Local {
+			c, err = bm.restoreOnLeader(ctx, file, force)
+		} else {
+			c, err = bm.sendRestore(ctx, t.Addr, file, restoreHeader{size, force})
+		}
+		var refused rpc.RefusedError
+		switch {
+		case err == nil:
+			return c, bm.cfg.Node.WaitIndex(ctx, c.Applied)
+		case errors.As(err, &refused):
+			return c, fsm.Errorf(fsm.Invalid, "%s", refused)
+		case !rpc.NotApplied(err):
+			return c, fsm.Errorf(fsm.OutcomeUnknown, "%v; whether the snapshot was restored is unknown", err)
+		}
+		if bm.cfg.Leader.WaitForChange(ctx, leaderCtx); errors.Is(err, rpc.ErrBusy) {
+			task.Sleep(ctx, restoreRetryInterval)
+		}
+	}
+}
+
+// spoolUpload keeps what r yields in a file of the data directory.
+func (bm *Manager) spoolUpload(r io.Reader) (*os.File, int64, error) {
+	f, err := os.CreateTemp(bm.cfg.DataDir, SpoolPattern)
+	if err != nil {
+		return nil, 0, fmt.Errorf("keeping the snapshot: %w", err)
+	}
+	size, err := io.Copy(f, r)
+	if err != nil {
+		closeAndRemove(f)
+		var path *os.PathError
+		switch {
+		case errors.As(err, &path):
+			return nil, 0, fsm.Errorf(fsm.Unavailable, "keeping the snapshot: %v", err)
+		case errors.Is(err, snapshot.ErrCorrupt):
+			return nil, 0, fsm.Errorf(fsm.Invalid, "this is no snapshot that can be restored, and nothing was changed: %v", err)
+		}
+		return nil, 0, fsm.Errorf(fsm.Invalid, "the snapshot broke off after %d bytes; nothing was restored: %v", size, err)
+	}
+	return f, size, nil
+}
+
+func closeAndRemove(f *os.File) {
+	f.Close()
+	os.Remove(f.Name())
+}
+
+// sendRestore sends the file to the leader at addr.
+func (bm *Manager) sendRestore(ctx context.Context, addr string, file *os.File, in restoreHeader) (fsm.RestoreReport, error) {
+	var c fsm.RestoreReport
+	head, err := json.Marshal(in)
+	if err != nil {
+		return c, err
+	}
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return c, err
+	}
+	st, err := bm.cfg.RPC.OpenStream(ctx, addr)
+	if err != nil {
+		return c, rpc.NotSentError{Err: err}
+	}
+	defer st.Close()
+	stop := context.AfterFunc(ctx, func() { st.SetDeadline(time.Unix(1, 0)) })
+	defer stop()
+	st.SetDeadline(time.Now().Add(pieceTimeout))
+	if err := rpc.WriteFrame(st, rpc.CallRestore, head); err != nil {
+		return c, rpc.NotSentError{Err: err}
+	}
+	// One that refuses says so at once, and reads no further.
+	sent, sendErr := io.Copy(stallTimeoutStream{st}, file)
+	if ctx.Err() == nil {
+		st.SetDeadline(time.Now().Add(restoreTimeout))
+	}
+	out, err := rpc.ReadOutcome(st, addr)
+	if err != nil {
+		if sendErr != nil && !rpc.NotApplied(err) && sent < in.Size-lastPiece {
+			return c, rpc.NotSentError{Err: sendErr} // a leader restores nothing before it has all
+		}
+		return c, err
+	}
+	return c, json.Unmarshal(out, &c)
+}
+
+// stallTimeoutStream is a stream whose deadline moves on with every piece.
+type stallTimeoutStream struct{ net.Conn }
+
+// Read implements io.Reader.
+func (p stallTimeoutStream) Read(b []byte) (int, error) {
+	p.SetReadDeadline(time.Now().Add(pieceTimeout))
+	return p.Conn.Read(b)
+}
+
+// Write implements io.Writer.
+func (p stallTimeoutStream) Write(b []byte) (int, error) {
+	p.SetWriteDeadline(time.Now().Add(pieceTimeout))
+	return p.Conn.Write(b)
+}
+
+// ServeRestoreStream serves sendRestore. What in has buffered comes first.
+func (bm *Manager) ServeRestoreStream(ctx context.Context, st net.Conn, in *bufio.Reader, arg []byte) {
+	st.SetDeadline(time.Time{})
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
+	defer cancel()
+	take := bm.cfg.Raft.RequireMember(func(ctx context.Context, arg []byte) ([]byte, error) {
+		return bm.serveRestore(ctx, io.MultiReader(io.LimitReader(in, int64(in.Buffered())), stallTimeoutStream{st}), arg)
+	})
+	out, err := take(ctx, arg)
+	st.SetWriteDeadline(time.Now().Add(pieceTimeout))
+	rpc.WriteOutcome(st, out, err)
+}
+
+func (bm *Manager) serveRestore(ctx context.Context, r io.Reader, arg []byte) ([]byte, error) {
+	var in restoreHeader
+	if err := json.Unmarshal(arg, &in); err != nil || in.Size < 0 {
+		return nil, rpc.RefusedError("malformed restore")
+	}
+	r = io.LimitReader(r, in.Size)
+	defer io.Copy(io.Discard, r) // the sender reads the answer when it has sent all
+	if _, err := bm.cfg.Leader.WaitUntilReady(ctx); err != nil {
+		return nil, err
+	}
+	if !bm.relaySem.TryAcquire() {
+		return nil, rpc.ErrBusy
+	}
+	defer bm.relaySem.Release()
+	file, size, err := bm.spoolUpload(r)
+	if err != nil {
+		return nil, rpc.ErrBusy // nothing was restored, and the other node has the file
+	}
+	defer closeAndRemove(file)
+	if size != in.Size {
+		return nil, rpc.ErrBusy
+	}
+	c, err := bm.restoreOnLeader(ctx, file, in.Force)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(c)
+}

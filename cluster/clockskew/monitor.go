@@ -1,0 +1,150 @@
+package clockskew
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/task"
+)
+
+// Config holds the dependencies of a Monitor. All fields are required.
+type Config struct {
+	Logger hclog.Logger
+	Tasks  *task.Group
+	Raft   *localraft.Handle
+	Info   *nodeinfo.Client
+	// Now is the local clock.
+	Now func() time.Time
+	// Limit is the largest skew that a leader may have.
+	Limit time.Duration
+}
+
+// Monitor compares the local clock with the clocks of the other voters.
+type Monitor struct {
+	cfg        Config
+	voters     *voterClocks
+	wrongClock chan struct{} // wakes Run
+}
+
+// New returns a Monitor.
+func New(cfg Config) *Monitor {
+	return &Monitor{cfg: cfg, voters: newVoterClocks(cfg.Now, cfg.Limit), wrongClock: make(chan struct{}, 1)}
+}
+
+// Now returns the local time, or the voters' median while the local clock is beyond the limit.
+func (cm *Monitor) Now() time.Time { return cm.voters.correctedTime() }
+
+// SkewByNode returns the skew of this node and of each sampled server.
+func (cm *Monitor) SkewByNode(servers []raft.Server) map[string]time.Duration {
+	return cm.voters.skewByNode(cm.cfg.Raft.ID(), servers)
+}
+
+// Unsampled returns the number of other voters without a clock sample.
+func (cm *Monitor) Unsampled() int {
+	others, _ := cm.cfg.Raft.OtherVoters()
+	return len(cm.voters.missingSamples(others))
+}
+
+// Wake makes Run check the clock now. It never blocks.
+func (cm *Monitor) Wake() {
+	select {
+	case cm.wrongClock <- struct{}{}:
+	default:
+	}
+}
+
+// clockSkew returns how far this node's clock is off, as far as it knows.
+func (cm *Monitor) clockSkew() time.Duration {
+	r := cm.cfg.Raft.Get()
+	if r == nil {
+		return 0
+	}
+	return cm.voters.skew(cm.cfg.Raft.ID(), r.GetConfiguration().Configuration().Servers)
+}
+
+// Check returns why this node must not stamp entries, nil if it may.
+func (cm *Monitor) Check() error {
+	if d := cm.clockSkew(); d.Abs() > cm.voters.limit {
+		return fmt.Errorf("its clock is %s from the median of the voters, %s are allowed", d.Round(time.Millisecond), cm.voters.limit)
+	}
+	return nil
+}
+
+// Run asks for the voters' clocks, tells the operator of wrong ones, and gives up
+// leadership while the own one is wrong, until the node closes.
+func (cm *Monitor) Run(transferLeadership func(context.Context) error) {
+	tick := time.NewTicker(clockCheckInterval)
+	defer tick.Stop()
+	for {
+		cm.Sample(cm.cfg.Tasks.Context())
+		cm.voters.updateMedian(cm.cfg.Raft.ID(), cm.cfg.Raft.Servers())
+		cm.logClockSkew()
+		if _, err := cm.cfg.Raft.Leading(); err == nil && cm.Check() != nil {
+			if err := transferLeadership(cm.cfg.Tasks.Context()); err != nil {
+				cm.cfg.Logger.Error("this node leads with a wrong clock, refuses writes, and cannot hand over", "error", err)
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-cm.wrongClock:
+		case <-cm.cfg.Tasks.Done():
+			return
+		}
+	}
+}
+
+// Sample asks the other voters, at the same time, and returns when a majority has answered,
+// or all that do.
+func (cm *Monitor) Sample(ctx context.Context) {
+	others, need := cm.cfg.Raft.OtherVoters()
+	heard := make(chan bool, len(others))
+	for _, s := range others {
+		if !cm.cfg.Tasks.Go(func() {
+			asked := time.Now()
+			in, err := cm.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
+			ok := err == nil && in.Member.ID == string(s.ID) && in.Clock != 0
+			if ok {
+				cm.voters.addSample(in.Member.ID, in.Clock, asked)
+			}
+			heard <- ok
+		}) {
+			return
+		}
+	}
+	for range others {
+		if <-heard { // fetchNodeInfo has a time-out
+			need--
+		}
+		if need <= 0 && len(cm.voters.missingSamples(others)) == 0 {
+			return
+		}
+	}
+}
+
+// logClockSkew says once that a clock has become wrong, and once that it is right again. A clock
+// that differs by half of what is allowed is worth a word.
+func (cm *Monitor) logClockSkew() {
+	skews := cm.voters.skewByNode(cm.cfg.Raft.ID(), cm.cfg.Raft.Servers())
+	cm.voters.mu.Lock()
+	defer cm.voters.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(skews)) {
+		wrong := skews[id].Abs() > cm.voters.limit/2
+		if wrong == cm.voters.reportedWrong[id] {
+			continue
+		}
+		cm.voters.reportedWrong[id] = wrong
+		if wrong {
+			cm.cfg.Logger.Warn("a clock differs from the median of the voters", "node", id, "by", skews[id].Round(time.Millisecond), "allowed", cm.voters.limit)
+		} else {
+			cm.cfg.Logger.Info("a clock is right again", "node", id)
+		}
+	}
+}

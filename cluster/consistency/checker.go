@@ -1,0 +1,256 @@
+package consistency
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/propose"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// Config holds the dependencies of a Checker. All fields are required.
+type Config struct {
+	Logger        hclog.Logger
+	Tasks         *task.Group
+	Replica       *replica.Replica
+	Raft          *localraft.Handle
+	Leader        *leadership.Tracker
+	RPC           *rpc.Transport
+	Proposer      *propose.Proposer
+	CheckInterval time.Duration // see cluster.Tuning
+}
+
+// Checker compares the replicas while this node leads, and answers the checks of other leaders.
+type Checker struct {
+	cfg       Config
+	checkSem  task.Semaphore // one comparison at a time
+	lastCheck atomic.Pointer[fsm.CheckReport]
+}
+
+// New returns a Checker.
+func New(cfg Config) *Checker {
+	return &Checker{cfg: cfg, checkSem: make(task.Semaphore, 1)}
+}
+
+const (
+	// hashTimeout is how long one question for a hash waits for it.
+	hashTimeout = 10 * time.Second
+	// checkPauseFactor: the next comparison waits for so many times as long as the hash of the last
+	// one took, so that hashing a large state takes a twentieth of a core at most.
+	checkPauseFactor = 20
+)
+
+// Run compares the replicas now and then while this node leads, when there was news.
+func (cc *Checker) Run(ctx context.Context) {
+	var seen uint64 // index after the last comparison
+	for ctx.Err() == nil {
+		task.Sleep(ctx, max(cc.cfg.CheckInterval, checkPauseFactor*cc.cfg.Replica.LastHashDuration()))
+		if cc.cfg.Replica.Applied() == seen || ctx.Err() != nil || !cc.checkSem.TryAcquire() {
+			continue
+		}
+		report, err := cc.compareReplicas(ctx)
+		cc.checkSem.Release()
+		if err != nil {
+			cc.cfg.Logger.Debug("comparing the replicas", "error", err)
+			continue
+		}
+		cc.recordCheck(report)
+		seen = cc.cfg.Replica.Applied()
+	}
+}
+
+// recordCheck keeps what a comparison found, and raises the alarm.
+func (cc *Checker) recordCheck(r fsm.CheckReport) {
+	cc.lastCheck.Store(&r)
+	for _, c := range r.Nodes {
+		switch c.State {
+		case fsm.CheckMismatch, fsm.CheckBroken:
+			cc.cfg.Logger.Error("ALARM: a replica is not what it must be, and stops", "id", c.ID, "index", c.Index, "state", c.State, "error", c.Error)
+		case fsm.CheckUnknown:
+			cc.cfg.Logger.Error("ALARM: the replicas differ, and no majority of the voters agrees: which of them is right cannot be told", "id", c.ID, "index", c.Index, "hash", c.Hash)
+		}
+	}
+}
+
+// compareReplicas makes all replicas hash their state at one index, and logs which hash most voters
+// have: one that has another stops itself. Replicas that do not answer are left out.
+func (cc *Checker) compareReplicas(ctx context.Context) (fsm.CheckReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, rpc.CheckTimeout)
+	defer cancel()
+	res, err := cc.cfg.Proposer.Apply(ctx, &fsm.Checkpoint{})
+	if err != nil {
+		return fsm.CheckReport{}, err
+	}
+	servers := cc.cfg.Raft.Servers()
+	report := fsm.CheckReport{Index: res.Index, Nodes: make([]fsm.NodeCheck, len(servers))}
+	cc.forEachServer(servers, func(i int, s raft.Server) {
+		report.Nodes[i] = fsm.NodeCheck{ID: string(s.ID), Index: res.Index, State: fsm.CheckUnreachable}
+		sum, err := cc.fetchStateHash(ctx, s, res.Index)
+		if err != nil {
+			report.Nodes[i].Error = err.Error()
+			return
+		}
+		report.Nodes[i].Hash, report.Nodes[i].State = hex.EncodeToString(sum), fsm.CheckUnknown
+	})
+	if report.Hash = compareHashes(report.Nodes, servers); report.Hash == "" {
+		return report, ctx.Err()
+	}
+	v := fsm.StateHash{Index: res.Index}
+	if _, err := hex.Decode(v.Hash[:], []byte(report.Hash)); err != nil {
+		return report, err
+	}
+	_, err = cc.cfg.Proposer.Apply(ctx, &fsm.ConfirmCheckpoint{Majority: v})
+	return report, err
+}
+
+// compareHashes finds the hash that a majority of the voters has, "" if there is none, and says of
+// each node whether it has it.
+func compareHashes(nodes []fsm.NodeCheck, servers []raft.Server) string {
+	voters, votes, most := 0, map[string]int{}, ""
+	for i, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if h := nodes[i].Hash; h != "" {
+			votes[h]++
+		}
+	}
+	for h, n := range votes { // order: at most one has a majority
+		if n > voters/2 {
+			most = h
+		}
+	}
+	differ := len(votes) > 1
+	for i := range nodes {
+		c := &nodes[i]
+		switch {
+		case c.Hash == "":
+		case most != "" && c.Hash == most:
+			c.State = fsm.CheckOK
+		case most != "":
+			c.State, c.Error = fsm.CheckMismatch, "its state is not that of the majority"
+		case differ:
+			c.Error = "the replicas differ, and no majority of the voters agrees"
+		default:
+			c.State, c.Error = fsm.CheckUnreachable, "it answers, and a majority of the voters does not"
+		}
+	}
+	return most
+}
+
+// forEachServer runs f for each server side by side, and waits for all.
+func (cc *Checker) forEachServer(servers []raft.Server, f func(i int, s raft.Server)) {
+	var wg sync.WaitGroup
+	for i, s := range servers {
+		wg.Add(1)
+		if !cc.cfg.Tasks.Go(func() { defer wg.Done(); f(i, s) }) {
+			wg.Done()
+		}
+	}
+	wg.Wait()
+}
+
+// fetchStateHash asks a server for the hash of its state at index, as long as it may still have it.
+func (cc *Checker) fetchStateHash(ctx context.Context, s raft.Server, index uint64) ([]byte, error) {
+	arg := binary.BigEndian.AppendUint64(nil, index)
+	for {
+		var out []byte
+		var err error
+		if string(s.ID) == cc.cfg.Raft.ID() {
+			out, err = cc.ServeHash(ctx, arg)
+		} else {
+			out, err = cc.cfg.RPC.Call(ctx, string(s.Address), rpc.CallHash, arg)
+		}
+		if !errors.Is(err, rpc.ErrBusy) || ctx.Err() != nil {
+			return out, err
+		}
+	}
+}
+
+// ServeHash answers the hash of the own state at an index; rpc.ErrBusy: not yet.
+func (cc *Checker) ServeHash(ctx context.Context, arg []byte) ([]byte, error) {
+	if len(arg) != 8 {
+		return nil, rpc.RefusedError("malformed question for a hash")
+	}
+	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
+	defer cancel()
+	index := binary.BigEndian.Uint64(arg)
+	if err := cc.cfg.Replica.WaitForIndex(ctx, index); err != nil {
+		return nil, rpc.ErrBusy
+	}
+	return cc.cfg.Replica.HashAt(ctx, index)
+}
+
+// ServeCheckAll runs on the leader.
+func (cc *Checker) ServeCheckAll(ctx context.Context, arg []byte) ([]byte, error) {
+	if _, err := cc.cfg.Leader.WaitUntilReady(ctx); err != nil {
+		return nil, err
+	}
+	if string(arg) == "last" {
+		r := fsm.CheckReport{}
+		if last := cc.lastCheck.Load(); last != nil {
+			r = *last
+		}
+		return json.Marshal(r)
+	}
+	select {
+	case cc.checkSem <- struct{}{}:
+	case <-ctx.Done():
+		return nil, rpc.RefusedError("another check is under way")
+	}
+	defer cc.checkSem.Release()
+	report, err := cc.compareReplicas(ctx)
+	if err != nil {
+		return nil, err
+	}
+	servers := cc.cfg.Raft.Servers()
+	cc.forEachServer(servers, func(_ int, s raft.Server) { cc.verifyServer(ctx, s, report.Nodes) })
+	cc.recordCheck(report)
+	return json.Marshal(report)
+}
+
+// verifyServer has a server verify its invariants, and notes it in nodes if they do not hold.
+func (cc *Checker) verifyServer(ctx context.Context, s raft.Server, nodes []fsm.NodeCheck) {
+	for i := range nodes {
+		c := &nodes[i]
+		if c.ID != string(s.ID) || c.State != fsm.CheckOK {
+			continue
+		}
+		var err error
+		if c.ID == cc.cfg.Raft.ID() {
+			_, err = cc.ServeCheck(ctx, nil)
+		} else {
+			_, err = cc.cfg.RPC.Call(ctx, string(s.Address), rpc.CallCheck, nil)
+		}
+		var refused rpc.RefusedError
+		switch {
+		case errors.As(err, &refused):
+			c.State, c.Error = fsm.CheckBroken, string(refused)
+		case err != nil:
+			c.State, c.Error = fsm.CheckUnreachable, err.Error()
+		}
+	}
+}
+
+// ServeCheck verifies the own state.
+func (cc *Checker) ServeCheck(context.Context, []byte) ([]byte, error) {
+	if err := cc.cfg.Replica.VerifyInvariants(); err != nil {
+		return nil, rpc.RefusedError(err.Error())
+	}
+	return nil, nil
+}

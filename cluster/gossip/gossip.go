@@ -1,0 +1,248 @@
+package gossip
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/memberlist"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// Config holds the dependencies of a Pool. All fields are required.
+type Config struct {
+	Logger  hclog.Logger
+	Tasks   *task.Group
+	Replica *replica.Replica
+	TLS     *peertls.Store
+	Raft    *localraft.Handle
+	// BindAddr is the host:port on which the cluster port listens.
+	BindAddr string
+}
+
+// Pool is the membership of this node in the gossip pool of its cluster.
+type Pool struct {
+	cfg Config
+
+	mu        sync.Mutex
+	clusterID string
+	list      *memberlist.Memberlist // nil while gossip is off
+	keyring   *memberlist.Keyring
+}
+
+// New returns a Pool.
+func New(cfg Config) *Pool {
+	return &Pool{cfg: cfg}
+}
+
+// gossipMeta is what a node gossips: a hint of where it is. Only Raft decides who is a member.
+type gossipMeta struct {
+	ID          string `json:"i"`
+	ClusterID   string `json:"o"` // cluster ID
+	ClusterAddr string `json:"c"` // address
+	API         string `json:"a"`
+	Version     string `json:"v"`
+}
+
+// gossipDelegate gives memberlist the node's meta and nothing else.
+type gossipDelegate struct{ meta []byte }
+
+// NodeMeta implements memberlist.Delegate.
+func (d gossipDelegate) NodeMeta(limit int) []byte { return d.meta[:min(limit, len(d.meta))] }
+
+// NotifyMsg implements memberlist.Delegate.
+func (gossipDelegate) NotifyMsg([]byte) {}
+
+// GetBroadcasts implements memberlist.Delegate.
+func (gossipDelegate) GetBroadcasts(int, int) [][]byte { return nil }
+
+// LocalState implements memberlist.Delegate.
+func (gossipDelegate) LocalState(bool) []byte { return nil }
+
+// MergeRemoteState implements memberlist.Delegate.
+func (gossipDelegate) MergeRemoteState([]byte, bool) {}
+
+// gossipKeyBytes makes memberlist encrypt with AES-256-GCM.
+const gossipKeyBytes = 32
+
+// deriveKeys derives the keys of gossip from the cluster's authorities: messages are encrypted
+// with the key of the one that signs, and read with the key of any.
+func (gp *Pool) deriveKeys() (*memberlist.Keyring, error) {
+	s := gp.cfg.TLS.Current()
+	primary, err := s.Bundle.Issuing().Derive(s.Name.Cluster, "gossip", gossipKeyBytes)
+	if err != nil {
+		return nil, err
+	}
+	var all [][]byte
+	for _, a := range s.Bundle.Authorities {
+		if a.Key == nil {
+			continue
+		}
+		k, err := a.Derive(s.Name.Cluster, "gossip", gossipKeyBytes)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, k)
+	}
+	return memberlist.NewKeyring(all, primary)
+}
+
+// Rekey makes gossip follow the authorities.
+func (gp *Pool) Rekey() {
+	gp.mu.Lock()
+	ring := gp.keyring
+	gp.mu.Unlock()
+	if ring == nil {
+		return
+	}
+	now, err := gp.deriveKeys()
+	if err != nil {
+		gp.cfg.Logger.Warn("the keys of gossip", "error", err)
+		return
+	}
+	for _, k := range now.GetKeys() {
+		err = errors.Join(err, ring.AddKey(k))
+	}
+	err = errors.Join(err, ring.UseKey(now.GetPrimaryKey()))
+	for _, k := range ring.GetKeys() {
+		if !slices.ContainsFunc(now.GetKeys(), func(o []byte) bool { return bytes.Equal(o, k) }) {
+			err = errors.Join(err, ring.RemoveKey(k))
+		}
+	}
+	if err != nil {
+		gp.cfg.Logger.Warn("the keys of gossip", "error", err)
+	}
+}
+
+// Start starts memberlist on the port after the cluster port, encrypted, and labelled
+// with the cluster's ID, so that clusters which share a network never mix. A failure is logged
+// and harmless. n.mu is held.
+func (gp *Pool) Start(clusterID string) {
+	gp.mu.Lock()
+	defer gp.mu.Unlock()
+	c, err := gp.memberlistConfig(clusterID)
+	if err == nil {
+		gp.clusterID, gp.keyring = clusterID, c.Keyring
+		gp.list, err = memberlist.Create(c)
+	}
+	if err != nil {
+		gp.cfg.Logger.Warn("gossip is off; Raft continues without it", "error", err)
+		return
+	}
+	gp.cfg.Tasks.Go(gp.joinMembers)
+}
+
+// Shutdown stops gossip if it is running.
+func (gp *Pool) Shutdown() error {
+	if list := gp.running(); list != nil {
+		return list.Shutdown()
+	}
+	return nil
+}
+
+// running returns the memberlist, or nil while gossip is off.
+func (gp *Pool) running() *memberlist.Memberlist {
+	gp.mu.Lock()
+	defer gp.mu.Unlock()
+	return gp.list
+}
+
+func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
+	host, gossipPort, err := Addr(gp.cfg.BindAddr)
+	if err != nil {
+		return nil, err
+	}
+	m, err := json.Marshal(gossipMeta{ID: gp.cfg.Raft.ID(), ClusterID: clusterID, ClusterAddr: gp.cfg.Raft.Addr(), API: gp.cfg.Raft.Self().APIAddr, Version: gp.cfg.Raft.Self().Version})
+	if err != nil {
+		return nil, err
+	}
+	c := memberlist.DefaultLANConfig()
+	c.Name = gp.cfg.Raft.ID()
+	c.BindAddr, c.BindPort = host, gossipPort
+	if c.BindAddr == "" {
+		c.BindAddr = "0.0.0.0"
+	}
+	if adv, p, err := Addr(gp.cfg.Raft.Addr()); err == nil && net.ParseIP(adv) != nil {
+		c.AdvertiseAddr, c.AdvertisePort = adv, p
+	}
+	c.GossipInterval = time.Second // the default, 200 ms, is a fifth of an idle node's work
+	c.Label = clusterID
+	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
+	if c.Keyring, err = gp.deriveKeys(); err != nil {
+		return nil, err
+	}
+	c.TCPTimeout = peertls.DialTimeout // Close waits for a Join that is under way
+	c.DeadNodeReclaimTime = 30 * time.Second
+	c.Delegate = gossipDelegate{m}
+	c.LogOutput = io.Discard
+	return c, nil
+}
+
+// joinMembers joins the gossip of the members that Raft knows, until there is more than this node.
+func (gp *Pool) joinMembers() {
+	tick := time.NewTicker(2 * time.Second)
+	defer tick.Stop()
+	for {
+		g := gp.running()
+		var peers []string
+		gp.cfg.Replica.View(func(m *fsm.Machine) {
+			for _, mb := range m.Members() {
+				if host, port, err := Addr(mb.ClusterAddr); err == nil && mb.ID != gp.cfg.Raft.ID() {
+					peers = append(peers, net.JoinHostPort(host, strconv.Itoa(port)))
+				}
+			}
+		})
+		if g != nil && len(peers) > 0 && g.NumMembers() <= len(peers) {
+			if _, err := g.Join(peers); err != nil {
+				gp.cfg.Logger.Debug("gossip", "error", err)
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-gp.cfg.Tasks.Done():
+			return
+		}
+	}
+}
+
+// Addresses returns the cluster addresses that gossip knows.
+func (gp *Pool) Addresses() []string {
+	g := gp.running()
+	if g == nil {
+		return nil
+	}
+	var addrs []string
+	for _, nd := range g.Members() {
+		var m gossipMeta
+		if json.Unmarshal(nd.Meta, &m) == nil && m.ClusterID == gp.clusterID && m.ClusterAddr != "" && m.ID != gp.cfg.Raft.ID() {
+			addrs = append(addrs, m.ClusterAddr)
+		}
+	}
+	return addrs
+}
+
+// Addr is the cluster address with the next port.
+func Addr(cluster string) (host string, port int, err error) {
+	h, p, err := net.SplitHostPort(cluster)
+	if err != nil {
+		return "", 0, err
+	}
+	n, err := strconv.Atoi(p)
+	if err != nil || n >= 65535 {
+		return "", 0, fmt.Errorf("no gossip port after %s", cluster)
+	}
+	return h, n + 1, nil
+}

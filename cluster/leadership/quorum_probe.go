@@ -1,0 +1,95 @@
+package leadership
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// quorumProbe is the answer to the last question for a quorum.
+type quorumProbe struct{ responding, voters int }
+
+// quorumReachable reports whether enough voters answer to elect a leader. Concurrent
+// questions share one round of calls.
+func (l *Tracker) quorumReachable(ctx context.Context) bool {
+	ok, err := l.probes.Get(ctx)
+	return err == nil && ok > 0
+}
+
+// ProbeQuorum asks all voters at once; 1: a majority answers. Members that have a leader, but not
+// this node in their configuration, tell it that it was removed while it was away.
+func (l *Tracker) ProbeQuorum(time.Time) (uint64, error) {
+	ctx, cancel := context.WithTimeout(l.cfg.Tasks.Context(), l.cfg.ProbeTimeout)
+	defer cancel()
+	var seen quorumProbe
+	answers := make(chan bool, 64)
+	for _, s := range l.cfg.Raft.Servers() {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		seen.voters++
+		if string(s.ID) == l.cfg.Raft.ID() { // it is there, however busy it is
+			seen.responding++
+			continue
+		}
+		l.cfg.Tasks.Go(func() {
+			in, err := l.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
+			if err == nil && in.Leader != "" && !slices.Contains(in.Servers, l.cfg.Raft.ID()) {
+				l.SetRemoved(true)
+			}
+			select {
+			case answers <- err == nil:
+			case <-ctx.Done():
+			}
+		})
+	}
+	for asked := seen.responding; asked < seen.voters && seen.responding <= seen.voters/2; asked++ {
+		select {
+		case up := <-answers:
+			if up {
+				seen.responding++
+			}
+		case <-ctx.Done():
+			asked = seen.voters
+		}
+	}
+	l.setProbe(seen)
+	if seen.responding > seen.voters/2 {
+		return 1, nil
+	}
+	return 0, nil
+}
+
+func (l *Tracker) setProbe(r quorumProbe) {
+	l.mu.Lock()
+	l.probe = r
+	l.mu.Unlock()
+}
+
+func (l *Tracker) latestProbe() quorumProbe {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.probe
+}
+
+// noLeaderReason tells an operator what to look at.
+func (l *Tracker) noLeaderReason() string {
+	if err := l.cfg.Replica.Err(); err != nil {
+		return "this node has stopped: " + err.Error()
+	}
+	if l.IsRemoved() {
+		return "this node is not a member of its cluster (removed, or still joining)"
+	}
+	if l.cfg.Raft.Get() != nil { // the store was there first
+		if err := l.cfg.Raft.Store().Failure(); err != nil {
+			return "this node could not write its log: " + err.Error()
+		}
+	}
+	if s := l.latestProbe(); s.voters > 0 {
+		return fmt.Sprintf("%d of %d voters answer, %d are needed", s.responding, s.voters, s.voters/2+1)
+	}
+	return "the cluster has no quorum, or an election is going on"
+}

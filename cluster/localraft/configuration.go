@@ -1,0 +1,92 @@
+package localraft
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/rpc"
+)
+
+// Servers returns the servers of the latest configuration. Raft must be running.
+func (h *Handle) Servers() []raft.Server {
+	return h.Get().GetConfiguration().Configuration().Servers
+}
+
+// FindServer returns the server with an ID in Raft's latest configuration.
+func FindServer(r *raft.Raft, id raft.ServerID) (raft.Server, bool) {
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		if s.ID == id {
+			return s, true
+		}
+	}
+	return raft.Server{}, false
+}
+
+// HasServer reports whether the Raft configuration has a node.
+func (h *Handle) HasServer(id string) bool {
+	r := h.Get()
+	if r == nil {
+		return false
+	}
+	_, ok := FindServer(r, raft.ServerID(id))
+	return ok
+}
+
+// CountVoters is how many voters Raft's latest configuration has.
+func CountVoters(r *raft.Raft) (voters int) {
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		if s.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	return voters
+}
+
+// OtherVoters returns the other voters, and how many of them make a majority together with this
+// node.
+func (h *Handle) OtherVoters() (others []raft.Server, need int) {
+	total, self := 0, 0
+	for _, s := range h.Servers() {
+		switch {
+		case s.Suffrage != raft.Voter:
+			continue
+		case string(s.ID) == h.ID():
+			self = 1
+		default:
+			others = append(others, s)
+		}
+		total++
+	}
+	return others, total/2 + 1 - self
+}
+
+// ExpectedNode is the node that the Raft configuration has at addr, "" if none, or this one, which
+// must have moved: then any member may answer there.
+func (h *Handle) ExpectedNode(addr string) string {
+	r := h.Get()
+	if r == nil {
+		return ""
+	}
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		if string(s.Address) == addr && string(s.ID) != h.ID() {
+			return string(s.ID)
+		}
+	}
+	return ""
+}
+
+// RequireMember keeps a leader from serving a node that it does not have in its configuration: the
+// certificate of a node that was taken out may hold for weeks. Another than the leader
+// does not know better, and says that it does not lead.
+func (h *Handle) RequireMember(next rpc.Handler) rpc.Handler {
+	return func(ctx context.Context, arg []byte) ([]byte, error) {
+		if _, err := h.Leading(); err == nil {
+			if from := rpc.CallerOf(ctx); from != "" && !h.HasServer(from) {
+				return nil, rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
+			}
+		}
+		return next(ctx, arg)
+	}
+}

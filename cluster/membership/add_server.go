@@ -1,0 +1,143 @@
+package membership
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// ServeJoin adds a node as a non-voter, or notes its new address.
+func (mm *Manager) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
+	var in nodeinfo.Info
+	if err := json.Unmarshal(arg, &in); err != nil || in.Member.ID == "" || in.Member.ClusterAddr == "" {
+		return nil, rpc.RefusedError("malformed join request")
+	}
+	if from := rpc.CallerOf(ctx); from != "" && from != in.Member.ID {
+		return nil, rpc.RefusedError(fmt.Sprintf("node %s speaks for node %s", from, in.Member.ID))
+	}
+	if own := mm.cfg.ClusterID(); in.Cluster != own {
+		return nil, rpc.RefusedError(fmt.Sprintf("this is cluster %s, not %s", own, in.Cluster))
+	}
+	if _, err := mm.cfg.Leader.WaitUntilReady(ctx); err != nil {
+		return nil, err
+	}
+	r, err := mm.cfg.Raft.Leading()
+	if err != nil {
+		return nil, err
+	}
+	mm.joinMu.RLock()
+	defer mm.joinMu.RUnlock()
+	mm.changeMu.Lock()
+	defer mm.changeMu.Unlock()
+	if err := mm.addServer(ctx, r, in); err != nil {
+		return nil, err
+	}
+	return binary.BigEndian.AppendUint64(nil, r.LastIndex()), nil
+}
+
+// addServer gives a node the place in the configuration that it asks for. n.changing is held.
+func (mm *Manager) addServer(ctx context.Context, r *raft.Raft, in nodeinfo.Info) error {
+	if err := mm.refuseOldBuild(in); err != nil {
+		return err
+	}
+	id, addr := raft.ServerID(in.Member.ID), raft.ServerAddress(in.Member.ClusterAddr)
+	if in.Empty {
+		if err := mm.DemoteVoter(r, id); err != nil {
+			return err
+		}
+	}
+	s, known := localraft.FindServer(r, id)
+	if err := mm.checkJoin(in, s, known); err != nil {
+		return err
+	}
+	if err := mm.reclaimAddress(r, addr, id, known); err != nil {
+		return err
+	}
+	if err := mm.recordIncarnation(ctx, in.Member.ID, in.Incarnation); err != nil {
+		return err
+	}
+	switch {
+	case known && s.Address == addr:
+		return nil
+	case known && s.Suffrage == raft.Voter:
+		mm.cfg.Logger.Info("a node has moved", "id", id, "from", s.Address, "to", addr)
+		return membershipError(mm.cfg.Raft.WaitForFuture(r.AddVoter(id, addr, 0, ChangeTimeout)))
+	}
+	mm.cfg.Logger.Info("a node joins", "id", id, "address", addr)
+	return membershipError(mm.cfg.Raft.WaitForFuture(r.AddNonvoter(id, addr, 0, ChangeTimeout)))
+}
+
+// checkJoin refuses a node that was replaced or removed, has outdated credentials, or already runs
+// elsewhere. s is its entry in the configuration if known is true.
+func (mm *Manager) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error {
+	id, addr := raft.ServerID(in.Member.ID), raft.ServerAddress(in.Member.ClusterAddr)
+	var trust fsm.Trust
+	mm.cfg.Replica.View(func(m *fsm.Machine) { trust = m.Trust() })
+	switch {
+	case known && mm.IncarnationOf(in.Member.ID) != "" && in.Incarnation != mm.IncarnationOf(in.Member.ID):
+		return rpc.RefusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", id))
+	case in.Returning && !known:
+		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster (any more)", id))
+	case !known && in.Trust.Version < trust.Version:
+		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s are of before a rotation of the cluster's authority: join with a new join token", id))
+	}
+	if known && s.Address != addr && id != raft.ServerID(mm.cfg.Raft.ID()) {
+		if conn, err := mm.cfg.Port.Dial(peertls.ProtoCalls, string(s.Address), peertls.DialTimeout); err == nil {
+			conn.Close()
+			return rpc.RefusedError(fmt.Sprintf("node %s runs at %s: another process must not use a copy of its data directory", id, s.Address))
+		}
+	}
+	return nil
+}
+
+// reclaimAddress frees an address for a node that is there now. A member that comes back there has
+// changed places with the one that had it: that one gets an address which nobody has, until it
+// announces another. A new node replaces it: without a configured ID, whoever has lost its data
+// comes back as another. While the old one may still be there, or is about to announce where it is
+// now, the answer is no refusal, so that the node asks again. n.changing is held.
+func (mm *Manager) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claimant raft.ServerID, member bool) error {
+	servers := r.GetConfiguration().Configuration().Servers
+	i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Address == addr && s.ID != claimant })
+	if i < 0 {
+		return nil
+	}
+	old := servers[i].ID
+	conn, err := mm.cfg.Port.Dial(peertls.ProtoCalls, string(addr), peertls.DialTimeout)
+	switch {
+	case err == nil:
+		conn.Close()
+		return fmt.Errorf("address %s belongs to node %s, which answers there", addr, old)
+	case !errors.Is(err, peertls.ErrOtherNode):
+		return fmt.Errorf("address %s belongs to node %s, and no other answers there: %v", addr, old, err)
+	case member:
+		mm.cfg.Logger.Info("a member has the address of another, which has to announce a new one", "id", claimant, "address", addr, "other", old)
+		// a voter keeps its vote
+		return membershipError(mm.cfg.Raft.WaitForFuture(r.AddNonvoter(old, unreachableAddress(old), 0, ChangeTimeout)))
+	}
+	if mm.timeSinceContact(string(old)) < mm.cfg.AddressTakeoverDelay {
+		return fmt.Errorf("address %s belongs to node %s, which was there a moment ago and may have moved", addr, old)
+	}
+	// of two voters, the one that is left would be a majority
+	if err := mm.cfg.ConfirmLeadership(); err != nil {
+		return fmt.Errorf("no majority answers: %w", err)
+	}
+	mm.cfg.Logger.Warn("a new node has the address of a member, and takes its place", "id", claimant, "address", addr, "other", old)
+	return membershipError(mm.cfg.Raft.WaitForFuture(r.RemoveServer(old, 0, ChangeTimeout)))
+}
+
+// unreachableAddress is an address that cannot be dialed, of one node alone: Raft wants them to
+// differ.
+func unreachableAddress(id raft.ServerID) raft.ServerAddress {
+	return raft.ServerAddress(fmt.Sprintf("unknown (%s)", id))
+}

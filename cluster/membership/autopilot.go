@@ -1,0 +1,185 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+	autopilot "github.com/hashicorp/raft-autopilot"
+
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// autopilotInterval is how often the autopilot judges the members, and how often it acts.
+const autopilotInterval = 500 * time.Millisecond
+
+// nodeNonVoter is the type of a server that has no vote, and maybe never gets one.
+const nodeNonVoter autopilot.NodeType = "non-voter"
+
+// Autopilot is raft-autopilot during one reign. It asks nobody: what the servers say of
+// themselves comes from the roster, which tend keeps. It implements
+// autopilot.ApplicationIntegration and, with the library's own rules for promotion,
+// autopilot.Promoter.
+type Autopilot struct {
+	*autopilot.StablePromoter
+	*autopilot.Autopilot
+	manager *Manager
+	raft    *raft.Raft
+	started time.Time
+}
+
+// runAutopilot runs the autopilot until ctx ends.
+func (mm *Manager) runAutopilot(ctx context.Context, r *raft.Raft) {
+	p := &Autopilot{manager: mm, raft: r, started: time.Now()}
+	pause := mm.cfg.Raft.Scale(autopilotInterval)
+	p.Autopilot = autopilot.New(guardedRaft{r, mm, ctx}, p, autopilot.WithLogger(mm.cfg.Logger.Named("autopilot")), autopilot.WithPromoter(p),
+		autopilot.WithUpdateInterval(pause), autopilot.WithReconcileInterval(pause))
+	p.Start(ctx)
+	mm.autopilot.Store(p)
+	<-ctx.Done()
+	<-p.Stop()
+}
+
+// AutopilotConfig implements autopilot.ApplicationIntegration.
+func (p *Autopilot) AutopilotConfig() *autopilot.Config {
+	a := p.config()
+	return &autopilot.Config{
+		CleanupDeadServers: a.CleanupDeadServers, LastContactThreshold: a.LastContactThreshold, MaxTrailingLogs: a.MaxTrailingLogs,
+		MinQuorum: uint(a.MinQuorum), ServerStabilizationTime: a.ServerStabilizationTime,
+	}
+}
+
+func (p *Autopilot) config() fsm.Autopilot {
+	var a fsm.Autopilot
+	p.manager.cfg.Replica.View(func(m *fsm.Machine) { a = m.Autopilot() })
+	return a
+}
+
+// NotifyState implements autopilot.ApplicationIntegration.
+func (p *Autopilot) NotifyState(*autopilot.State) {}
+
+// KnownServers implements autopilot.ApplicationIntegration. Only who has a vote now counts for the
+// minimum of voters that a clean-up leaves: nobody knows whether the others will ever get one.
+func (p *Autopilot) KnownServers() map[raft.ServerID]*autopilot.Server {
+	dead := p.config().DeadServerLastContactThreshold
+	known := map[raft.ServerID]*autopilot.Server{}
+	for _, s := range p.raft.GetConfiguration().Configuration().Servers {
+		sv := &autopilot.Server{ID: s.ID, Name: string(s.ID), Address: s.Address, NodeStatus: autopilot.NodeAlive, NodeType: nodeNonVoter}
+		if s.Suffrage == raft.Voter {
+			sv.NodeType = autopilot.NodeVoter
+		}
+		sv.IsLeader = string(s.ID) == p.manager.cfg.Raft.ID()
+		if reported, ok := p.manager.reports.get(string(s.ID)); ok {
+			sv.Version = reported.info.Member.Version
+		}
+		if !sv.IsLeader && p.timeSinceContact(string(s.ID)) > dead {
+			sv.NodeStatus = autopilot.NodeFailed
+		}
+		known[s.ID] = sv
+	}
+	return known
+}
+
+// timeSinceContact is how long a server has said nothing to this leader.
+func (p *Autopilot) timeSinceContact(id string) time.Duration {
+	last := p.manager.reports.LastSeen(id)
+	if last.Before(p.started) {
+		last = p.started
+	}
+	return time.Since(last)
+}
+
+// FetchServerStats implements autopilot.ApplicationIntegration. A server is as far behind as it was
+// when it said so: while the leader writes thousands of entries a second, an index of a moment
+// ago would look like a server that does not follow.
+func (p *Autopilot) FetchServerStats(_ context.Context, servers map[raft.ServerID]*autopilot.Server) map[raft.ServerID]*autopilot.ServerStats {
+	stats := map[raft.ServerID]*autopilot.ServerStats{}
+	last := p.raft.LastIndex()
+	for id, s := range servers {
+		reported, ok := p.manager.reports.get(string(id))
+		if !ok || reported.info.MayNotVote {
+			stats[id] = &autopilot.ServerStats{LastContact: p.timeSinceContact(string(id))}
+			continue
+		}
+		st := &autopilot.ServerStats{LastTerm: reported.info.LastTerm, LastIndex: last - min(last, reported.lag)}
+		if !s.IsLeader {
+			st.LastContact = p.timeSinceContact(string(id)) + reported.info.LastContact
+		}
+		stats[id] = st
+	}
+	return stats
+}
+
+// RemoveFailedServer implements autopilot.ApplicationIntegration.
+func (p *Autopilot) RemoveFailedServer(s *autopilot.Server) {
+	p.manager.cfg.Tasks.Go(func() {
+		if err := p.manager.RemoveDeadServer(p, s.ID); err != nil {
+			p.manager.cfg.Logger.Warn("taking out a dead node", "id", s.ID, "error", err)
+		}
+	})
+}
+
+// GetNodeTypes implements autopilot.Promoter.
+func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[raft.ServerID]autopilot.NodeType {
+	types := map[raft.ServerID]autopilot.NodeType{}
+	for id, sv := range s.Servers { // order: a map as well
+		reported, _ := p.manager.reports.get(string(id))
+		types[id] = autopilot.NodeVoter
+		if !sv.HasVotingRights() && reported.info.NonVoter {
+			types[id] = nodeNonVoter
+		}
+	}
+	return types
+}
+
+// CalculatePromotionsAndDemotions implements autopilot.Promoter: a stable server gets a vote,
+// unless it wants none, or nobody knows what it wants.
+func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
+	changes := p.StablePromoter.CalculatePromotionsAndDemotions(c, s)
+	changes.Promotions = slices.DeleteFunc(changes.Promotions, func(id raft.ServerID) bool {
+		reported, ok := p.manager.reports.get(string(id))
+		return !ok || reported.info.NonVoter || reported.info.MayNotVote
+	})
+	return changes
+}
+
+// ServeAutopilot answers with the leader's view.
+func (mm *Manager) ServeAutopilot(ctx context.Context, _ []byte) ([]byte, error) {
+	if _, err := mm.cfg.Leader.WaitUntilReady(ctx); err != nil {
+		return nil, err
+	}
+	p := mm.autopilot.Load()
+	if p == nil {
+		return nil, rpc.ErrNotLeader
+	}
+	return json.Marshal(p.status(p.GetState()))
+}
+
+// status puts a state of the library in the order of its servers' IDs.
+func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
+	st := fsm.AutopilotStatus{Healthy: s.Healthy, FailureTolerance: s.FailureTolerance, Leader: string(s.Leader)}
+	for id, sv := range s.Servers { // order: sorted below
+		if !sv.HasVotingRights() {
+			st.NonVoters = append(st.NonVoters, string(id))
+		} else {
+			st.Voters = append(st.Voters, string(id))
+		}
+		contact := sv.Stats.LastContact
+		if sv.State == autopilot.RaftLeader {
+			contact = 0
+		}
+		st.Servers = append(st.Servers, fsm.AutopilotServer{
+			ID: string(id), Address: string(sv.Server.Address), NodeStatus: string(sv.Server.NodeStatus), Status: string(sv.State),
+			NodeType: string(sv.Server.NodeType), Version: sv.Server.Version, LastContact: contact, LastTerm: sv.Stats.LastTerm,
+			LastIndex: sv.Stats.LastIndex, Healthy: sv.Health.Healthy, StableSince: sv.Health.StableSince,
+		})
+	}
+	slices.Sort(st.Voters)
+	slices.Sort(st.NonVoters)
+	slices.SortFunc(st.Servers, func(a, b fsm.AutopilotServer) int { return strings.Compare(a.ID, b.ID) })
+	return st
+}

@@ -1,0 +1,78 @@
+package membership
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/propose"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
+)
+
+// ChangeTimeout bounds one change of the configuration.
+const ChangeTimeout = 10 * time.Second
+
+// Config holds the dependencies of a Manager. All fields are required.
+type Config struct {
+	Logger               hclog.Logger
+	Tasks                *task.Group
+	Replica              *replica.Replica
+	Raft                 *localraft.Handle
+	Leader               *leadership.Tracker
+	Info                 *nodeinfo.Client
+	Port                 *peertls.Port
+	Proposer             *propose.Proposer
+	AddressTakeoverDelay time.Duration // see cluster.Tuning
+	// ClusterID returns the ID of the local cluster.
+	ClusterID func() string
+	// ConfirmLeadership returns nil if a majority of the voters confirms this leader now.
+	ConfirmLeadership func() error
+}
+
+// Manager changes the Raft configuration while this node leads.
+type Manager struct {
+	cfg       Config
+	reports   Reports
+	autopilot atomic.Pointer[Autopilot] // of the last term in which this node led
+
+	// joinMu is read-locked while a node is admitted. It is taken before changeMu.
+	joinMu sync.RWMutex
+	// changeMu is held from reading the Raft configuration until its change is done. Raft's own
+	// guard, prevIndex, cannot be used because GetConfiguration returns no index.
+	changeMu sync.Mutex
+}
+
+// New returns a Manager.
+func New(cfg Config) *Manager {
+	return &Manager{cfg: cfg}
+}
+
+// Reports returns the latest reports of the members.
+func (mm *Manager) Reports() *Reports { return &mm.reports }
+
+// Autopilot returns the autopilot of the last term in which this node led, or nil.
+func (mm *Manager) Autopilot() *Autopilot { return mm.autopilot.Load() }
+
+// JoinLock returns the lock that blocks joins. Each step of a CA rotation holds it.
+func (mm *Manager) JoinLock() *sync.RWMutex { return &mm.joinMu }
+
+// ChangeLock returns the lock that blocks all changes of the configuration. A restore holds it.
+func (mm *Manager) ChangeLock() sync.Locker { return &mm.changeMu }
+
+// membershipError turns Raft's answer to a configuration change into an outcome.
+func membershipError(err error) error {
+	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		return rpc.ErrNotLeader
+	}
+	return err
+}

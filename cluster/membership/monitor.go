@@ -1,0 +1,96 @@
+package membership
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// memberPollInterval is how often the leader looks after its members.
+const memberPollInterval = 500 * time.Millisecond
+
+// Monitor asks the members about themselves, and keeps the replicated list of them true,
+// while this node leads. Who gets a vote, and who loses it, is up to the autopilot.
+func (mm *Manager) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info)) {
+	mm.reports.reset()
+	tick := time.NewTicker(memberPollInterval)
+	defer tick.Stop()
+	for first := true; ; first = false {
+		servers := r.GetConfiguration().Configuration().Servers
+		reported := map[raft.ServerID]nodeinfo.Info{}
+		for _, s := range servers {
+			if ctx.Err() != nil {
+				return
+			}
+			if in, ok := mm.pollMember(ctx, r, s); ok {
+				reported[s.ID] = in
+			}
+		}
+		mm.forgetRemoved(ctx, servers)
+		afterPoll(ctx, r, reported)
+		if first {
+			mm.cfg.Tasks.Go(func() { mm.runAutopilot(ctx, r) })
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// pollMember looks after one server of the configuration, and returns what it says of itself, if it
+// answers.
+func (mm *Manager) pollMember(ctx context.Context, r *raft.Raft, s raft.Server) (nodeinfo.Info, bool) {
+	in, err := mm.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
+	if err != nil || in.Member.ID != string(s.ID) { // another node may have its address now
+		return in, false
+	}
+	last := r.LastIndex()
+	mm.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: last - min(last, in.Applied)})
+	var known fsm.Member
+	mm.cfg.Replica.View(func(m *fsm.Machine) { known, _ = m.Member(in.Member.ID) })
+	if known != in.Member {
+		if _, err := mm.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: in.Member}); err != nil {
+			mm.cfg.Logger.Debug("announcing a member", "id", s.ID, "error", err)
+		}
+	}
+	if mm.IncarnationOf(in.Member.ID) != "" {
+		return in, true
+	}
+	if err := mm.recordIncarnation(ctx, in.Member.ID, in.Incarnation); err != nil {
+		mm.cfg.Logger.Debug("noting the birth of a member", "id", s.ID, "error", err)
+	}
+	return in, true
+}
+
+// forgetRemoved drops members that are no longer in the configuration.
+func (mm *Manager) forgetRemoved(ctx context.Context, servers []raft.Server) {
+	in := map[string]bool{}
+	for _, s := range servers {
+		in[string(s.ID)] = true
+	}
+	mm.reports.retain(in)
+	var gone []fsm.Member
+	mm.cfg.Replica.View(func(m *fsm.Machine) {
+		for _, mb := range m.Members() {
+			if !in[mb.ID] {
+				gone = append(gone, mb)
+			}
+		}
+		for _, b := range m.Incarnations() {
+			if _, announced := m.Member(b.Node); !in[b.Node] && !announced {
+				gone = append(gone, fsm.Member{ID: b.Node})
+			}
+		}
+	})
+	for _, mb := range gone {
+		if _, err := mm.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: mb, Removed: true}); err != nil {
+			mm.cfg.Logger.Debug("forgetting a member", "id", mb.ID, "error", err)
+		}
+	}
+}

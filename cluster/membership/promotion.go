@@ -1,0 +1,82 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// guardedRaft is Raft as the autopilot sees it: changes of the configuration look at everything
+// once more, one at a time, and their waits end with the node.
+type guardedRaft struct {
+	*raft.Raft
+	manager *Manager
+	ctx     context.Context
+}
+
+// resolvedFuture is a future of which the outcome is known.
+type resolvedFuture struct{ err error }
+
+// Error implements raft.Future.
+func (d resolvedFuture) Error() error { return d.err }
+
+// Index implements raft.IndexFuture. The autopilot does not ask.
+func (resolvedFuture) Index() uint64 { return 0 }
+
+// AddVoter implements autopilot.Raft.
+func (s guardedRaft) AddVoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
+	return resolvedFuture{s.manager.Promote(s.ctx, s.Raft, id, addr)}
+}
+
+// RemoveServer implements autopilot.Raft. All servers of the configuration are known to the
+// autopilot, so that none is stale.
+func (s guardedRaft) RemoveServer(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
+	return resolvedFuture{fmt.Errorf("server %s is not stale", id)}
+}
+
+// DemoteVoter implements autopilot.Raft. No rule asks for it.
+func (s guardedRaft) DemoteVoter(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
+	return resolvedFuture{fmt.Errorf("server %s keeps its vote", id)}
+}
+
+// LeadershipTransferToServer implements autopilot.Raft. No rule asks for it.
+func (s guardedRaft) LeadershipTransferToServer(id raft.ServerID, _ raft.ServerAddress) raft.Future {
+	return resolvedFuture{fmt.Errorf("the leader stays, and does not hand over to %s", id)}
+}
+
+// Promote gives a non-voter its vote, if it is what it was when that was decided: it may have been
+// removed since, or have lost its data.
+func (mm *Manager) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID, addr raft.ServerAddress) error {
+	mm.changeMu.Lock()
+	defer mm.changeMu.Unlock()
+	s, ok := localraft.FindServer(r, id)
+	if ok && s.Suffrage == raft.Voter && s.Address == addr {
+		return nil // since the autopilot looked
+	}
+	if !ok || s.Suffrage != raft.Nonvoter || s.Address != addr {
+		return fmt.Errorf("the configuration has changed since: %+v", s)
+	}
+	in, err := mm.cfg.Info.Fetch(ctx, string(id), string(addr))
+	switch {
+	case err != nil:
+		return fmt.Errorf("asking it once more: %w", err)
+	case in.Member.ID != string(id):
+		return fmt.Errorf("node %s answers at its address", in.Member.ID)
+	case in.NonVoter || in.MayNotVote:
+		return fmt.Errorf("it does not want a vote, or has lost its log")
+	case in.Applied+mm.maxTrailingLogs() < r.LastIndex():
+		return fmt.Errorf("it is at entry %d, the leader at %d", in.Applied, r.LastIndex())
+	}
+	mm.cfg.Logger.Info("a node has caught up and gets a vote", "id", id)
+	return mm.cfg.Raft.WaitForFuture(r.AddVoter(id, addr, 0, ChangeTimeout))
+}
+
+func (mm *Manager) maxTrailingLogs() (entries uint64) {
+	mm.cfg.Replica.View(func(m *fsm.Machine) { entries = m.Autopilot().MaxTrailingLogs })
+	return entries
+}

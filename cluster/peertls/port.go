@@ -1,0 +1,188 @@
+package peertls
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cluster/task"
+)
+
+// One TCP port serves everything between nodes. Each connection is TLS 1.3; ALPN says what it is
+// for (the protocols are in trust.go). After the handshake the accepting side writes one byte:
+// only then does the dialer know that its own certificate was taken.
+const linkOK byte = 0
+
+// DialTimeout bounds a TCP connect and a TLS handshake.
+const DialTimeout = 2 * time.Second
+
+// PortConfig holds the dependencies of a Port. All fields are required.
+type PortConfig struct {
+	Logger hclog.Logger
+	Tasks  *task.Group
+	TLS    *Store
+	// Advertised is the address at which peers reach the port.
+	Advertised string
+	// Dial opens a plain connection.
+	Dial func(addr string, timeout time.Duration) (net.Conn, error)
+	// ExpectedNode returns the ID of the node that must answer at addr, or "" if any member may.
+	ExpectedNode func(addr string) string
+}
+
+// links accepts and dials the connections between members. It knows every open one, so that
+// none outlives the node.
+type Port struct {
+	listener   net.Listener
+	cfg        PortConfig
+	raft       chan net.Conn
+	closed     chan struct{}
+	handshakes handshakeLimit
+
+	mu        sync.Mutex
+	open      map[*link]bool
+	addresses map[string]string // where the other nodes say that they are, by ID
+	isClosed  bool
+}
+
+// link is a connection that is forgotten when it is closed.
+type link struct {
+	net.Conn
+	port    *Port
+	version uint64 // of the node's trust when it was made
+}
+
+// Close implements net.Conn.
+func (c *link) Close() error {
+	c.port.mu.Lock()
+	delete(c.port.open, c)
+	c.port.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// NewPort returns a Port that owns l.
+func NewPort(cfg PortConfig, l net.Listener) *Port {
+	return &Port{listener: l, cfg: cfg, raft: make(chan net.Conn, 16), closed: make(chan struct{}), open: map[*link]bool{}, addresses: map[string]string{}}
+}
+
+// track notes an open connection. After close it closes it at once.
+func (l *Port) track(conn net.Conn) net.Conn {
+	c := &link{Conn: conn, port: l, version: l.cfg.TLS.version()}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isClosed {
+		conn.Close()
+	} else {
+		l.open[c] = true
+	}
+	return c
+}
+
+// Close ends the listener and all connections, as the end of the process would.
+func (l *Port) Close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isClosed {
+		return
+	}
+	l.isClosed = true
+	close(l.closed)
+	l.listener.Close()
+	for c := range l.open {
+		c.Conn.Close()
+	}
+}
+
+// CloseOlderThan ends the connections that were made under an older version of the node's trust.
+// What was under way on them is sent again on new ones.
+func (l *Port) CloseOlderThan(version uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.open {
+		if c.version < version {
+			c.Conn.Close()
+		}
+	}
+}
+
+// Serve accepts until close.
+func (l *Port) Serve(handle func(*tls.Conn)) {
+	for {
+		conn, err := l.listener.Accept()
+		if err != nil {
+			select {
+			case <-l.closed:
+				return
+			case <-time.After(50 * time.Millisecond): // out of descriptors: try again
+				continue
+			}
+		}
+		from := remoteHost(conn)
+		if !l.handshakes.tryAcquire(from) {
+			conn.Close()
+			continue
+		}
+		conn = l.track(conn)
+		if !l.cfg.Tasks.Go(func() { l.accept(conn, from, handle) }) {
+			conn.Close()
+		}
+	}
+}
+
+// accept makes a new connection secure and hands it on.
+func (l *Port) accept(conn net.Conn, from string, handle func(*tls.Conn)) {
+	conn.SetDeadline(time.Now().Add(DialTimeout))
+	sec := tls.Server(conn, l.cfg.TLS.serverConfig())
+	err := sec.Handshake()
+	if err == nil {
+		_, err = sec.Write([]byte{linkOK})
+	}
+	l.handshakes.release(from)
+	if err != nil {
+		l.cfg.Logger.Warn("refused a connection", "from", conn.RemoteAddr(), "error", err)
+		conn.Close()
+		return
+	}
+	conn.SetDeadline(time.Time{})
+	if sec.ConnectionState().NegotiatedProtocol == ProtoRaft {
+		l.handToRaft(sec)
+		return
+	}
+	handle(sec)
+}
+
+// Dial connects to the member at addr: to the node that the Raft configuration has there, if it
+// has one.
+func (l *Port) Dial(proto, addr string, timeout time.Duration) (net.Conn, error) {
+	cfg, err := l.cfg.TLS.ClientConfig(proto, l.cfg.ExpectedNode(addr))
+	if err != nil {
+		return nil, err
+	}
+	return l.DialTLS(addr, timeout, cfg)
+}
+
+// DialTLS connects to addr, and returns when both sides have taken each other.
+func (l *Port) DialTLS(addr string, timeout time.Duration, cfg *tls.Config) (net.Conn, error) {
+	conn, err := l.cfg.Dial(addr, timeout)
+	if err != nil {
+		return nil, err
+	}
+	conn = l.track(conn)
+	conn.SetDeadline(time.Now().Add(timeout))
+	sec := tls.Client(conn, cfg)
+	if err = sec.Handshake(); err == nil {
+		if _, err = io.ReadFull(sec, make([]byte, 1)); err != nil {
+			err = fmt.Errorf("the peer refused the link: %w", err)
+		}
+	}
+	if err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("secure link to %s: %w", addr, err)
+	}
+	conn.SetDeadline(time.Time{})
+	return sec, nil
+}

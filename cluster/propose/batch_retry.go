@@ -1,0 +1,149 @@
+package propose
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// sendBatch delivers a batch, however often that takes. numbered is the session in which its
+// proposals have numbers, zero if they have none yet.
+func (e *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
+	for len(batch) > 0 {
+		t, leaderCtx, err := e.cfg.Leader.Wait(e.cfg.Tasks.Context(), batch[0].start)
+		if err != nil {
+			batch = e.failOverdue(batch, err)
+			continue
+		}
+		batch, numbered, err = e.trySendBatch(leaderCtx, t, batch, numbered)
+		var refused rpc.RefusedError
+		switch {
+		case err == nil:
+		case !errors.As(err, &refused):
+			e.cfg.Leader.WaitForChange(e.cfg.Tasks.Context(), leaderCtx)
+		case len(batch) > 1: // one bad command must not take the others along
+			mid := len(batch) / 2
+			e.sendBatch(batch[:mid:mid], numbered)
+			batch = batch[mid:]
+		default:
+			e.session.fail(batch[0], fsm.Errorf(fsm.Unavailable, "the leader refused: %s", refused))
+			return
+		}
+	}
+}
+
+// trySendBatch sends the batch once, and returns what must be sent again. It stops waiting when
+// ctx ends, with the leader: the answer of a lost one may never come.
+func (e *Forwarder) trySendBatch(ctx context.Context, t leadership.Target, batch []*proposal, numbered fsm.SessionID) ([]*proposal, fsm.SessionID, error) {
+	toLeader := func(ctx context.Context, g fsm.Group) ([]fsm.Result, error) { return e.submitToLeader(ctx, t, g) }
+	if err := e.session.open(ctx, e.cfg.Raft.ID(), toLeader); err != nil {
+		return batch, numbered, err
+	}
+	batch, g := e.session.prepareBatch(batch, numbered)
+	if len(batch) == 0 {
+		return nil, numbered, nil
+	}
+	rs, err := toLeader(ctx, g)
+	if err != nil {
+		e.session.endAttempt(batch, rpc.NotApplied(err))
+		return batch, g.Session, err
+	}
+	if again := e.deliverResults(batch, rs, g.Session); len(again) > 0 {
+		return again, fsm.SessionID{}, nil
+	}
+	return nil, g.Session, nil
+}
+
+// submitToLeader has a group applied by the leader t.
+func (e *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g fsm.Group) ([]fsm.Result, error) {
+	if t.Local {
+		return e.cfg.Proposer.submit(ctx, g)
+	}
+	size := 8 + groupOverhead
+	for _, it := range g.Items {
+		size += len(it.Body) + itemOverhead
+	}
+	arg := binary.BigEndian.AppendUint64(make([]byte, 0, size), t.Term)
+	out, err := e.cfg.RPC.Call(ctx, t.Addr, rpc.CallPropose, fsm.AppendGroup(arg, g))
+	if err != nil {
+		return nil, err
+	}
+	rs, err := fsm.DecodeResults(out)
+	if err == nil && len(rs) != len(g.Items) {
+		err = fmt.Errorf("%d results for %d commands", len(rs), len(g.Items))
+	}
+	return rs, err
+}
+
+// deliverResults ends the proposals that have a result, and returns those that must be sent
+// again under a new session.
+func (e *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session fsm.SessionID) []*proposal {
+	var again []*proposal
+	for i, p := range batch {
+		switch {
+		case rs[i].Code != fsm.NoSession:
+			e.session.finish(p, proposalResult{result: rs[i]})
+		case e.session.clearNumber(p):
+			again = append(again, p)
+		default:
+			e.session.fail(p, errors.New("the edge session was lost"))
+		}
+	}
+	if len(again) > 0 {
+		if err := e.session.replaceID(session); err != nil {
+			e.cfg.Logger.Error("edge session", "error", err)
+		}
+	}
+	return again
+}
+
+// failOverdue gives up what has waited for a leader as long as the node's patience, and
+// returns the rest, which came later.
+func (e *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
+	var keep []*proposal
+	stopped := e.cfg.Tasks.Context().Err() != nil || e.cfg.Replica.Err() != nil || e.cfg.Leader.IsRemoved()
+	for _, p := range batch {
+		if !stopped && time.Since(e.cfg.Leader.WaitStart(p.start)) < e.cfg.Raft.Scale(leadership.WaitTimeout) {
+			keep = append(keep, p)
+			continue
+		}
+		e.session.fail(p, why)
+	}
+	return keep
+}
+
+// ServeBatch takes a batch of another node's edge: term u64 | group. A batch for another
+// term than this node leads in certainly did nothing. So does one with a command that this
+// build cannot decode: in the log it would stop every replica.
+func (e *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) {
+	if len(arg) < 8 {
+		return nil, rpc.RefusedError("malformed batch")
+	}
+	g, rest, err := fsm.DecodeGroup(arg[8:])
+	if err != nil || len(rest) != 0 {
+		return nil, rpc.RefusedError("malformed batch")
+	}
+	for _, it := range g.Items {
+		if _, err := fsm.DecodeCommand(it.Kind, it.Body); err != nil {
+			return nil, rpc.RefusedError(fmt.Sprintf("the leader does not take the command: %v", err))
+		}
+	}
+	term, err := e.cfg.Leader.WaitUntilReady(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if want := binary.BigEndian.Uint64(arg); want != term {
+		return nil, rpc.ErrNotLeader
+	}
+	rs, err := e.cfg.Proposer.submit(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	return fsm.AppendResults(nil, rs)
+}

@@ -1,0 +1,266 @@
+package propose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/clockskew"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// entriesInFlight is how many log entries the leader has under way at most; meanwhile the next
+	// gathers. While it holds fewer than minPipelinedItems commands it waits for the one before:
+	// two small entries cost two disk syncs on every node, where one larger costs one.
+	entriesInFlight   = 4
+	minPipelinedItems = 256
+	// entryItems and entryBytes bound one log entry.
+	entryItems = 1024
+	entryBytes = 1 << 20
+	// groupOverhead and itemOverhead are what a group and an item take besides bodies, about.
+	groupOverhead, itemOverhead = 40, 16
+	// maxSubmissions bounds the leader's queue, in groups.
+	maxSubmissions = 1024
+	// enqueueTimeout bounds how long Raft may take to accept an entry.
+	enqueueTimeout = 2 * time.Second
+)
+
+// ProposerConfig holds the dependencies of a Proposer. All fields are required.
+type ProposerConfig struct {
+	Tasks   *task.Group
+	Replica *replica.Replica
+	Raft    *localraft.Handle
+	Clocks  *clockskew.Monitor
+	Now     func() time.Time
+}
+
+// proposer is the leader's side of group commit: groups of all edges become one log
+// entry. It runs on every node; Raft refuses where the node does not lead.
+type Proposer struct {
+	cfg                ProposerConfig
+	queue              chan *submission
+	inflight           chan inflightEntry // proposed, in order
+	entryDone          chan struct{}      // one of them has ended
+	pauseRequests      chan pauseRequest
+	transferRejections rejectionPeriod // used only by waitForEntries
+}
+
+// inflightEntry is one log entry under way.
+type inflightEntry struct {
+	batch  []*submission
+	future raft.ApplyFuture
+}
+
+// submission is one group and where its results go. done has room for one answer.
+type submission struct {
+	group fsm.Group
+	size  int
+	done  chan replica.ApplyResult
+}
+
+// NewProposer returns a Proposer. It proposes nothing until Start is called.
+func NewProposer(cfg ProposerConfig) *Proposer {
+	return &Proposer{
+		cfg: cfg, queue: make(chan *submission, maxSubmissions), inflight: make(chan inflightEntry, entriesInFlight),
+		entryDone: make(chan struct{}, entriesInFlight), pauseRequests: make(chan pauseRequest),
+	}
+}
+
+// Start starts the goroutines of the proposer.
+func (p *Proposer) Start() {
+	p.cfg.Tasks.Go(p.proposeEntries)
+	go p.waitForEntries()
+}
+
+// submit has g applied and returns its results. rpc.ErrNotLeader and rpc.ErrBusy mean that
+// certainly nothing happened; any other error leaves the outcome unknown.
+func (p *Proposer) submit(ctx context.Context, g fsm.Group) ([]fsm.Result, error) {
+	s := &submission{group: g, done: make(chan replica.ApplyResult, 1)}
+	s.size = groupOverhead
+	for _, it := range g.Items {
+		s.size += len(it.Body) + itemOverhead
+	}
+	select {
+	case p.queue <- s:
+	default:
+		return nil, rpc.ErrBusy
+	}
+	select {
+	case o := <-s.done:
+		return o.Results, o.Err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-p.cfg.Tasks.Done():
+		return nil, p.cfg.Tasks.Context().Err()
+	}
+}
+
+// proposeEntries gathers and proposes until the node closes.
+func (p *Proposer) proposeEntries() {
+	var next entryBatch
+	for inflight := 0; ; {
+		in := p.queue
+		if next.full() {
+			in = nil
+		}
+		if inflight == 0 && len(next.batch) > 0 || inflight < entriesInFlight && next.items >= minPipelinedItems {
+			runtime.Gosched() // who is about to submit may join
+			next.addQueued(in)
+			if p.propose(next.batch) {
+				inflight++
+			}
+			next = entryBatch{}
+			continue
+		}
+		select {
+		case s := <-in:
+			next.add(s)
+		case <-p.entryDone:
+			inflight--
+		case w := <-p.pauseRequests:
+			inflight = p.servePause(w, inflight)
+		case <-p.cfg.Tasks.Done():
+			return
+		}
+	}
+}
+
+// entryBatch is what will be the next entry.
+type entryBatch struct {
+	batch       []*submission
+	items, size int
+}
+
+func (g *entryBatch) full() bool { return g.items >= entryItems || g.size >= entryBytes }
+
+func (g *entryBatch) add(s *submission) {
+	g.batch = append(g.batch, s)
+	g.items += len(s.group.Items)
+	g.size += s.size
+}
+
+// addQueued adds what has queued up, within the bounds of an entry.
+func (g *entryBatch) addQueued(in <-chan *submission) {
+	for !g.full() {
+		select {
+		case s := <-in:
+			g.add(s)
+		default:
+			return
+		}
+	}
+}
+
+// waitForEntries waits for the entries under way, in order, until the node closes. A future that
+// Raft leaves unanswered when it shuts down keeps it for ever, so that the node does not wait for
+// it.
+func (p *Proposer) waitForEntries() {
+	for {
+		select {
+		case f := <-p.inflight:
+			err := f.future.Error()
+			p.entryDone <- struct{}{} // has room for all
+			p.deliverResults(f.batch, f.future, err)
+		case <-p.cfg.Tasks.Done():
+			return
+		}
+	}
+}
+
+// propose hands an entry to Raft, and reports whether it is under way.
+func (p *Proposer) propose(batch []*submission) bool {
+	r := p.cfg.Raft.Get()
+	if r == nil || r.State() != raft.Leader {
+		respondAll(batch, replica.ApplyResult{Err: rpc.ErrNotLeader})
+		return false
+	}
+	if p.cfg.Clocks.Check() != nil {
+		p.cfg.Clocks.Wake()
+		respondAll(batch, replica.ApplyResult{Err: rpc.ErrNotLeader})
+		return false
+	}
+	e := fsm.Entry{At: token.InstantOf(p.cfg.Now()), Groups: make([]fsm.Group, len(batch))}
+	size := 32
+	for i, s := range batch {
+		e.Groups[i] = s.group
+		size += s.size
+	}
+	// has room for all
+	p.inflight <- inflightEntry{batch, r.Apply(fsm.AppendEntry(make([]byte, 0, size), e), enqueueTimeout)}
+	return true
+}
+
+func (p *Proposer) deliverResults(batch []*submission, f raft.ApplyFuture, err error) {
+	p.detectStuckTransfer(errors.Is(err, raft.ErrLeadershipTransferInProgress), time.Now())
+	if err != nil {
+		if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+			err = rpc.ErrNotLeader
+		}
+		respondAll(batch, replica.ApplyResult{Err: err})
+		return
+	}
+	o, ok := f.Response().(replica.ApplyResult)
+	if !ok || o.Err != nil {
+		respondAll(batch, replica.ApplyResult{Err: fmt.Errorf("applying: %w", errors.Join(o.Err))})
+		return
+	}
+	rest := o.Results
+	for _, s := range batch {
+		n := len(s.group.Items)
+		if n > len(rest) {
+			s.done <- replica.ApplyResult{Err: errors.New("fewer results than commands")}
+			continue
+		}
+		s.done <- replica.ApplyResult{Results: rest[:n]}
+		rest = rest[n:]
+	}
+}
+
+func respondAll(batch []*submission, o replica.ApplyResult) {
+	for _, s := range batch {
+		s.done <- o
+	}
+}
+
+// Apply proposes a command of the system itself on the leader that this node is.
+func (p *Proposer) Apply(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	k, body, err := fsm.EncodeCommand(c)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	rs, err := p.submit(ctx, fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}})
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	return rs[0], rs[0].Err()
+}
+
+// rejectionPeriod is since when, and when last, Raft has refused entries because of a transfer.
+type rejectionPeriod struct{ since, last time.Time }
+
+// detectStuckTransfer takes what Raft said to an entry. A leader that refuses them for longer than
+// a transfer may take will do so for ever (#696), and nothing but a new Raft helps. So the node
+// stops: the others elect a leader, and whoever has started the process starts it again.
+func (p *Proposer) detectStuckTransfer(refused bool, now time.Time) {
+	q := &p.transferRejections
+	switch timeout := p.cfg.Raft.Scale(localraft.ElectionTimeout); {
+	case !refused:
+		*q = rejectionPeriod{}
+	case q.since.IsZero() || now.Sub(q.last) > timeout: // those before were of another reign
+		*q = rejectionPeriod{now, now}
+	case now.Sub(q.since) <= 2*timeout:
+		q.last = now
+	default:
+		p.cfg.Replica.Stop(errors.New("raft has not ended a transfer of leadership that failed, and refuses writes: the process has to start again"))
+	}
+}

@@ -1,0 +1,196 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/rafttransport"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/snapshotstore"
+	"github.com/tokengrove/grove/cluster/task"
+)
+
+// raftRunner starts and stops Raft with its stores and its transport.
+type raftRunner struct {
+	cfg      *Config
+	tasks    *task.Group
+	replica  *replica.Replica
+	peers    *peerNetwork
+	raft     *localraft.Handle
+	identity *identityStore
+	recovery *recovery
+	votes    *voteGuard
+
+	// onStart starts the loops that need a running Raft. notify is Raft's NotifyCh.
+	onStart   func(r *raft.Raft, notify <-chan bool)
+	transport rafttransport.Transport // guarded by identity.mu
+}
+
+// resume starts Raft on an existing log, and reports whether the node is still creating its
+// cluster. If it is not, Raft receives no requests until compareLogWithMembers has run.
+func (rr *raftRunner) resume(store *raftlog.Store) (bootstrapping bool, err error) {
+	rr.identity.mu.Lock()
+	defer rr.identity.mu.Unlock()
+	if bootstrapping = rr.identity.current.Bootstrapping; !bootstrapping {
+		rr.votes.missing.comparing.Store(true)
+		rr.votes.missing.compared = make(chan struct{})
+	}
+	return bootstrapping, rr.startRaft(store)
+}
+
+// startRaft starts Raft, of a founder as the only voter. store is opened if it is nil. n.mu is
+// held.
+func (rr *raftRunner) startRaft(store *raftlog.Store) error {
+	if rr.identity.current.Bootstrapping {
+		if err := rr.peers.tls.Bootstrap(pki.Name{Cluster: rr.identity.current.ClusterID, Node: rr.identity.current.NodeID, Incarnation: rr.identity.current.Incarnation}); err != nil {
+			return err
+		}
+	}
+	if store == nil {
+		var err error
+		if store, err = raftlog.OpenEmpty(rr.cfg.DataDir, rr.cfg.Logger.Named("wal")); err != nil {
+			return err
+		}
+	}
+	snaps, err := rr.prepareDataDir()
+	if err != nil {
+		return errors.Join(err, store.Close())
+	}
+	trans, notify := rr.newTransport(store), make(chan bool, 1)
+	r, err := rr.newRaft(rr.raftConfig(notify), store, snaps, trans)
+	if err != nil {
+		if failed := rr.replica.Err(); failed != nil {
+			err = failed // Raft says only that no snapshot could be restored
+		}
+		return errors.Join(fmt.Errorf("starting raft: %w", err), trans.Close(), store.Close())
+	}
+	rr.transport = trans
+	rr.raft.Set(r, store)
+	rr.onStart(r, notify)
+	return nil
+}
+
+// prepareDataDir records the node's current addresses and opens the snapshot store.
+func (rr *raftRunner) prepareDataDir() (*snapshotstore.Store, error) {
+	if id := rr.identity.current; id.ClusterAddr != rr.raft.Addr() || id.APIAddr != rr.raft.Self().APIAddr {
+		id.ClusterAddr, id.APIAddr = rr.raft.Addr(), rr.raft.Self().APIAddr
+		if err := rr.identity.saveLocked(id); err != nil {
+			return nil, err
+		}
+	}
+	snaps, err := snapshotstore.Open(rr.cfg.DataDir, 2, rr.cfg.Logger)
+	if err == nil { // the libraries have made files that everybody may read
+		err = disk.RestrictContent(rr.cfg.DataDir)
+	}
+	return snaps, err
+}
+
+// newTransport creates the Raft transport and connects it to the replica and the log store.
+func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport {
+	trans := rafttransport.New(rr.peers.port.StreamLayer(), rafttransport.Config{
+		Logger: rr.cfg.Logger, Raft: rr.raft, Replica: rr.replica, DataDir: rr.cfg.DataDir,
+		FirstIndex: store.FirstIndex, CandidacyError: rr.votes.candidacyError, Compared: rr.votes.missing.compared,
+	})
+	rr.replica.SetOnApplied(trans.OnApplied)
+	store.SetHooks(raftlog.Hooks{
+		CheckVote: rr.votes.checkVote, BeforeAppend: trans.BeforeAppend, OnDamaged: rr.stopIfUnapplied, Closing: rr.tasks.Done(),
+		OnEntriesLost: func() {
+			rr.replica.Stop(errors.New("a write to the log failed, and raft expects its entries: restart the process"))
+		},
+	})
+	return trans
+}
+
+// newRaft starts Raft on its stores.
+func (rr *raftRunner) newRaft(c *raft.Config, store *raftlog.Store, snaps *snapshotstore.Store, trans rafttransport.Transport) (*raft.Raft, error) {
+	if rr.identity.current.Bootstrapping {
+		self := raft.Server{ID: c.LocalID, Address: raft.ServerAddress(rr.raft.Addr()), Suffrage: raft.Voter}
+		err := raft.BootstrapCluster(c, store, store, snaps, trans, raft.Configuration{Servers: []raft.Server{self}})
+		if err != nil && !errors.Is(err, raft.ErrCantBootstrap) { // an earlier Init got this far
+			return nil, err
+		}
+	}
+	uncommitted, err := snapshotstore.OpenUncommitted(rr.cfg.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	log := raftlog.NewBoundaryLog(store, rr.cfg.Logger.Named("log"))
+	rr.replica.SetRestoreHooks(log.SetBoundary, uncommitted)
+	if kept, err := snaps.List(); err != nil {
+		return nil, err
+	} else if len(kept) > 0 {
+		if err := log.TruncateReplaced(raftlog.Position{Index: kept[0].Index, Term: kept[0].Term}); err != nil {
+			return nil, err
+		}
+	}
+	if err := rr.recovery.recoverCluster(c, store, snaps, trans); err != nil {
+		return nil, err
+	}
+	rr.tasks.Go(func() { trans.Run(rr.tasks.Context()) })
+	return raft.NewRaft(c, rr.replica, log, store, snaps, trans)
+}
+
+func (rr *raftRunner) raftConfig(notify chan<- bool) *raft.Config {
+	c := raft.DefaultConfig()
+	c.LocalID = raft.ServerID(rr.raft.ID())
+	c.HeartbeatTimeout = rr.raft.Scale(localraft.HeartbeatTimeout)
+	c.ElectionTimeout = rr.raft.Scale(localraft.ElectionTimeout)
+	c.LeaderLeaseTimeout = rr.raft.Scale(localraft.LeaderLeaseTimeout)
+	c.CommitTimeout = localraft.CommitTimeout
+	c.MaxAppendEntries = 64
+	c.BatchApplyCh = true
+	c.SnapshotThreshold = rr.cfg.Tune.SnapshotThreshold
+	c.TrailingLogs = rr.cfg.Tune.TrailingLogs
+	c.SnapshotInterval = rr.cfg.Tune.SnapshotInterval
+	c.ShutdownOnRemove = false
+	c.NotifyCh = notify
+	c.Logger = rr.cfg.Logger.Named("raft")
+	return c
+}
+
+// shutdown stops gossip and Raft, waits for the node's goroutines, and closes the log.
+func (rr *raftRunner) shutdown() error {
+	rr.identity.mu.Lock()
+	r, store, trans := rr.raft.Get(), rr.raft.Store(), rr.transport
+	rr.identity.mu.Unlock()
+	err := rr.peers.gossip.Shutdown()
+	if r != nil {
+		trans.CloseStreams()
+		err = errors.Join(err, trans.Close(), r.Shutdown().Error())
+	}
+	rr.tasks.Wait()
+	if store != nil {
+		err = errors.Join(err, store.Close())
+	}
+	return err
+}
+
+// stopWhenBroken ends Raft on a replica that cannot be trusted: it must neither lead nor vote
+// any more.
+func (rr *raftRunner) stopWhenBroken(r *raft.Raft) {
+	select {
+	case <-rr.replica.Stopped():
+		if err := r.Shutdown().Error(); err != nil {
+			rr.cfg.Logger.Error("stopping raft", "error", err)
+		}
+	case <-rr.tasks.Done():
+	}
+}
+
+// stopIfUnapplied stops the node if a damaged entry of the log is one that the replica still has to
+// apply. No snapshot can take its place here, and the next start repairs the log. Others may need
+// an entry that was applied: they get a snapshot.
+func (rr *raftRunner) stopIfUnapplied(index uint64) (stopped bool) {
+	if rr.raft.Get() == nil || index <= rr.replica.Applied() {
+		return false
+	}
+	rr.replica.Stop(fmt.Errorf("entry %d of the log in %s is damaged, and was not applied yet. Start the node again: it repairs the log", index, filepath.Join(rr.cfg.DataDir, "wal")))
+	return true
+}

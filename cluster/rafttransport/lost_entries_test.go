@@ -1,0 +1,94 @@
+package rafttransport
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/raftlog"
+)
+
+// faultyLog is a log whose writes can fail.
+type faultyLog struct {
+	raft.LogStore
+	store  error
+	delete chan struct{} // deletions wait for it; nil: they do not
+	begun  atomic.Bool   // a deletion has begun
+}
+
+func (f *faultyLog) StoreLogs(ls []*raft.Log) error {
+	if f.store != nil {
+		return f.store
+	}
+	return f.LogStore.StoreLogs(ls)
+}
+
+func (f *faultyLog) DeleteRange(first, last uint64) error {
+	f.begun.Store(true)
+	if f.delete != nil {
+		<-f.delete
+	}
+	return f.LogStore.DeleteRange(first, last)
+}
+
+// TestLostEndOfTheLog: a follower deletes the end of its log, because its leader has other entries
+// there, and the disk fails before those are written. From then on the library counts on what it
+// has deleted, and refuses all that the leader sends: the node has to stop.
+func TestLostEndOfTheLog(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		deadline time.Duration
+		fail     func(*faultyLog)
+	}{
+		"nothing is written":      {time.Minute, func(disk *faultyLog) { disk.store = errors.New("no space") }},
+		"the deletion ends later": {20 * time.Millisecond, func(disk *faultyLog) { disk.delete = make(chan struct{}) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			lost := make(chan struct{}, 9)
+			f := newTestFollower(t, true, raftlog.Hooks{WriteDeadline: c.deadline, OnEntriesLost: func() { lost <- struct{}{} }})
+			// on a busy machine a write may miss its deadline
+			for !f.append(1, 0, leaderEntries(1, 10, 0), 10) || !f.append(2, 10, leaderEntries(11, 20, 1), 10) {
+				if t.Context().Err() != nil {
+					t.Fatal("the follower takes no entries")
+				}
+			}
+			c.fail(f.disk)
+			for !f.disk.begun.Load() {
+				if f.append(3, 10, leaderEntries(11, 25, 0), 25) {
+					t.Fatal("the follower has entries that its disk did not take")
+				}
+			}
+			if f.disk.delete != nil {
+				close(f.disk.delete)
+			}
+			select {
+			case <-lost:
+			case <-time.After(time.Minute):
+				t.Fatal("the node was not told to stop")
+			}
+		})
+	}
+}
+
+// openFaultyStore opens an empty log on a disk that can fail.
+func openFaultyStore(t *testing.T) (*faultyLog, *raftlog.Store) {
+	votes, err := raftlog.OpenStable(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	found, err := votes.Inspect(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, err := found.Open(hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk := &faultyLog{LogStore: log}
+	return disk, raftlog.NewStore(disk, votes, func() error { return errors.Join(log.Close(), votes.Close()) })
+}

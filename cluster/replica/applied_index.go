@@ -1,0 +1,94 @@
+package replica
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+)
+
+// waiter waits until index is applied.
+type waiter struct {
+	index uint64
+	done  chan struct{}
+}
+
+// indexWaiters is who waits for an index.
+type appliedIndex struct {
+	index  atomic.Uint64
+	signal chan struct{} // see Replica.AppliedSignal
+
+	mu      sync.Mutex
+	waiters []waiter
+	// onApplied is called when something was applied; nil: nobody wants to hear it.
+	onApplied func()
+}
+
+func (a *appliedIndex) advance(index uint64) {
+	a.mu.Lock()
+	index = max(index, a.index.Load())
+	a.index.Store(index)
+	keep := a.waiters[:0]
+	for _, w := range a.waiters {
+		if w.index <= index {
+			close(w.done)
+		} else {
+			keep = append(keep, w)
+		}
+	}
+	a.waiters = keep
+	a.mu.Unlock()
+	if a.onApplied != nil {
+		a.onApplied()
+	}
+	select {
+	case a.signal <- struct{}{}:
+	default:
+	}
+}
+
+// wait returns when index is applied.
+func (a *appliedIndex) wait(ctx context.Context, index uint64) error {
+	if a.index.Load() >= index {
+		return nil
+	}
+	w := waiter{index: index, done: make(chan struct{})}
+	a.mu.Lock()
+	if a.index.Load() >= index {
+		a.mu.Unlock()
+		return nil
+	}
+	a.waiters = append(a.waiters, w)
+	a.mu.Unlock()
+	select {
+	case <-w.done:
+		return nil
+	case <-ctx.Done():
+		a.removeWaiter(w.done)
+		return ctx.Err()
+	}
+}
+
+func (a *appliedIndex) removeWaiter(done chan struct{}) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for i, w := range a.waiters {
+		if w.done == done {
+			a.waiters = append(a.waiters[:i], a.waiters[i+1:]...)
+			return
+		}
+	}
+}
+
+// Applied returns the last index that is visible to reads.
+func (r *Replica) Applied() uint64 { return r.applied.index.Load() }
+
+// AppliedSignal returns a channel that wakes one receiver after entries were applied.
+func (r *Replica) AppliedSignal() <-chan struct{} { return r.applied.signal }
+
+// SetOnApplied sets a function to call after entries were applied. Raft must not be running yet.
+func (r *Replica) SetOnApplied(f func()) { r.applied.onApplied = f }
+
+// WaitForIndex returns when index is applied or ctx ends.
+func (r *Replica) WaitForIndex(ctx context.Context, index uint64) error {
+	return r.applied.wait(ctx, index)
+}

@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/snapshotstore"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/snapshot"
+)
+
+// stateHasher computes the hashes of a replica's state at checkpoints, in the background.
+type stateHasher struct {
+	fail         func(error)
+	spawn        func(func()) bool
+	closing      <-chan struct{}
+	lastDuration atomic.Int64 // by the last one
+
+	mu          sync.Mutex
+	lastVerdict uint64          // index of the last verdict
+	running     map[uint64]bool // indexes
+	hashes      []fsm.StateHash // the latest
+	verdicts    []fsm.StateHash // of the majority, the latest
+	hashDone    chan struct{}   // closed at the next own hash
+}
+
+const (
+	// maxConcurrentHashes is how many images a replica hashes at once; a checkpoint beyond that is
+	// passed over.
+	maxConcurrentHashes = 2
+	// keptHashes is how many hashes a replica remembers.
+	keptHashes = 16
+)
+
+// onApplied is called after each entry, on the goroutine that applies.
+func (h *stateHasher) onApplied(m *fsm.Machine) {
+	if m.Checkpoint() == m.Index() && m.Index() > 0 {
+		h.startHash(m)
+	}
+	if v := m.MajorityHash(); v.Index != 0 {
+		h.addVerdict(v)
+	}
+}
+
+func (h *stateHasher) startHash(m *fsm.Machine) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.running) >= maxConcurrentHashes {
+		return
+	}
+	f := m.Freeze()
+	h.running[f.Index()] = true
+	if !h.spawn(func() { h.hashState(f) }) {
+		delete(h.running, f.Index())
+	}
+}
+
+func (h *stateHasher) hashState(f *fsm.Frozen) {
+	begin := time.Now()
+	sum := sha256.New()
+	w := bufio.NewWriterSize(snapshotstore.NewThrottledWriter(sum, h.closing), 256<<10)
+	err := snapshot.WriteRows(w, f)
+	if err == nil {
+		err = w.Flush()
+	}
+	v := fsm.StateHash{Index: f.Index()}
+	sum.Sum(v.Hash[:0])
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.running, v.Index)
+	if err == nil {
+		h.hashes = append(h.hashes[max(0, len(h.hashes)-keptHashes+1):], v)
+		h.lastDuration.Store(int64(time.Since(begin)))
+		h.checkDivergence()
+	}
+	close(h.hashDone)
+	h.hashDone = make(chan struct{})
+}
+
+func (h *stateHasher) addVerdict(v fsm.StateHash) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if v.Index == h.lastVerdict {
+		return
+	}
+	h.lastVerdict = v.Index
+	h.verdicts = append(h.verdicts[max(0, len(h.verdicts)-keptHashes+1):], v)
+	h.checkDivergence()
+}
+
+// checkDivergence stops a replica that differs. h.mu is held.
+func (h *stateHasher) checkDivergence() {
+	for _, v := range h.verdicts {
+		for _, o := range h.hashes {
+			if o.Index == v.Index && o.Hash != v.Hash {
+				h.fail(fmt.Errorf("at index %d its hash is %x, that of most voters is %x: the replica has diverged; keep its data directory to find out why, and join again with an empty one", v.Index, o.Hash, v.Hash))
+				return
+			}
+		}
+	}
+}
+
+// hashAt returns the own hash at an index that was applied; rpc.ErrBusy: not yet.
+func (h *stateHasher) hashAt(ctx context.Context, index uint64) ([]byte, error) {
+	for {
+		h.mu.Lock()
+		hashDone, running := h.hashDone, h.running[index]
+		for _, v := range h.hashes {
+			if v.Index == index {
+				h.mu.Unlock()
+				return v.Hash[:], nil
+			}
+		}
+		h.mu.Unlock()
+		if !running {
+			return nil, rpc.RefusedError(fmt.Sprintf("this node has no hash of its state at index %d", index))
+		}
+		select {
+		case <-hashDone:
+		case <-ctx.Done():
+			return nil, rpc.ErrBusy
+		}
+	}
+}
+
+// HashAt returns the hash of the state at an applied checkpoint. It returns rpc.ErrBusy if ctx ends
+// before the hash is ready.
+func (r *Replica) HashAt(ctx context.Context, index uint64) ([]byte, error) {
+	return r.hasher.hashAt(ctx, index)
+}
+
+// LastHashDuration returns how long the last hash took.
+func (r *Replica) LastHashDuration() time.Duration {
+	return time.Duration(r.hasher.lastDuration.Load())
+}

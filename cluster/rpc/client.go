@@ -1,0 +1,171 @@
+package rpc
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/hashicorp/yamux"
+
+	"github.com/tokengrove/grove/cluster/peertls"
+)
+
+// Call calls a peer. An error that is neither ErrNotLeader, ErrBusy, refusal nor NotSentError
+// leaves the outcome unknown.
+func (c *Transport) Call(ctx context.Context, addr string, kind byte, arg []byte) ([]byte, error) {
+	var r reply
+	var err error
+	if len(arg) <= maxMuxPayload && (kind == CallPropose || kind == CallReadIndex || kind == CallTerm || kind == CallInfo) {
+		var p *peer
+		if p, err = c.peer(ctx, addr); err == nil {
+			r, err = p.mux.call(ctx, kind, arg)
+		} else {
+			err = NotSentError{err}
+		}
+	} else {
+		r, err = c.callOnStream(ctx, addr, kind, arg)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("calling %s: %w", addr, err)
+	}
+	return r.outcome(addr)
+}
+
+// callOnStream is a call on a stream of its own.
+func (c *Transport) callOnStream(ctx context.Context, addr string, kind byte, arg []byte) (reply, error) {
+	st, err := c.OpenStream(ctx, addr)
+	if err != nil {
+		return reply{}, NotSentError{err}
+	}
+	defer st.Close()
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(TimeoutOf(kind))
+	}
+	st.SetDeadline(deadline)
+	// Cancelling ends the read below.
+	stop := context.AfterFunc(ctx, func() { st.SetDeadline(time.Unix(1, 0)) })
+	defer stop()
+	if err := WriteFrame(st, kind, arg); err != nil {
+		return reply{}, err
+	}
+	status, out, err := ReadFrame(bufio.NewReaderSize(st, 4096))
+	return reply{status, out}, err
+}
+
+func (c *Transport) OpenStream(ctx context.Context, addr string) (net.Conn, error) {
+	p, err := c.peer(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return p.session.OpenStream()
+}
+
+// peer is the way to another node: a pipe for the calls that every request needs, on a connection
+// of its own, and a session whose streams carry the rare and the large ones. They live and die
+// together, so that the session's keep-alive looks after both.
+type peer struct {
+	session *yamux.Session
+	mux     *muxClient
+}
+
+func (p *peer) alive() bool { return !p.session.IsClosed() && !p.mux.closed() }
+
+func (p *peer) close() {
+	p.mux.close()
+	p.session.Close()
+}
+
+// pendingDial is an attempt to reach a peer, shared by all who want to call it meanwhile: a peer
+// whose process is paused takes connections and says nothing, and every read would hold one more.
+type pendingDial struct {
+	done chan struct{}
+	peer *peer
+	err  error
+}
+
+// peer returns the open way to addr, or dials. It waits no longer than ctx; the attempt goes on for
+// those who come later.
+func (c *Transport) peer(ctx context.Context, addr string) (*peer, error) {
+	c.mu.Lock()
+	if p := c.peers[addr]; p != nil && p.alive() && !c.closed {
+		c.mu.Unlock()
+		return p, nil
+	}
+	d := c.dials[addr]
+	if d == nil {
+		d = &pendingDial{done: make(chan struct{})}
+		if c.closed || !c.cfg.Tasks.Go(func() { c.dial(addr, d) }) {
+			c.mu.Unlock()
+			return nil, net.ErrClosed
+		}
+		c.dials[addr] = d
+	}
+	c.mu.Unlock()
+	select {
+	case <-d.done:
+		return d.peer, d.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// dial makes the attempt d.
+func (c *Transport) dial(addr string, d *pendingDial) {
+	d.peer, d.err = c.connect(addr)
+	c.mu.Lock()
+	delete(c.dials, addr)
+	if d.err == nil && c.closed {
+		d.peer.close()
+		d.peer, d.err = nil, net.ErrClosed
+	}
+	if d.err == nil {
+		c.peers[addr] = d.peer
+	}
+	c.mu.Unlock()
+	close(d.done)
+}
+
+func (c *Transport) connect(addr string) (*peer, error) {
+	conn, err := c.cfg.Dial(peertls.ProtoCalls, addr, peertls.DialTimeout)
+	if err != nil {
+		return nil, err
+	}
+	s, err := yamux.Client(&coalescingConn{Conn: conn}, yamuxConfig())
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	stream, err := c.cfg.Dial(peertls.ProtoMux, addr, peertls.DialTimeout)
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	p := &peer{session: s, mux: newMuxClient(writeDeadlineConn{stream}, c.cfg.Tasks.Go)}
+	together := func() {
+		select {
+		case <-s.CloseChan():
+		case <-p.mux.done:
+		}
+		p.close()
+	}
+	if !c.cfg.Tasks.Go(together) {
+		p.close()
+		return nil, net.ErrClosed
+	}
+	return p, nil
+}
+
+// muxWriteTimeout is how long a write to a pipe may take before the peer counts as lost.
+const muxWriteTimeout = 10 * time.Second
+
+// writeDeadlineConn is a connection whose writes do not take for ever.
+type writeDeadlineConn struct{ net.Conn }
+
+// Write implements net.Conn.
+func (c writeDeadlineConn) Write(b []byte) (int, error) {
+	c.SetWriteDeadline(time.Now().Add(muxWriteTimeout))
+	return c.Conn.Write(b)
+}

@@ -1,0 +1,127 @@
+package rpc
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/task"
+)
+
+// TestPausedPeer: a peer that takes connections and says nothing, as a process that is stopped
+// does, costs one connection, however many want to call it, and nobody who leaves waits for it.
+func TestPausedPeer(t *testing.T) {
+	t.Parallel()
+	paused, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer paused.Close()
+	var dials, inflight, most atomic.Int64
+	tr := newTestTransport(t)
+	tr.cfg.Dial = func(_, addr string, timeout time.Duration) (net.Conn, error) {
+		dials.Add(1)
+		most.Store(max(most.Load(), inflight.Add(1)))
+		defer inflight.Add(-1)
+		// The handshake with the paused peer blocks until the timeout.
+		return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", addr, nil)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var calls sync.WaitGroup
+	begin := time.Now()
+	for range 200 {
+		calls.Go(func() {
+			_, err := tr.Call(ctx, paused.Addr().String(), CallTerm, nil)
+			// else the attempt has ended before
+			if late := time.Since(begin) > peertls.DialTimeout; err == nil || !late && !errors.Is(err, context.Canceled) {
+				t.Errorf("a call that was left: %v, want %v", err, context.Canceled)
+			}
+		})
+	}
+	deadline := time.Now().Add(30 * time.Second)
+	for tick := time.NewTicker(time.Millisecond); dials.Load() == 0; <-tick.C {
+		if time.Now().After(deadline) {
+			t.Fatal("nobody dials")
+		}
+	}
+	cancel()
+	calls.Wait()
+	if most.Load() > 1 {
+		t.Errorf("%d connections at once to a paused peer, want 1", most.Load())
+	}
+	// The next attempt is not the one that has failed.
+	paused.Close()
+	tr.mu.Lock()
+	d := tr.dials[paused.Addr().String()]
+	tr.mu.Unlock()
+	if d != nil {
+		<-d.done
+	}
+	before := dials.Load()
+	if _, err := tr.Call(t.Context(), paused.Addr().String(), CallTerm, nil); err == nil || dials.Load() != before+1 {
+		t.Errorf("a call after the failure: error %v, %d dials, want an error and one more", err, dials.Load()-before)
+	}
+}
+
+// newTestTransport returns a Transport that reaches itself at every address and serves CallTerm.
+func newTestTransport(t *testing.T) *Transport {
+	tasks := task.NewGroup()
+	tr := New(Config{Logger: hclog.NewNullLogger(), Tasks: tasks})
+	tr.cfg.Dial = func(proto, _ string, _ time.Duration) (net.Conn, error) {
+		client, server := net.Pipe()
+		serve := tr.ServeConn
+		if proto == peertls.ProtoMux {
+			serve = tr.ServeMux
+		}
+		tasks.Go(func() { serve(server, "self") })
+		return client, nil
+	}
+	tr.Register(Handlers{
+		Calls:  map[byte]Handler{CallTerm: func(context.Context, []byte) ([]byte, error) { return nil, nil }},
+		Inline: func(context.Context, byte, []byte) ([]byte, bool) { return nil, false },
+	})
+	t.Cleanup(func() { tasks.Stop(); tr.Close(); tasks.Wait() })
+	return tr
+}
+
+// TestPeer: pipe and session of a peer die together, and the next call finds both anew.
+func TestPeer(t *testing.T) {
+	t.Parallel()
+	tr := newTestTransport(t)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	ask := func() *peer {
+		t.Helper()
+		if _, err := tr.Call(ctx, "self", CallTerm, nil); err != nil {
+			t.Fatal(err)
+		}
+		p, err := tr.peer(ctx, "self")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	first := ask()
+	if again := ask(); again != first {
+		t.Error("two calls dialed twice")
+	}
+	first.mux.stream.Close()
+	<-first.session.CloseChan()
+	second := ask()
+	if second == first {
+		t.Error("a closed pipe was used again")
+	}
+	second.session.Close()
+	<-second.mux.done
+	if third := ask(); third == second {
+		t.Error("a closed session was used again")
+	}
+}

@@ -1,0 +1,133 @@
+package rpc
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+)
+
+// Calls between members. Each is one yamux stream: a frame with the call's number and
+// argument there, a frame with a status and the result back. The numbers are on the
+// wire: never reuse one.
+const (
+	CallPropose   byte = 1
+	CallReadIndex byte = 2
+	CallJoin      byte = 3
+	CallRemove    byte = 4
+	CallStepDown  byte = 5
+	CallInfo      byte = 6
+	CallRotate    byte = 7
+	CallTrust     byte = 8
+	CallAuthority byte = 9
+	CallTerm      byte = 11
+	CallAutopilot byte = 12
+	CallLeave     byte = 13
+	CallRestore   byte = 20 // the snapshot follows its frame
+	CallHash      byte = 21
+	CallCheck     byte = 22
+	CallCheckAll  byte = 23
+	// 24 was for seal keys.
+
+	statusOK        byte = 0
+	statusNotLeader byte = 1 // certainly nothing happened
+	statusRefused   byte = 2 // certainly nothing happened; the payload says why
+	statusUnknown   byte = 3 // may have happened
+	statusBusy      byte = 4 // certainly nothing happened; try again
+)
+
+const (
+	// RequestTimeout bounds a request that has found a leader.
+	RequestTimeout = 30 * time.Second
+	// CheckTimeout bounds a consistency check of all replicas.
+	CheckTimeout = 5 * time.Minute
+)
+
+// TimeoutOf bounds a call.
+func TimeoutOf(kind byte) time.Duration {
+	if kind == CallCheck || kind == CallCheckAll {
+		return CheckTimeout
+	}
+	return RequestTimeout
+}
+
+// ErrNotLeader means that the call certainly did nothing, because the node does not lead.
+var ErrNotLeader = errors.New("the node is not the leader")
+
+// ErrBusy means that the call certainly did nothing, because too much waits already.
+var ErrBusy = errors.New("the leader is overloaded")
+
+// RefusedError is an answer that certainly did nothing, with its reason.
+type RefusedError string
+
+// Error implements error.
+func (r RefusedError) Error() string { return string(r) }
+
+// NotSentError wraps why a call never left this node.
+type NotSentError struct{ Err error }
+
+// Error implements error.
+func (e NotSentError) Error() string { return e.Err.Error() }
+
+// Unwrap gives the cause.
+func (e NotSentError) Unwrap() error { return e.Err }
+
+// NotApplied reports whether err means that nothing happened.
+func NotApplied(err error) bool {
+	var refused RefusedError
+	var unsent NotSentError
+	return errors.Is(err, ErrNotLeader) || errors.Is(err, ErrBusy) || errors.As(err, &refused) || errors.As(err, &unsent)
+}
+
+// encodeOutcome is the answer to a call as a frame.
+func encodeOutcome(out []byte, err error) (status byte, payload []byte) {
+	var refused RefusedError
+	switch {
+	case err == nil:
+		return statusOK, out
+	case errors.Is(err, ErrNotLeader):
+		return statusNotLeader, nil
+	case errors.Is(err, ErrBusy):
+		return statusBusy, nil
+	case errors.As(err, &refused):
+		return statusRefused, []byte(refused)
+	}
+	return statusUnknown, []byte(err.Error())
+}
+
+// outcome is the inverse of encodeOutcome.
+func (r reply) outcome(addr string) ([]byte, error) {
+	switch r.status {
+	case statusOK:
+		return r.payload, nil
+	case statusNotLeader:
+		return nil, ErrNotLeader
+	case statusBusy:
+		return nil, ErrBusy
+	case statusRefused:
+		return nil, RefusedError(r.payload)
+	}
+	return nil, fmt.Errorf("calling %s: %s", addr, r.payload)
+}
+
+// reply is what came back for a call.
+type reply struct {
+	status  byte
+	payload []byte
+}
+
+// WriteOutcome answers a call on a connection of its own.
+func WriteOutcome(w io.Writer, out []byte, err error) {
+	status, payload := encodeOutcome(out, err)
+	WriteFrame(w, status, payload)
+}
+
+// ReadOutcome is the inverse of WriteOutcome.
+func ReadOutcome(r io.Reader, addr string) ([]byte, error) {
+	status, payload, err := ReadFrame(bufio.NewReaderSize(r, 4096))
+	if err != nil {
+		return nil, fmt.Errorf("calling %s: %w", addr, err)
+	}
+	return reply{status, payload}.outcome(addr)
+}

@@ -1,0 +1,95 @@
+package rpc
+
+import (
+	"encoding/binary"
+	"io"
+	"maps"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/yamux"
+
+	"github.com/tokengrove/grove/cluster/task"
+)
+
+// Config holds the dependencies of a Transport. All fields are required.
+type Config struct {
+	Logger hclog.Logger
+	Tasks  *task.Group
+	// Dial opens an authenticated connection to a member; see peertls.Port.Dial.
+	Dial func(proto, addr string, timeout time.Duration) (net.Conn, error)
+}
+
+// Transport is both ends: the sessions that this node dialed, one a peer, and the handlers
+// for those that peers dialed.
+type Transport struct {
+	cfg      Config
+	handlers Handlers
+
+	mu       sync.Mutex
+	peers    map[string]*peer
+	dials    map[string]*pendingDial // under way
+	incoming map[*yamux.Session]bool
+	closed   bool
+}
+
+// New returns a Transport without handlers.
+func New(cfg Config) *Transport {
+	return &Transport{cfg: cfg, peers: map[string]*peer{}, dials: map[string]*pendingDial{}, incoming: map[*yamux.Session]bool{}}
+}
+
+func yamuxConfig() *yamux.Config {
+	c := yamux.DefaultConfig()
+	c.LogOutput = io.Discard
+	c.MaxStreamWindowSize = 4 << 20
+	c.ConnectionWriteTimeout = 10 * time.Second
+	c.KeepAliveInterval = 5 * time.Second
+	return c
+}
+
+func (c *Transport) Close() {
+	c.mu.Lock()
+	c.closed = true
+	peers, incoming := maps.Clone(c.peers), maps.Clone(c.incoming)
+	c.mu.Unlock()
+	for _, p := range peers {
+		p.close()
+	}
+	for s := range incoming {
+		s.Close()
+	}
+}
+
+// yamuxHeaderSize is the size of the header of yamux, and yamuxTypeData the type of a frame with a
+// body.
+const (
+	yamuxHeaderSize = 12
+	yamuxTypeData   = 0
+)
+
+// coalescingConn sends the header and the body of a yamux frame, which are written one after the
+// other, in one write: one system call and, with TLS, one record. yamux writes from one goroutine.
+type coalescingConn struct {
+	net.Conn
+	buf []byte
+}
+
+// Write implements net.Conn.
+func (m *coalescingConn) Write(b []byte) (int, error) {
+	if len(m.buf) == 0 {
+		if len(b) != yamuxHeaderSize || b[1] != yamuxTypeData || binary.BigEndian.Uint32(b[8:]) == 0 {
+			return m.Conn.Write(b)
+		}
+		m.buf = append(m.buf, b...) // the body comes next
+		return len(b), nil
+	}
+	m.buf = append(m.buf, b...)
+	_, err := m.Conn.Write(m.buf)
+	m.buf = m.buf[:0]
+	if cap(m.buf) > maxMuxPayload {
+		m.buf = nil
+	}
+	return len(b), err
+}

@@ -1,0 +1,169 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/yamux"
+
+	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// newSingleNode is a cluster of one node.
+func newSingleNode(t *testing.T) *Node {
+	t.Helper()
+	n, err := Open(Config{DataDir: t.TempDir(), ClusterAddr: "127.0.0.1:0", Tune: Tuning{NoGossip: true}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { n.Close() })
+	err = n.Init(context.Background(), fsm.Initialize{
+		ClusterID: "one", Policies: []policy.Policy{{Name: policy.Default}},
+		Root: token.Record{Hash: token.Hash{1}, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	// from then on it writes nothing that nobody asks for
+	waitForCondition(t, "the leader has noted itself", func() (noted bool) {
+		n.View(func(m *fsm.Machine) { _, noted = m.Member(n.ID()) })
+		return noted && n.admin.members.IncarnationOf(n.ID()) != ""
+	})
+	return n
+}
+
+// TestHostileCalls: nothing that comes in as a call harms the node, and what is refused
+// certainly did nothing.
+func TestHostileCalls(t *testing.T) {
+	t.Parallel()
+	n := newSingleNode(t)
+	conn, err := n.peers.port.Dial(peertls.ProtoCalls, n.Addr(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := yamux.Client(conn, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	const statusNotLeader, statusRefused = 1, 2 // as on the wire
+	group := func(term uint64, k fsm.Kind, body string) []byte {
+		return fsm.AppendGroup(binary.BigEndian.AppendUint64(nil, term), fsm.Group{Items: []fsm.Item{{Kind: k, Body: []byte(body)}}})
+	}
+	term := n.raft.Get().CurrentTerm()
+	before := n.raft.Get().LastIndex()
+	for _, c := range []struct {
+		name   string
+		kind   byte
+		arg    []byte
+		status byte
+	}{
+		{"unknown call", 200, nil, statusRefused},
+		{"empty batch", rpc.CallPropose, nil, statusRefused},
+		{"garbage", rpc.CallPropose, []byte("\x00\x00\x00\x00\x00\x00\x00\x01garbage"), statusRefused},
+		{"unknown command", rpc.CallPropose, group(term, 60000, ""), statusRefused},
+		{"undecodable command", rpc.CallPropose, group(term, fsm.KindUseToken, "\xff"), statusRefused},
+		{"another term", rpc.CallPropose, group(term+1, fsm.KindTick, "\xa0"), statusNotLeader},
+		{"join garbage", rpc.CallJoin, []byte("{"), statusRefused},
+		{"join another cluster", rpc.CallJoin, []byte(`{"member":{"ID":"x","ClusterAddr":"127.0.0.1:1"},"cluster":"two"}`), statusRefused},
+		{"join for another node", rpc.CallJoin, []byte(`{"member":{"ID":"x","ClusterAddr":"127.0.0.1:1"},"cluster":"one"}`), statusRefused},
+		{"return of a stranger", rpc.CallJoin, []byte(`{"member":{"ID":"x","ClusterAddr":"127.0.0.1:1"},"cluster":"one","returning":true}`), statusRefused},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			st, err := s.OpenStream()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer st.Close()
+			st.SetDeadline(time.Now().Add(time.Minute))
+			if err := rpc.WriteFrame(st, c.kind, c.arg); err != nil {
+				t.Fatal(err)
+			}
+			status, why, err := rpc.ReadFrame(bufio.NewReader(st))
+			if err != nil || status != c.status {
+				t.Errorf("status %d %q, %v; want %d", status, why, err, c.status)
+			}
+		})
+	}
+	if after := n.raft.Get().LastIndex(); after != before {
+		t.Errorf("refused calls grew the log from %d to %d", before, after)
+	}
+	if _, err := n.peers.rpc.Call(context.Background(), n.Addr(), rpc.CallPropose, group(term, fsm.KindTick, "\xa0")); err != nil {
+		t.Errorf("a good call afterwards: %v", err)
+	}
+}
+
+// TestCorruptEntry: an entry that this build cannot read stops the node, loudly.
+func TestCorruptEntry(t *testing.T) {
+	t.Parallel()
+	n := newSingleNode(t)
+	n.raft.Get().Apply([]byte{99}, time.Minute)
+	select {
+	case err := <-n.Failed():
+		if !strings.Contains(err.Error(), "version 99") {
+			t.Errorf("failed with %v", err)
+		}
+	case <-time.After(time.Minute):
+		t.Fatal("the node goes on after an unknown entry")
+	}
+	var e *fsm.Error
+	if _, err := n.Propose(context.Background(), &fsm.Tick{}); !errors.As(err, &e) || (e.Code != fsm.Unavailable && e.Code != fsm.OutcomeUnknown) {
+		t.Errorf("a proposal afterwards: %v", err)
+	}
+	if err := n.Barrier(context.Background()); err == nil {
+		t.Error("a consistent read afterwards")
+	}
+}
+
+func waitForCondition(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(2 * time.Minute); !ok(); <-tick.C {
+		if time.Now().After(deadline) {
+			t.Fatalf("not within two minutes: %s", what)
+		}
+	}
+}
+
+// TestNodeCountsItself: a node that is too busy to answer its own question is there all the same.
+func TestNodeCountsItself(t *testing.T) {
+	t.Parallel()
+	n := newSingleNode(t)
+	n.runner.identity.mu.Lock() // as who saves the identity on a slow disk holds it
+	ok, err := n.leader.ProbeQuorum(time.Now())
+	n.runner.identity.mu.Unlock()
+	if ok != 1 || err != nil {
+		t.Errorf("a cluster of one node has a quorum: %d, %v", ok, err)
+	}
+}
+
+// TestTimeSinceContactStartsWithLeadership: one who has led for a moment has heard of nobody, and
+// takes nobody for dead.
+func TestTimeSinceContactStartsWithLeadership(t *testing.T) {
+	t.Parallel()
+	n := newSingleNode(t)
+	if err := n.raft.Get().AddNonvoter("away", "127.0.0.1:1", 0, time.Minute).Error(); err != nil {
+		t.Fatal(err)
+	}
+	for led, replaced := range map[time.Duration]bool{0: false, time.Hour: true} {
+		mu := privateField[sync.Mutex](n.leader, "mu")
+		mu.Lock()
+		*privateField[time.Time](n.leader, "since") = time.Now().Add(time.Minute - led) // the minute is for a busy machine
+		mu.Unlock()
+		if err := n.admin.members.CheckMemberGone(context.Background(), n.raft.Get(), pki.Name{Node: "away", Incarnation: "another"}); (err == nil) != replaced {
+			t.Errorf("a member that does not answer to who has led for %s: %v, replaced %t", led, err, replaced)
+		}
+	}
+}

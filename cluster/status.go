@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// Status returns what this node knows without asking anyone; it answers without a quorum
+// and before the node is in a cluster.
+func (n *Node) Status() fsm.ClusterStatus {
+	st := fsm.ClusterStatus{NodeID: n.raft.ID(), Leader: fsm.Member{}}
+	r := n.raft.Get()
+	if r == nil {
+		return st
+	}
+	st.Initialized = !n.runner.identity.isBootstrapping()
+	t, known, _ := n.leader.Current()
+	addr, id := r.LeaderWithID()
+	st.IsLeader = known && t.Local && n.raft.LeadsInTerm(t.Term) // Raft knows first that it is over
+	st.Term = r.CurrentTerm()
+	if !st.IsLeader {
+		st.LastContact = r.LastContact()
+	}
+	st.Applied = n.replica.Applied()
+	st.Committed = max(r.CommitIndex(), st.Applied)
+	st.LeaderSince = n.leader.LeaderSince()
+	n.View(func(m *fsm.Machine) {
+		if id != "" {
+			st.Leader, _ = m.Member(string(id))
+			st.Leader.ID, st.Leader.ClusterAddr = string(id), string(addr)
+		}
+	})
+	if string(id) == n.raft.ID() {
+		st.Leader = n.raft.Self()
+	}
+	f := r.GetConfiguration()
+	st.ConfigIndex = f.Index()
+	skews := n.clocks.SkewByNode(f.Configuration().Servers)
+	for _, s := range f.Configuration().Servers {
+		sv := fsm.Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter, Leader: s.ID == id && id != "", Skew: skews[string(s.ID)]}
+		if st.IsLeader && sv.ID != n.raft.ID() {
+			sv.LastSeen = n.admin.members.Reports().LastSeen(sv.ID)
+		}
+		st.Servers = append(st.Servers, sv)
+	}
+	return st
+}
+
+// infoReporter describes this node to the other members.
+type infoReporter struct {
+	cfg      *Config
+	replica  *replica.Replica
+	peers    *peerNetwork
+	raft     *localraft.Handle
+	members  *membership.Manager
+	identity *identityStore
+	votes    *voteGuard
+}
+
+// serveInfo answers what the node says about itself. Whoever asks says where it is.
+func (ir *infoReporter) serveInfo(ctx context.Context, addr []byte) ([]byte, error) {
+	// a node of release 495c6f6 does not say it
+	if from := rpc.CallerOf(ctx); from != "" && len(addr) > 0 {
+		ir.peers.port.SetAddress(from, string(addr))
+	}
+	return json.Marshal(ir.localInfo())
+}
+
+func (ir *infoReporter) localInfo() nodeinfo.Info {
+	in := nodeinfo.Info{
+		Member: ir.raft.Self(), NonVoter: ir.identity.nonVoter(),
+		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.clusterID(), Incarnation: ir.identity.incarnation()},
+		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
+		Clock: ir.cfg.Now().UnixNano(), ClusterVersion: fsm.ClusterVersion,
+	}
+	if s := ir.peers.tls.Current(); s != nil {
+		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}
+	}
+	if r := ir.raft.Get(); r != nil {
+		addr, _ := r.LeaderWithID()
+		in.Leader, in.LastIndex, in.IneligibleReason = string(addr), r.LastIndex(), ir.votes.ineligibleReason()
+		for _, s := range r.GetConfiguration().Configuration().Servers {
+			in.Servers = append(in.Servers, string(s.ID))
+		}
+	}
+	return in
+}
+
+// nodeinfo.LogProgress is where this node is.
+func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
+	r := ir.raft.Get()
+	if r == nil {
+		return nodeinfo.LogProgress{MayNotVote: true}
+	}
+	p := nodeinfo.LogProgress{Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions()}
+	p.LastTerm = localraft.LastLogTerm(r)
+	if last := r.LastContact(); r.State() != raft.Leader && !last.IsZero() {
+		p.LastContact = time.Since(last)
+	}
+	return p
+}
+
+// knownPositions is how far the logs of other members went when this node led last. A position that
+// this node's log contradicts, or does not reach, was the end of entries that were never committed.
+// Their node may have deleted them since, and must not take itself for an older copy then.
+func (ir *infoReporter) knownPositions() map[string]raftlog.Position {
+	known := ir.members.Reports().Positions()
+	maps.DeleteFunc(known, func(_ string, p raftlog.Position) bool {
+		if last, err := ir.raft.Store().LastIndex(); err == nil && p.Index > last {
+			return true
+		}
+		var l raft.Log
+		// an entry that a snapshot has replaced was committed
+		return ir.raft.Store().GetLog(p.Index, &l) == nil && l.Term != p.Term
+	})
+	return known
+}
