@@ -12,9 +12,9 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 )
 
-// announceAddress tells the leader this node's address when it is not the one in the configuration:
-// a member may come back elsewhere. It asks whoever it knows until its own entry is right, or
-// the leader says that it is no member.
+// announceAddress tells the leader this node's address if it differs from the one in the Raft
+// configuration, as after a restart on another host. It retries until the configuration is correct
+// or the leader refuses the node.
 func (j *joiner) announceAddress() {
 	tick := time.NewTicker(4 * retryJoinInterval)
 	defer tick.Stop()
@@ -29,14 +29,14 @@ func (j *joiner) announceAddress() {
 			err := j.announceAddressTo(addr)
 			var refused rpc.RefusedError
 			if errors.As(err, &refused) {
-				j.cfg.Logger.Error("the cluster does not take this node back", "reason", err)
+				j.cfg.Logger.Error("the leader refused this node's address announcement", "reason", err)
 				j.leader.SetRemoved(true)
 				return
 			}
 			if err == nil {
 				break
 			}
-			j.cfg.Logger.Debug("announcing the own address", "leader", addr, "error", err)
+			j.cfg.Logger.Debug("failed to announce this node's address", "leader", addr, "error", err)
 		}
 		select {
 		case <-tick.C:
@@ -46,9 +46,9 @@ func (j *joiner) announceAddress() {
 	}
 }
 
-// checkDirectoryNotCopied refuses a copied data directory while the node that it was copied from
-// runs: two processes with one identity would vote twice, and take the place in the configuration
-// from each other. Raft does not run yet.
+// checkDirectoryNotCopied refuses a copied data directory while the original node is running. Two
+// processes with one identity would vote twice and overwrite each other's address in the
+// configuration. It is called before Raft starts.
 func (j *joiner) checkDirectoryNotCopied() error {
 	addr := j.identity.current.ClusterAddr
 	if addr == "" || addr == j.raft.Addr() {
@@ -60,14 +60,13 @@ func (j *joiner) checkDirectoryNotCopied() error {
 	}
 	conn, err := j.peers.port.DialTLS(addr, peertls.DialTimeout, cfg)
 	if err != nil {
-		return nil // nobody is there, or another node: this one has moved
+		return nil // the old address is unused or belongs to another node, so this node has moved
 	}
 	conn.Close()
 	return fmt.Errorf("data directory %s is a copy: node %s runs at %s. Empty the directory, and give this node a node_id of its own", j.cfg.DataDir, j.raft.ID(), addr)
 }
 
-// announceAddressTo presents this node as a returning one to the leader at addr, which may be
-// itself.
+// announceAddressTo sends this node's address to the leader at addr, which may be this node.
 func (j *joiner) announceAddressTo(addr string) error {
 	if addr != j.raft.Addr() {
 		_, err := j.requestJoin(j.tasks.Context(), addr, j.identity.clusterID(), true, false)
@@ -83,8 +82,8 @@ func (j *joiner) announceAddressTo(addr string) error {
 	return err
 }
 
-// findLeaders asks everyone that this node has heard of where the leader is: members in the
-// configuration, in gossip, and behind the configured API addresses.
+// findLeaders returns the leader addresses that other nodes report. It asks the servers of the
+// configuration, the gossip members and the retry_join addresses.
 func (j *joiner) findLeaders(servers []raft.Server) []string {
 	var found []string
 	seen := map[string]bool{"": true}

@@ -14,8 +14,8 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestSwappedAddresses: two members that come back at each other's address are members as before,
-// also if the first is back long before the second.
+// TestSwappedAddresses: two members that restart at each other's address stay members, even if one
+// restarts long before the other.
 func TestSwappedAddresses(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 5})
@@ -45,12 +45,12 @@ func TestSwappedAddresses(t *testing.T) {
 	c.AwaitVoters(5)
 }
 
-// TestNewIDAtAnOldAddress: a node without a configured ID that loses its data comes back as
-// another, and takes the place of what it was.
+// TestNewIDAtAnOldAddress: a node without a configured ID loses its data, returns under a new ID,
+// and replaces its former entry.
 func TestNewIDAtAnOldAddress(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{AddressTakeoverDelay: time.Second}})
-	// which knows the address of another
+	// The victim needs a retry_join address.
 	victim := slices.DeleteFunc(c.Followers(), func(n *harness.Node) bool { return n == c.Nodes[0] })[0]
 	old := victim.Name
 	victim.Kill()
@@ -65,7 +65,7 @@ func TestNewIDAtAnOldAddress(t *testing.T) {
 	create(c, victim, 0)
 }
 
-// TestAddressInUse: nobody gets the address of a member that answers there.
+// TestAddressInUse: a new node cannot take the address of a live member.
 func TestAddressInUse(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -77,7 +77,8 @@ func TestAddressInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	harness.Await(t, "the address is refused", func() bool { // an election may come between
+	// Retry, because an election may interfere.
+	harness.Await(t, "the address is refused", func() bool {
 		err := n.Join(ctx, c.Nodes[0].API(), "", false)
 		if err == nil {
 			t.Fatal("a second node was taken in at the address of a member")
@@ -89,8 +90,8 @@ func TestAddressInUse(t *testing.T) {
 	}
 }
 
-// TestCopiedDirectory: a copy of a member's data directory is refused while the member runs, which
-// goes on undisturbed.
+// TestCopiedDirectory: a copy of a running member's data directory is refused, and the member is
+// not affected.
 func TestCopiedDirectory(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})

@@ -50,8 +50,8 @@ func (n *Node) RestoreSnapshot(ctx context.Context, body io.Reader, force bool) 
 	return n.admin.backup.Restore(ctx, body, force)
 }
 
-// RemovePeer takes a node out of the cluster, from any member. The node keeps its data and
-// refuses requests. An unknown ID is Invalid.
+// RemovePeer removes a node from the cluster. It works on any member. The removed node keeps its
+// data and refuses requests. An unknown ID is Invalid.
 func (n *Node) RemovePeer(ctx context.Context, id string) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
@@ -63,7 +63,7 @@ func (n *Node) RemovePeer(ctx context.Context, id string) error {
 	return err
 }
 
-// StepDown makes the leader hand over to another voter, from any member.
+// StepDown makes the leader transfer leadership to another voter. It works on any member.
 func (n *Node) StepDown(ctx context.Context) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
@@ -73,14 +73,13 @@ func (n *Node) StepDown(ctx context.Context) error {
 }
 
 const (
-	// transferTimeout bounds how long a node that stops tries to hand leadership over, leaveTimeout
-	// how long one that leaves asks to be taken out.
+	// transferTimeout bounds Yield, and leaveTimeout bounds Leave.
 	transferTimeout = 3 * time.Second
 	leaveTimeout    = 10 * time.Second
 )
 
-// Yield hands leadership over if this node has it and somebody can take it: requests then wait for
-// an election's moment, not for its time-outs. The node stays a member.
+// Yield transfers leadership if this node leads and another voter can take over. Called before a
+// shutdown, it saves clients the wait for an election timeout. The node stays a member.
 func (n *Node) Yield(ctx context.Context) {
 	r, err := n.raft.Leading()
 	if err != nil || localraft.CountVoters(r) < 2 {
@@ -89,14 +88,14 @@ func (n *Node) Yield(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, n.raft.Scale(transferTimeout))
 	defer cancel()
 	if err := n.admin.transfer.transferLeadership(ctx); err != nil {
-		n.cfg.Logger.Warn("stopping as the leader: leadership could not be handed over", "error", err)
+		n.cfg.Logger.Warn("failed to transfer leadership before stopping", "error", err)
 		return
 	}
 	n.cfg.Logger.Info("leadership was handed over")
 }
 
-// Leave asks the leader to take this node out of the configuration. It is refused when too few
-// voters would be left. A node that left comes back with an empty data directory.
+// Leave asks the leader to remove this node from the configuration. The leader refuses if too few
+// voters would remain. The node needs an empty data directory to join again.
 func (n *Node) Leave(ctx context.Context) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
@@ -107,7 +106,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	return err
 }
 
-// AutopilotStatus returns what the leader makes of the members, from any member.
+// AutopilotStatus returns the leader's view of the members' health. It works on any member.
 func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error) {
 	var st fsm.AutopilotStatus
 	if n.raft.Get() == nil {
@@ -120,8 +119,8 @@ func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error)
 	return st, json.Unmarshal(b, &st)
 }
 
-// RotateCA starts to replace the cluster's authority; it goes on by itself. It does nothing
-// when that is under way.
+// RotateCA starts a rotation of the cluster's CA, which continues in the background. It does
+// nothing if a rotation is in progress.
 func (n *Node) RotateCA(ctx context.Context) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
@@ -130,7 +129,7 @@ func (n *Node) RotateCA(ctx context.Context) error {
 	return err
 }
 
-// TrustStatus says how far a rotation is.
+// TrustStatus returns the trusted CAs and the progress of a rotation.
 func (n *Node) TrustStatus(ctx context.Context) (fsm.TrustStatus, error) {
 	var st fsm.TrustStatus
 	if n.raft.Get() == nil {
@@ -143,8 +142,8 @@ func (n *Node) TrustStatus(ctx context.Context) (fsm.TrustStatus, error) {
 	return st, err
 }
 
-// MintJoinToken makes a join token, and the hash under which the cluster is to know it: the token
-// lets nobody in before PutJoinToken is applied.
+// MintJoinToken generates a join token and its hash. The token is valid only after a PutJoinToken
+// command with that hash is applied.
 func (n *Node) MintJoinToken() (text string, h fsm.JoinHash, err error) {
 	s := n.peers.tls.Current()
 	if s == nil {
@@ -157,13 +156,13 @@ func (n *Node) MintJoinToken() (text string, h fsm.JoinHash, err error) {
 	return t.Text(), t.Hash(), nil
 }
 
-// CheckReplicas compares the replicas now and verifies every invariant of each, from any node. It
+// CheckReplicas compares the replicas and verifies their invariants. It works on any member, and
 // takes seconds for a large state.
 func (n *Node) CheckReplicas(ctx context.Context) (fsm.CheckReport, error) {
 	return n.requestCheck(ctx, nil)
 }
 
-// LastCheck is what the leader found when it last compared the replicas.
+// LastCheck returns the result of the leader's last comparison of the replicas.
 func (n *Node) LastCheck(ctx context.Context) (fsm.CheckReport, error) {
 	return n.requestCheck(ctx, []byte("last"))
 }

@@ -21,7 +21,7 @@ func configureAutopilot(c *harness.Cluster, cmd fsm.PutAutopilot) {
 	}
 }
 
-// serverIDs returns the IDs of the configuration, voters and all.
+// serverIDs returns the IDs of the voters and of all servers.
 func serverIDs(n *harness.Node) (voters, all string) {
 	var v, a []string
 	for _, s := range n.Status().Servers {
@@ -33,7 +33,7 @@ func serverIDs(n *harness.Node) (voters, all string) {
 	return strings.Join(v, " "), strings.Join(a, " ")
 }
 
-// TestDeadServersAreCleanedUp: the dead are taken out, but never below the minimum of voters.
+// TestDeadServersAreCleanedUp: dead servers are removed, but never below the minimum of voters.
 func TestDeadServersAreCleanedUp(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 5})
@@ -43,7 +43,7 @@ func TestDeadServersAreCleanedUp(t *testing.T) {
 	fs[1].Kill()
 	harness.Await(t, "one of the two dead nodes is taken out", func() bool { return len(c.Leader().Status().Servers) == 4 })
 	create(c, l, 0)
-	// The other is as dead, and stays. The leader says so, because it looks at it again and again.
+	// The second dead server stays, and the leader keeps reporting it as failed.
 	harness.Await(t, "the leader knows that the other one is dead", func() bool {
 		st, err := l.AutopilotStatus(ctx)
 		failed := 0
@@ -61,7 +61,7 @@ func TestDeadServersAreCleanedUp(t *testing.T) {
 	if _, all := serverIDs(l); !strings.Contains(all, left) {
 		left = fs[1].Name
 	}
-	// a leader that has just begun has no opinion yet
+	// A new leader has no autopilot state yet.
 	harness.Await(t, "a dead node is not taken out at min_quorum", func() bool {
 		err := c.Leader().RemoveDeadServer(left)
 		if serverCount(l) != 4 {
@@ -74,8 +74,8 @@ func TestDeadServersAreCleanedUp(t *testing.T) {
 	create(c, l, 0)
 }
 
-// TestSlowServersAreNotCleanedUp: who was not heard for too long, and answers when it is asked,
-// stays.
+// TestSlowServersAreNotCleanedUp: a server that exceeded the contact threshold stays if it answers
+// the final probe.
 func TestSlowServersAreNotCleanedUp(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 4})
@@ -83,7 +83,7 @@ func TestSlowServersAreNotCleanedUp(t *testing.T) {
 	l, followers := c.Lineup()
 	for _, f := range followers {
 		if err := l.RemoveDeadServer(f.Name); err != nil {
-			t.Logf("%s: %v", f.Name, err) // it leads no more
+			t.Logf("%s: %v", f.Name, err) // leadership was lost
 		}
 	}
 	if serverCount(l) != 4 {
@@ -93,8 +93,8 @@ func TestSlowServersAreNotCleanedUp(t *testing.T) {
 
 func serverCount(l *harness.Node) int { return len(l.Status().Servers) }
 
-// TestMinorityRemovesNoServers: a leader that is cut off with a minority takes nobody out, although
-// all others look dead to it.
+// TestMinorityRemovesNoServers: a leader in a minority partition removes no server, although the
+// others look dead to it.
 func TestMinorityRemovesNoServers(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 5})
@@ -148,8 +148,8 @@ func TestNonVoter(t *testing.T) {
 		return reader.Status().Leader.ID != "" && strings.Contains(all, "n4")
 	})
 	serves()
-	// The other one joined later and waits as long: when it has its vote, the first could have had
-	// its own.
+	// The other node joined later. Once it is a voter, the first one has had enough time to be
+	// promoted.
 	harness.Await(t, "the other new node is a voter", func() bool { v, _ := serverIDs(c.Leader()); return strings.Contains(v, voter.Name) })
 	harness.Await(t, "the autopilot says the same", func() bool {
 		st, err := reader.AutopilotStatus(ctx)
@@ -176,8 +176,8 @@ func TestNonVoter(t *testing.T) {
 	})
 }
 
-// TestStabilization: a new node gets its vote only after the time that is set. A leader that has
-// just begun does not wait, so that there is another node when one came between.
+// TestStabilization: a new node is promoted only after the stabilization time. A new leader skips
+// that wait, so the test retries with another node after an election.
 func TestStabilization(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -187,7 +187,7 @@ func TestStabilization(t *testing.T) {
 		term := l.Status().Term
 		harness.Await(t, "the autopilot is older than the time", func() bool { return c.Leader().AutopilotAge() > 2*time.Second })
 		name := fmt.Sprint("n", i)
-		// the last time from which the node was seen to be stable, before it had its vote
+		// The last StableSince seen before the promotion.
 		since := time.Now()
 		c.Add(name)
 		harness.Await(t, "the new node is a voter", func() bool {

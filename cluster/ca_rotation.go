@@ -23,16 +23,17 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// A rotation replaces the cluster's authority without downtime, in three steps of the log. The
-// leader takes each when every server of the configuration has done what the step before asks:
+// A rotation replaces the cluster's CA without downtime, in three log entries. The leader proposes
+// each step when every server has completed the previous one:
 //
-//	1  [old, new], old signs   believe both, hold both keys
-//	2  [old, new], new signs   show a certificate of the new one
-//	3  [new]                   forget the old one, and the links that were made under it
+//	step  trusted     signs  each server
+//	1     old, new    old    trusts both CAs and holds both keys
+//	2     old, new    new    presents a certificate of the new CA
+//	3     new         new    drops the old CA and closes older connections
 //
-// The log has certificates only. The key of the new authority goes from member to member over
-// their links. A server that is down holds a rotation up, since it would be locked out
-// otherwise: it comes back, or is taken out of the configuration.
+// The log contains only certificates. Members fetch the new CA's key from each other by RPC. A
+// server that is down blocks the rotation until it returns or is removed, because it would be
+// locked out otherwise.
 
 // caManager rotates the cluster's certificate authority (CA), and issues and renews certificates.
 type caManager struct {
@@ -49,20 +50,19 @@ type caManager struct {
 }
 
 const (
-	// rotationPollInterval is how often a node looks whether the cluster believes others than it
-	// does.
+	// rotationPollInterval is how often a node compares its CAs with the replicated ones.
 	rotationPollInterval = 300 * time.Millisecond
-	// authorityMargin is how long before its end an authority is replaced without being asked.
+	// authorityMargin is how long before its expiry a CA is rotated automatically.
 	authorityMargin = 365 * 24 * time.Hour
 )
 
-// agreedTrust is the trust that the machine holds.
+// agreedTrust returns the CAs in the replicated state.
 func (ca *caManager) agreedTrust() (t fsm.Trust) {
 	ca.replica.View(func(m *fsm.Machine) { t = m.Trust() })
 	return t
 }
 
-// serveRotate takes the first step.
+// serveRotate proposes the first step of a rotation.
 func (ca *caManager) serveRotate(ctx context.Context, _ []byte) ([]byte, error) {
 	if _, err := ca.leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
@@ -72,27 +72,27 @@ func (ca *caManager) serveRotate(ctx context.Context, _ []byte) ([]byte, error) 
 	t, s := ca.agreedTrust(), ca.peers.tls.Current()
 	switch {
 	case len(t.Authorities) > 1:
-		return nil, nil // under way
+		return nil, nil // a rotation is in progress
 	case s.Bundle.Version != t.Version:
-		return nil, rpc.ErrBusy // this node is about to follow
+		return nil, rpc.ErrBusy // this node has not completed the last step yet
 	}
 	return nil, ca.addAuthority(ctx, t, s)
 }
 
-// addAuthority makes a new authority, and has the cluster believe it beside the one that signs. The
-// leader keeps its key in memory until it has followed the step itself; if it dies before, a
-// later leader makes another. n.joining is held.
+// addAuthority generates a CA and proposes to trust it in addition to the signing one. The key is
+// only in memory until the leader has completed that step. If the leader crashes before, the next
+// leader generates another CA. The caller holds the join lock.
 func (ca *caManager) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.State) error {
 	a, err := pki.NewAuthority(ca.cfg.Rand, s.Name.Cluster, ca.cfg.Now())
 	if err != nil {
 		return err
 	}
 	ca.peers.tls.SetPendingAuthority(a)
-	ca.cfg.Logger.Info("the cluster gets a new authority", "fingerprint", a.Fingerprint())
+	ca.cfg.Logger.Info("generated a new cluster CA", "fingerprint", a.Fingerprint())
 	return ca.proposeTrust(ctx, fsm.Trust{Version: t.Version + 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
 }
 
-// proposeTrust proposes one step.
+// proposeTrust proposes one step of a rotation.
 func (ca *caManager) proposeTrust(ctx context.Context, t fsm.Trust) error {
 	_, err := ca.proposer.Apply(ctx, &fsm.PutTrust{Trust: t})
 	var refused *fsm.Error
@@ -102,11 +102,11 @@ func (ca *caManager) proposeTrust(ctx context.Context, t fsm.Trust) error {
 	return err
 }
 
-// advanceRotation takes the next step of a rotation, on the leader, if every server is ready for
-// it. seen is what they said a moment ago.
+// advanceRotation proposes the next step of a rotation if every server is ready for it, and starts
+// a rotation if the CA expires soon. It runs on the leader. seen holds the latest reports.
 func (ca *caManager) advanceRotation(ctx context.Context, r *raft.Raft, seen map[raft.ServerID]nodeinfo.Info) {
 	if !ca.members.JoinLock().TryLock() {
-		return // a node is being taken in, which might not be ready
+		return // a node is joining and may not be ready
 	}
 	defer ca.members.JoinLock().Unlock()
 	t, s := ca.agreedTrust(), ca.peers.tls.Current()
@@ -115,7 +115,7 @@ func (ca *caManager) advanceRotation(ctx context.Context, r *raft.Raft, seen map
 	}
 	if len(t.Authorities) < 2 {
 		if ca.cfg.Now().After(s.Bundle.Issuing().Certificate.NotAfter.Add(-authorityMargin)) {
-			ca.cfg.Logger.Info("the cluster's authority is about to end")
+			ca.cfg.Logger.Info("the cluster CA expires soon, starting a rotation")
 			ca.logRetry("rotating the authority", ca.addAuthority(ctx, t, s))
 		}
 		return
@@ -127,7 +127,7 @@ func (ca *caManager) advanceRotation(ctx context.Context, r *raft.Raft, seen map
 	if t.Issuer == 1 {
 		next.Authorities, next.Issuer = t.Authorities[1:], 0
 	}
-	ca.cfg.Logger.Info("the rotation of the authority goes on", "version", next.Version, "authorities", len(next.Authorities), "issuer", next.Issuer)
+	ca.cfg.Logger.Info("advancing the CA rotation", "version", next.Version, "authorities", len(next.Authorities), "issuer", next.Issuer)
 	ca.logRetry("rotating the authority", ca.proposeTrust(ctx, next))
 }
 
@@ -137,7 +137,7 @@ func (ca *caManager) logRetry(what string, err error) {
 	}
 }
 
-// laggingServers returns the servers that have not done what step t asks of them.
+// laggingServers returns the servers that have not completed step t.
 func laggingServers(t fsm.Trust, s *peertls.State, servers []raft.Server, seen map[raft.ServerID]nodeinfo.Info) []string {
 	signs := s.Bundle.Issuing().Fingerprint().String()
 	var ids []string
@@ -150,7 +150,7 @@ func laggingServers(t fsm.Trust, s *peertls.State, servers []raft.Server, seen m
 	return ids
 }
 
-// serveTrust says on the leader how far a rotation is, and whom it waits for.
+// serveTrust returns the progress of a rotation and the servers that block it.
 func (ca *caManager) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 	r, err := ca.raft.Leading()
 	if err != nil {
@@ -174,7 +174,8 @@ func (ca *caManager) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 	return json.Marshal(st)
 }
 
-// followRotation makes this node believe what the cluster has agreed on, until the node closes.
+// followRotation keeps the node's credentials in line with the replicated CAs until the node
+// closes.
 func (ca *caManager) followRotation() {
 	tick := time.NewTicker(rotationPollInterval)
 	defer tick.Stop()
@@ -182,7 +183,7 @@ func (ca *caManager) followRotation() {
 		err := ca.followRotationStep()
 		if err != nil && err.Error() != last {
 			last = err.Error()
-			ca.cfg.Logger.Warn("following a rotation of the authority", "error", err)
+			ca.cfg.Logger.Warn("failed to apply a CA rotation step", "error", err)
 		}
 		select {
 		case <-tick.C:
@@ -192,7 +193,7 @@ func (ca *caManager) followRotation() {
 	}
 }
 
-// followRotationStep takes one step on this node.
+// followRotationStep completes the latest rotation step on this node.
 func (ca *caManager) followRotationStep() error {
 	t, s := ca.agreedTrust(), ca.peers.tls.Current()
 	if t.Version <= s.Bundle.Version {
@@ -216,15 +217,15 @@ func (ca *caManager) followRotationStep() error {
 	if len(b.Authorities) < len(s.Bundle.Authorities) {
 		ca.peers.port.CloseOlderThan(b.Version)
 	}
-	ca.cfg.Logger.Info("this node follows the rotation of the authority", "version", b.Version, "authorities", len(b.Authorities))
+	ca.cfg.Logger.Info("applied a CA rotation step", "version", b.Version, "authorities", len(b.Authorities))
 	return nil
 }
 
-// errAuthorityKeyLost means that nobody in the cluster holds the key of an authority.
-var errAuthorityKeyLost = errors.New("no member holds the key of the new authority")
+// errAuthorityKeyLost means that no member holds the key of a CA.
+var errAuthorityKeyLost = errors.New("no member holds the key of the new CA")
 
-// fetchAuthorityKey asks the members for an authority's key. When all answer that they do not have
-// it, it was lost with the leader that made it; then the leader of now makes another authority.
+// fetchAuthorityKey asks the members for a CA's key. If all answer that they lack it, the key was
+// lost with the leader that generated it, and the current leader generates another CA.
 func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Authority) (pki.Authority, error) {
 	if spare, ok := ca.peers.tls.FindPendingAuthority(a.Fingerprint()); ok {
 		return spare, nil
@@ -237,10 +238,10 @@ func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Auth
 	case err == nil:
 		return a.WithKey(seed)
 	case !errors.Is(err, errNoMemberHasIt):
-		return a, fmt.Errorf("the key of the new authority: %w", err)
+		return a, fmt.Errorf("fetching the key of the new CA: %w", err)
 	}
 	if _, err := ca.raft.Leading(); err == nil && t.Issuer == 0 {
-		ca.cfg.Logger.Warn("the key of the new authority was lost with a former leader; making another")
+		ca.cfg.Logger.Warn("the key of the new CA was lost with a former leader, generating another CA")
 		ca.members.JoinLock().Lock()
 		defer ca.members.JoinLock().Unlock()
 		if err := ca.addAuthority(ctx, t, s); err != nil {
@@ -251,9 +252,9 @@ func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Auth
 }
 
 // errNoMemberHasIt means that every other member has refused.
-var errNoMemberHasIt = errors.New("no other member has it")
+var errNoMemberHasIt = errors.New("all other members refused")
 
-// callMembers asks the other members, one after the other, until one does not refuse.
+// callMembers calls the other members in turn and returns the first successful result.
 func (ca *caManager) callMembers(ctx context.Context, kind byte, arg []byte) ([]byte, error) {
 	silent := errNoMemberHasIt
 	for _, sv := range ca.raft.Servers() {
@@ -272,7 +273,7 @@ func (ca *caManager) callMembers(ctx context.Context, kind byte, arg []byte) ([]
 	return nil, silent
 }
 
-// serveAuthority hands the key of an authority to a member.
+// serveAuthority returns a CA's private key to a member.
 func (ca *caManager) serveAuthority(ctx context.Context, arg []byte) ([]byte, error) {
 	if from := rpc.CallerOf(ctx); !ca.raft.HasServer(from) {
 		return nil, rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
@@ -282,15 +283,16 @@ func (ca *caManager) serveAuthority(ctx context.Context, arg []byte) ([]byte, er
 			return a.Key.Seed(), nil
 		}
 	}
-	return nil, rpc.RefusedError("this node does not hold the key of that authority")
+	return nil, rpc.RefusedError("this node does not hold the key of that CA")
 }
 
-// certificateCheckInterval is how often a node looks at its certificate. One that was made while
-// the clock was ahead is refused by all peers from the moment on at which the clock is set.
+// certificateCheckInterval is how often a node checks its certificate. It is short because peers
+// refuse a certificate that was issued while the clock was ahead, as soon as the clock is
+// corrected.
 const certificateCheckInterval = 10 * time.Second
 
-// renewCertificates keeps the node's certificate young. Every member holds the authority that
-// signs, so that this waits for nobody.
+// renewCertificates renews the node's certificate before it expires. Every member holds the key of
+// the signing CA, so renewal needs no other node.
 func (ca *caManager) renewCertificates() {
 	tick := time.NewTicker(min(certificateCheckInterval, ca.cfg.Tune.CertificateLife/10))
 	defer tick.Stop()
@@ -303,7 +305,7 @@ func (ca *caManager) renewCertificates() {
 		done, err := ca.peers.tls.Renew()
 		switch {
 		case err != nil:
-			ca.cfg.Logger.Error("the certificate of this node", "error", err)
+			ca.cfg.Logger.Error("failed to renew the node certificate", "error", err)
 		case done:
 			ca.cfg.Logger.Info("the certificate of this node was renewed", "until", ca.peers.tls.Current().Certificate.NotAfter)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// currentAuthority is the one authority that every node believes, when no rotation is under way.
+// currentAuthority returns the CA that all nodes trust when no rotation is in progress.
 func currentAuthority(t *testing.T, n *harness.Node) fsm.AuthorityStatus {
 	t.Helper()
 	var st fsm.TrustStatus
@@ -45,8 +45,8 @@ func waitForRotation(t *testing.T, c *harness.Cluster, old fsm.AuthorityStatus) 
 	return now
 }
 
-// TestRotation: clients notice nothing, nodes that were members before cannot come back by their
-// old certificates, and new ones join.
+// TestRotation: clients are not affected, old certificates are refused afterwards, and new nodes
+// can join.
 func TestRotation(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -55,10 +55,10 @@ func TestRotation(t *testing.T) {
 	var done atomic.Bool
 	var clients sync.WaitGroup
 	end := func() { done.Store(true); clients.Wait() }
-	t.Cleanup(end) // before the nodes are gone, also when the test fails
+	t.Cleanup(end) // runs before the nodes close, even after a failure
 	failed := make(chan error, 5)
 	for _, n := range c.Followers() {
-		clients.Go(func() { // whoever watches the rotation notices nothing either
+		clients.Go(func() { // Polling the rotation status must not fail either.
 			for !done.Load() {
 				if _, err := n.TrustStatus(ctx); err != nil {
 					failed <- err
@@ -112,8 +112,8 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// TestRotationWaits: a server that is down holds a rotation up, whoever leads meanwhile, and it
-// goes on when the server is back; a node that was taken out stays out.
+// TestRotationWaits: a server that is down blocks a rotation, across leader changes, until it
+// returns. A removed node stays removed.
 func TestRotationWaits(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3, NoKey: true})
@@ -146,8 +146,8 @@ func TestRotationWaits(t *testing.T) {
 	waitForMembership(t, back)
 }
 
-// TestCredentialsOfBeforeARotation: who got a certificate and was not taken in before a rotation
-// began would be locked out by it; it gets another one.
+// TestCredentialsOfBeforeARotation: a node that enrolled before a rotation and joins after it needs
+// a new certificate.
 func TestCredentialsOfBeforeARotation(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -181,8 +181,7 @@ func TestCredentialsOfBeforeARotation(t *testing.T) {
 	}
 }
 
-// TestRotationWithoutItsKey: the leader that made the new authority is gone before anybody had its
-// key; another one is made.
+// TestRotationWithoutItsKey: if the new CA's key is lost with its leader, another CA is generated.
 func TestRotationWithoutItsKey(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -197,14 +196,14 @@ func TestRotationWithoutItsKey(t *testing.T) {
 	create(c, c.Nodes[0], 0)
 }
 
-// TestRemovedNodesAreServedNothing: the certificate of a node that was taken out still holds, but
-// the leader takes no calls from it.
+// TestRemovedNodesAreServedNothing: the leader refuses calls of a removed node, although its
+// certificate is still valid.
 func TestRemovedNodesAreServedNothing(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
 	gone := c.Followers()[0]
 	removePeer(c, gone.Name)
-	// another may lead by now
+	// The leader may have changed.
 	harness.Await(t, "the leader says why it serves nothing", func() bool {
 		for _, err := range gone.CallEverything(c.Leader().Addr()) {
 			if err == nil {

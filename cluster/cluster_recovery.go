@@ -20,25 +20,29 @@ import (
 	"github.com/tokengrove/grove/cluster/replica"
 )
 
-// A majority that is lost for good elects nobody, and nodes that have all moved at once do not find
-// each other: Raft dials the addresses of its configuration, and only a leader changes that. Then
-// an operator writes down who the members are from now on, in the place and form of the reference,
-// and every node that is named takes it over at its next start.
+// A cluster cannot elect a leader after it has lost its majority permanently, or after all nodes
+// have changed their addresses at once: Raft dials the addresses in its configuration, and only a
+// leader can change them. An operator then lists the new members in raft/peers.json, as with Vault.
+// Each listed node adopts that configuration at its next start.
 //
-// The library's recovery takes for committed whatever is in the node's log. If several nodes do
-// that, one that has more than the leader they elect keeps a state that no other has. So it is
-// shown the log up to the last change of the configuration only. What comes later stays in the log,
-// and the next election decides about it, as ever: a node that is left alone commits all of it.
+// raft.RecoverCluster treats the node's whole log as committed. If several nodes did that, a node
+// with more entries than the next leader would diverge. Therefore it sees the log only up to the
+// last configuration change. Later entries stay in the log, and the next election decides about
+// them as usual. A sole survivor commits all of them.
+//
+// One risk remains: a configuration change that was in flight counts as committed. If a node
+// without it becomes the leader, the next consistency check finds the difference.
 
-// recoveryTermIncrement is how far a recovery moves the term on. Raft takes two entries of one
-// index and term for the same one. A node that was cut off does not know the terms in which the
-// lost ones have led, and must lead in none of them: a lost disk may be found again.
+// recoveryTermIncrement is added to the term by a recovery. Raft considers two entries with the
+// same index and term identical. A partitioned survivor does not know the terms in which the lost
+// nodes led, and must not reuse them, because a lost disk may reappear.
 const recoveryTermIncrement = 1_000_000
 
 func peersFile(dir string) string { return filepath.Join(dir, "raft", "peers.json") }
 
-// recoverCluster makes the servers in peersFile the configuration, and deletes the file, if there
-// is one. After a crash in the middle it does the same again. Raft does not run yet. n.mu is held.
+// recoverCluster makes the servers in peers.json the Raft configuration, if the file exists. It
+// deletes the file last, so a crash repeats the recovery. The caller holds the identity lock, and
+// Raft is not running yet.
 func (rc *recovery) recoverCluster(c *raft.Config, store *raftlog.Store, snaps raft.SnapshotStore, trans raft.Transport) error {
 	file := peersFile(rc.cfg.DataDir)
 	b, err := os.ReadFile(file)
@@ -59,7 +63,7 @@ func (rc *recovery) recoverCluster(c *raft.Config, store *raftlog.Store, snaps r
 	if err != nil {
 		return fmt.Errorf("nothing was recovered: %s: %w", file, err)
 	}
-	rc.cfg.Logger.Warn("recovering: an operator says who the members are", "file", file, "servers", to.Servers)
+	rc.cfg.Logger.Warn("recovering the Raft configuration from peers.json", "file", file, "servers", to.Servers)
 	// The node's own replica later starts from the snapshot that this temporary one writes.
 	scratch := replica.New(replica.Config{
 		Logger: rc.cfg.Logger, DataDir: rc.cfg.DataDir, Closing: rc.tasks.Done(), Spawn: func(func()) bool { return false },
@@ -71,14 +75,14 @@ func (rc *recovery) recoverCluster(c *raft.Config, store *raftlog.Store, snaps r
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
 	if err := errors.Join(os.Remove(file), disk.SyncDir(filepath.Dir(file))); err != nil {
-		return fmt.Errorf("the cluster was recovered, but its file stays: delete it, or every start recovers again: %w", err)
+		return fmt.Errorf("the cluster was recovered, but peers.json could not be deleted: delete it, or every start repeats the recovery: %w", err)
 	}
-	rc.cfg.Logger.Warn("recovered: the members are those that the file named, and it was deleted. Whoever else was one joins again with an empty data directory", "file", file, "servers", to.Servers)
+	rc.cfg.Logger.Warn("recovered the Raft configuration and deleted peers.json. Former members that it did not list must rejoin with an empty data directory", "file", file, "servers", to.Servers)
 	return nil
 }
 
-// lastConfigurationIndex is the last entry of the log that changes the configuration, or the end of
-// the latest snapshot if none comes after it.
+// lastConfigurationIndex returns the index of the last configuration entry, or the end of the
+// latest snapshot if no such entry follows it.
 func (rc *recovery) lastConfigurationIndex(store *raftlog.Store, snaps raft.SnapshotStore) (uint64, error) {
 	last, err := store.LastIndex()
 	if err != nil {
@@ -107,7 +111,7 @@ func (rc *recovery) lastConfigurationIndex(store *raftlog.Store, snaps raft.Snap
 	return min(snapshot, last), nil
 }
 
-// truncatedLog is a log without what comes after last.
+// truncatedLog hides the entries after last.
 type truncatedLog struct {
 	*raftlog.Store
 	last uint64
@@ -116,8 +120,8 @@ type truncatedLog struct {
 // LastIndex implements raft.LogStore.
 func (l truncatedLog) LastIndex() (uint64, error) { return l.last, nil }
 
-// advanceTerm moves the term on. The only voter need not wait to be sworn: nobody is left whom it
-// could have promised something.
+// advanceTerm adds recoveryTermIncrement to the term. It also clears the JoinIndex of a sole voter,
+// because no other voter can rely on its earlier votes.
 func (rc *recovery) advanceTerm(store *raftlog.Store, to raft.Configuration) error {
 	term, err := store.GetUint64([]byte("CurrentTerm"))
 	if err == nil {
@@ -136,8 +140,7 @@ func (rc *recovery) advanceTerm(store *raftlog.Store, to raft.Configuration) err
 	return nil
 }
 
-// parsePeers reads the reference's list of servers, which must be a configuration that this node is
-// in.
+// parsePeers parses peers.json in Vault's format. The list must contain a voter and this node.
 func parsePeers(b []byte, self raft.ServerID) (c raft.Configuration, err error) {
 	var peers []struct {
 		ID       raft.ServerID      `json:"id"`
@@ -174,11 +177,12 @@ func parsePeers(b []byte, self raft.ServerID) (c raft.Configuration, err error) 
 	return c, nil
 }
 
-// peersFormatHint says how the file is written.
+// peersFormatHint describes the file format in error messages.
 const peersFormatHint = `The file has every server that is to be a member: [{"id": "NODE_ID", "address": "HOST:PORT", "non_voter": false}, …]`
 
-// checkOwnAddress refuses a list that has another port for this node than it serves its peers on,
-// such as that of its API: nobody would reach it. Hosts may differ, because one has several names.
+// checkOwnAddress refuses a list that gives this node a port other than its cluster port, such as
+// the API port. Peers could not reach it. Hosts are not compared, because a host can have several
+// names.
 func (rc *recovery) checkOwnAddress(servers []raft.Server) error {
 	_, port, err := net.SplitHostPort(rc.raft.Addr())
 	if err != nil {
@@ -192,7 +196,7 @@ func (rc *recovery) checkOwnAddress(servers []raft.Server) error {
 	return nil
 }
 
-// checkPeer returns why s cannot be a server beside others.
+// checkPeer returns an error if s is malformed or conflicts with one of others.
 func checkPeer(others []raft.Server, s raft.Server) error {
 	host, next, err := gossip.Addr(string(s.Address))
 	switch {

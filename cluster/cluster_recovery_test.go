@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// writePeers puts a peers.json where operators of the reference do, and returns its name.
+// writePeers writes raft/peers.json and returns its path.
 func writePeers(t *testing.T, dir, peers string) string {
 	t.Helper()
 	file := filepath.Join(dir, "raft", "peers.json")
@@ -39,8 +39,8 @@ func awaitTokens(t *testing.T, n *harness.Node, hs []token.Hash) {
 	}
 }
 
-// TestRecoverAlone: of three nodes two lose everything. The third leads when it is told that it is
-// alone, and the others come back empty.
+// TestRecoverAlone: two of three nodes lose their data. The third leads after a recovery, and the
+// others rejoin empty.
 func TestRecoverAlone(t *testing.T) {
 	t.Parallel()
 	for name, tune := range map[string]cluster.Tuning{"a log": {}, "snapshots": {SnapshotThreshold: 8, TrailingLogs: 4, SnapshotInterval: 20 * time.Millisecond}} {
@@ -63,7 +63,7 @@ func TestRecoverAlone(t *testing.T) {
 			if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the file after the recovery: %v, want it gone", err)
 			}
-			left.Kill() // as if it had died before the file was gone: it recovers again
+			left.Kill() // Simulate a crash before the file was deleted: the recovery repeats.
 			writePeers(t, left.Dir(), peers)
 			left.Start()
 			awaitTokens(t, left, hs)
@@ -82,8 +82,8 @@ func TestRecoverAlone(t *testing.T) {
 	}
 }
 
-// TestRecoverMoved: all nodes come back elsewhere, with a list of the new addresses. What only one
-// of them had in its log is on all of them afterwards, or on none.
+// TestRecoverMoved: all nodes restart at new addresses with a peers.json. An entry that only one
+// node had ends up on all nodes or on none.
 func TestRecoverMoved(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -123,9 +123,8 @@ func TestRecoverMoved(t *testing.T) {
 	}
 }
 
-// TestRecoverFoundAgain: a lost node turns up with its data, and becomes a member with it. The
-// entries that it had without the one that was left are replaced, though both have led in the term
-// after the last common one.
+// TestRecoverFoundAgain: a lost node reappears with its data and rejoins. Entries that the survivor
+// lacks are replaced, although both nodes led after their last common term.
 func TestRecoverFoundAgain(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -151,8 +150,7 @@ func TestRecoverFoundAgain(t *testing.T) {
 	}
 }
 
-// TestRecoverRefusals: a list that cannot be right is refused with what is wrong about it, and
-// changes nothing.
+// TestRecoverRefusals: an invalid peers.json is refused with the reason, and changes nothing.
 func TestRecoverRefusals(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
@@ -214,8 +212,8 @@ func TestRecoverRefusals(t *testing.T) {
 	}
 }
 
-// TestRecoverBehind: a node that has not caught up since it was let in gives no vote. When it is
-// all that is left, it leads with what it has.
+// TestRecoverBehind: a node that has not caught up since its admission does not vote, but can lead
+// as the sole survivor.
 func TestRecoverBehind(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})

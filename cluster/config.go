@@ -18,88 +18,87 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-// Config is what a Node needs. Zero values are documented; Validate fills them in.
+// Config holds the settings of a Node. Validate replaces zero values with the defaults.
 type Config struct {
-	// DataDir holds everything the node keeps. It must exist or be creatable.
+	// DataDir holds all files of the node. It is created if necessary.
 	DataDir string
-	// NodeID names the node for ever. Empty: the one kept in DataDir, or a random one.
+	// NodeID is the node's permanent name. The default is the ID stored in DataDir, or a random
+	// one.
 	NodeID string
 	// ClusterAddr is the host:port that the node binds for its peers. Port 0 picks one.
 	ClusterAddr string
-	// Advertise is where peers reach ClusterAddr, and API what clients are told to use.
-	// An empty Advertise is the bound address.
+	// Advertise holds the addresses that the node publishes.
 	Advertise Advertise
-	// Join says how the node finds a cluster and gets in.
+	// Join configures how the node finds and joins a cluster.
 	Join Join
-	// Multiplier stretches all time-outs; 0 means 1, tuned for a LAN.
+	// Multiplier scales the election and leader timeouts. The default, 1, suits a LAN.
 	Multiplier float64
 	Logger     hclog.Logger
-	// Now is the clock that stamps entries; nil: time.Now.
+	// Now is the clock that stamps entries. The default is time.Now.
 	Now func() time.Time
-	// Rand mints session and node IDs; nil: crypto/rand.
+	// Rand generates IDs and keys. The default is crypto/rand.
 	Rand io.Reader
-	// SealKey is that of a cluster which this node makes; zero: a new one. It has no meaning for a
-	// cluster that is there.
+	// SealKey is the seal key of a cluster that this node creates. If it is zero, Init generates
+	// one. An existing cluster ignores it.
 	SealKey seal.Key
 	Tune    Tuning
-	// LeaderTask is work that only a leader does, besides what the cluster itself needs; nil: none.
-	// It runs while this node leads, on a goroutine of its own, and returns soon after ctx has
-	// ended. The next reign's starts without waiting for it.
+	// LeaderTask, if set, runs on its own goroutine while this node leads. It must return soon
+	// after ctx ends. The task of a later term starts without waiting for it.
 	LeaderTask func(ctx context.Context, n *Node)
 }
 
-// Join is how a node finds a cluster, and what lets it in.
+// Join configures how a node finds a cluster and authenticates to it.
 type Join struct {
-	// Addresses are the API addresses of members, any of which lets this node join by itself.
+	// Addresses are API addresses of members. The node tries them until it has joined.
 	Addresses []string
-	// HTTP asks them; nil: a client with short time-outs.
+	// HTTP is the client for Addresses. The default has a short timeout.
 	HTTP *http.Client
 	// NonVoter makes the node replicate without a vote.
 	NonVoter bool
-	// Key is the cluster key: nodes that have the same one let each other in. A member without
-	// one lets in only who has a join token.
+	// Key is the cluster key. Nodes with the same key admit each other. A member without a key
+	// admits only nodes with a join token.
 	Key string
 	// Token is a join token, for a node without the cluster key.
 	Token string
 }
 
-// Advertise is how others reach the node.
+// Advertise holds the addresses and details that a node publishes to peers and clients.
 type Advertise struct {
-	Cluster  string // host:port
+	Cluster  string // host:port; the default is the bound address
 	API      string // URL
 	Version  string
 	Hostname string
 }
 
-// Tuning holds what tests and operators of odd machines change.
+// Tuning holds settings for tests and unusual deployments.
 type Tuning struct {
-	// SnapshotThreshold is how many entries a snapshot waits for; 0: 65536.
+	// SnapshotThreshold is the number of new entries that triggers a snapshot. Default: 65536.
 	SnapshotThreshold uint64
-	// TrailingLogs is how many entries stay behind a snapshot; 0: 65536.
+	// TrailingLogs is the number of entries that are kept after a snapshot. Default: 65536.
 	TrailingLogs uint64
-	// SnapshotInterval is how often the threshold is looked at; 0: 30 s.
+	// SnapshotInterval is how often the threshold is checked. Default: 30 s.
 	SnapshotInterval time.Duration
-	// MaxLogBytes is how large the log may become on the disk, but for what comes during a
-	// snapshot; 0: 512 MiB.
+	// MaxLogBytes limits the log on disk, except for entries that arrive during a snapshot.
+	// Default: 512 MiB.
 	MaxLogBytes int64
-	// Dial replaces the dialer of links, to inject faults; nil: TCP.
+	// Dial opens connections to peers. Tests replace it to inject faults. Default: TCP.
 	Dial func(addr string, timeout time.Duration) (net.Conn, error)
-	// NoGossip keeps memberlist off.
+	// NoGossip disables memberlist.
 	NoGossip bool
-	// CertificateLife is how long the certificate of a node holds; it is renewed when two thirds of
-	// that are over. 0: 30 days.
+	// CertificateLife is the validity of a node certificate, which is renewed after two thirds of
+	// it. Default: 30 days.
 	CertificateLife time.Duration
-	// CheckInterval is how often the leader has all replicas compare their states, if there was
-	// news; 0: a minute.
+	// CheckInterval is how often the leader compares the replicas if the state has changed.
+	// Default: 1 minute.
 	CheckInterval time.Duration
-	// ClockSkew is how far the clock of a leader may be from the median of the voters'; 0: 10 s.
+	// ClockSkew is how far a leader's clock may be from the voters' median. Default: 10 s.
 	ClockSkew time.Duration
-	// ProbeTimeout is how long a member may take to say that it is there; 0: 0.3 s, stretched. One
-	// that is not refuses at once where all are on one machine, and who answers late there is only
-	// slow.
+	// ProbeTimeout is how long a member may take to answer a probe. It can be long if all nodes
+	// share a machine, where a dead node refuses connections immediately. Default: 0.3 s times
+	// Multiplier.
 	ProbeTimeout time.Duration
-	// AddressTakeoverDelay is for how long a member must have said nothing before a new one that is
-	// at its address takes its place; 0: a minute.
+	// AddressTakeoverDelay is how long a member must be silent before a new node at its address
+	// replaces it. Default: 1 minute.
 	AddressTakeoverDelay time.Duration
 }
 
@@ -139,7 +138,7 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// validate looks at what is secret in j, and never repeats it.
+// validate checks the format of the secrets in j. Its errors never contain them.
 func (j *Join) validate() error {
 	if j.Key != "" {
 		if _, err := pki.ClusterKey(j.Key); err != nil {
@@ -154,7 +153,7 @@ func (j *Join) validate() error {
 	return nil
 }
 
-// setDefaults puts the usual values in the place of zeros.
+// setDefaults replaces zero values with the defaults.
 func (t *Tuning) setDefaults() {
 	if t.SnapshotThreshold == 0 {
 		t.SnapshotThreshold = 1 << 16

@@ -36,8 +36,8 @@ func TestReplicasAreEqual(t *testing.T) {
 	})
 }
 
-// TestDivergedReplicaStops: one replica loses a token in silence. The next checkpoint of the leader
-// finds it, the node stops and refuses, the others go on; also when it is the leader's own.
+// TestDivergedReplicaStops: one replica silently loses a token. The next checkpoint stops that
+// node, even if it is the leader, and the others continue.
 func TestDivergedReplicaStops(t *testing.T) {
 	t.Parallel()
 	for _, who := range []string{"follower", "leader"} {
@@ -61,7 +61,7 @@ func TestDivergedReplicaStops(t *testing.T) {
 					}
 					return true
 				default:
-					// news; unknown when it is this node that stops
+					// triggers a check; the outcome is unknown if this node stops
 					c.Nodes[0].Propose(ctx, newToken(c, 0))
 					return false
 				}
@@ -79,8 +79,7 @@ func TestDivergedReplicaStops(t *testing.T) {
 	}
 }
 
-// TestCheckNamesDivergedNode: on demand the same is found at once, and the answer says which node
-// it is.
+// TestCheckNamesDivergedNode: an on-demand check finds the divergence and names the node.
 func TestCheckNamesDivergedNode(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})

@@ -14,13 +14,12 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// crashImages takes images of a node's data directory while it works: one at each message of its
-// log that is a step.
+// crashImages copies a running node's data directory at each log message that marks a step.
 type crashImages struct {
 	*testing.T
-	first string // nothing is taken before the node logs this
+	first string // copying starts at this message
 	steps []string
-	// before is called before the image of a step is taken; nil: nothing is.
+	// before, if set, is called before each copy.
 	before func(n *harness.Node, step string)
 
 	mu    sync.Mutex
@@ -67,7 +66,7 @@ func (c *crashImages) arm(n *harness.Node) {
 	c.node, c.begun = n, false
 }
 
-// collect ends the taking of images, and returns them. There must be one of each step at least.
+// collect stops copying and returns the images. Each step must have at least one.
 func (c *crashImages) collect(steps ...string) []crashImage {
 	c.Helper()
 	c.mu.Lock()
@@ -81,8 +80,7 @@ func (c *crashImages) collect(steps ...string) []crashImage {
 	return c.taken
 }
 
-// crashPoint lets a node crash at one step: from then on no other node hears of it, and its disk
-// stays as it is.
+// crashPoint simulates a crash at one step: it isolates the node and copies its data directory.
 type crashPoint struct {
 	*testing.T
 	*harness.Cluster
@@ -109,7 +107,7 @@ func (p *crashPoint) logged(n *harness.Node, message string) {
 	p.image <- dir
 }
 
-// arm lets n crash when at says so of a message that any node logs.
+// arm crashes n when at returns true for a log message of any node.
 func (p *crashPoint) arm(n *harness.Node, at func(n *harness.Node, message string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -128,7 +126,7 @@ func (p *crashPoint) crashed() string {
 	}
 }
 
-// write makes a token through n, by a decision on the state that n has.
+// write creates a token through n, authorized against n's state.
 func write(t *testing.T, c *harness.Cluster, n *harness.Node) (h token.Hash) {
 	t.Helper()
 	harness.Await(t, "a write through "+n.Name, func() bool {
@@ -168,8 +166,8 @@ func checkRestart(t *testing.T, c *harness.Cluster, n, other *harness.Node, imag
 	}
 }
 
-// TestCrashWhileInstallingASnapshot: a follower that was away during a restore gets the snapshot,
-// and crashes at any step of that.
+// TestCrashWhileInstallingASnapshot: a follower that missed a restore crashes at each step of
+// installing the snapshot.
 func TestCrashWhileInstallingASnapshot(t *testing.T) {
 	t.Parallel()
 	steps := []string{snapshotBegins, snapshotStored, entriesGo, entriesGone, "Installed remote snapshot", entriesCome, entriesWritten}
@@ -181,7 +179,7 @@ func TestCrashWhileInstallingASnapshot(t *testing.T) {
 	file := saveSnapshot(t, leader)
 	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
 	c.Isolate(away)
-	// by another leader if there was an election
+	// Retry on the new leader after an election.
 	harness.Await(t, "the state is restored", func() bool {
 		for _, n := range []*harness.Node{leader, others[1]} {
 			if _, err := n.RestoreSnapshot(ctx, bytes.NewReader(file), false); err == nil {
@@ -197,8 +195,8 @@ func TestCrashWhileInstallingASnapshot(t *testing.T) {
 	checkRestart(t, c, away, others[1], images.collect(steps...), before, after)
 }
 
-// TestCrashWhileReplacingEntries: a former leader replaces entries that only it has by those of the
-// next leader, and crashes at any step of that.
+// TestCrashWhileReplacingEntries: a former leader crashes at each step of replacing its uncommitted
+// entries.
 func TestCrashWhileReplacingEntries(t *testing.T) {
 	t.Parallel()
 	images := newCrashImages(t, "clearing log suffix", "clearing log suffix", entriesGo, entriesGone, entriesCome, entriesWritten)
@@ -220,8 +218,8 @@ func TestCrashWhileReplacingEntries(t *testing.T) {
 	}
 }
 
-// TestCrashWhileMembersChange: the vote of a node is taken away and given back. The leader, or the
-// other node that votes, crashes at any step of that.
+// TestCrashWhileMembersChange: the leader or the other voter crashes at each step of demoting and
+// promoting a node.
 func TestCrashWhileMembersChange(t *testing.T) {
 	t.Parallel()
 	for _, who := range []string{"the leader", "a follower"} {
@@ -237,7 +235,7 @@ func TestCrashWhileMembersChange(t *testing.T) {
 			}
 			images.arm(crashes)
 			harness.Await(t, "a node loses its vote and gets it back", func() bool {
-				leads := c.Leader() // another one if there was an election
+				leads := c.Leader() // may have changed in an election
 				i := slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n != leads && n != crashes })
 				err := leads.DemoteAndPromote(c.Nodes[i].ID())
 				if err != nil {

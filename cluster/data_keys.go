@@ -24,19 +24,19 @@ type dataKeyManager struct {
 	keyring *seal.Keyring
 }
 
-// dataKeyCheckInterval is how often the leader looks whether the cluster needs a new data key, and
-// a node whether it can open those that there are.
+// dataKeyCheckInterval is how often the leader checks whether a new data key is due, and how often
+// each node checks that it can decrypt the keys.
 const dataKeyCheckInterval = time.Second
 
-// rotateDataKeys adds a data key whenever the last one is too old, or sealed under the seal key of
-// another cluster, whose snapshot was restored. It runs while this node leads.
+// rotateDataKeys adds a data key when the last one is too old, or is sealed under another seal key,
+// as after restoring another cluster's snapshot. It runs while this node leads.
 func (km *dataKeyManager) rotateDataKeys(ctx context.Context) {
 	for ctx.Err() == nil {
 		if why := km.newDataKeyReason(); why != "" {
 			if err := km.addDataKey(ctx); err == nil {
 				km.cfg.Logger.Info("the cluster has a new data key", "reason", why, "term", km.dataKeys().Last().Term)
 			} else if ctx.Err() == nil {
-				km.cfg.Logger.Warn("the cluster needs a new data key, and the leader tries again", "reason", why, "error", err)
+				km.cfg.Logger.Warn("failed to add a data key, will retry", "reason", why, "error", err)
 			}
 		}
 		task.Sleep(ctx, dataKeyCheckInterval)
@@ -48,7 +48,7 @@ func (km *dataKeyManager) dataKeys() (r *keyring.Ring) {
 	return r
 }
 
-// newDataKeyReason says why the leader must add a key, "" if it need not.
+// newDataKeyReason returns why a new key is due, or "" if none is.
 func (km *dataKeyManager) newDataKeyReason() string {
 	var made bool
 	km.replica.View(func(m *fsm.Machine) { made = m.Initialized() })
@@ -57,16 +57,16 @@ func (km *dataKeyManager) newDataKeyReason() string {
 	case !made || km.peers.tls.SealKey().IsZero():
 		return ""
 	case len(r.Keys) == 0:
-		return "it has none"
+		return "the keyring is empty"
 	case r.Last().Seal != km.peers.tls.SealKey().ID():
-		return "the last one is sealed under another seal key"
+		return "the last key is sealed under another seal key"
 	case r.Due(token.InstantOf(km.cfg.Now())):
-		return "the last one is older than the interval of rotation"
+		return "the last key is older than the rotation interval"
 	}
 	return ""
 }
 
-// addDataKey adds one on the leader. That another came first is no error: then there is one.
+// addDataKey generates a key and proposes it on the leader.
 func (km *dataKeyManager) addDataKey(ctx context.Context) error {
 	k, err := km.keyring.Mint()
 	if err != nil {
@@ -76,8 +76,8 @@ func (km *dataKeyManager) addDataKey(ctx context.Context) error {
 	return err
 }
 
-// monitorSealKey logs an error whenever the keyring has changed and this node cannot open all of
-// its keys, until the node closes.
+// monitorSealKey logs an error when the keyring changes and this node cannot decrypt all of its
+// keys. It runs until the node closes.
 func (km *dataKeyManager) monitorSealKey() {
 	tick := time.NewTicker(dataKeyCheckInterval)
 	defer tick.Stop()

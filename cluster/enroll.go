@@ -17,21 +17,23 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// A newcomer gets its certificate, and what all members hold, over a connection of its own: a frame
-// with its certificate request there, a frame with a status and the grant back. TLS has proved
-// before that both sides know the cluster key; or that the newcomer holds a join token, and that
-// the member has a certificate of the authority which the token names.
+// Enrollment gives a new node its certificate and the cluster's shared secrets. It uses a dedicated
+// connection: the node sends one frame with a certificate request, and the leader answers with a
+// status and the grant. The TLS handshake has already proved one of two things:
+//   - Both sides know the cluster key.
+//   - The new node holds a join token, and the member has a certificate of the CA that the token
+//     names.
 
 const (
-	// tagCertificateRequest is the tag of a newcomer's frame.
+	// tagCertificateRequest is the tag of the request frame.
 	tagCertificateRequest byte = 7
-	// maxCertificateRequest bounds it: who sends it is nobody yet.
+	// maxCertificateRequest limits the request, because its sender is not a member yet.
 	maxCertificateRequest = 16 << 10
-	// maxEnrollments is how many are served at the same time.
+	// maxEnrollments limits concurrent enrollments.
 	maxEnrollments = 8
 )
 
-// joinSecret is what lets this node into a cluster: the join token, or, if that is nil, the cluster
+// joinSecret authenticates a joining node: by the join token or, if that is nil, by the cluster
 // key.
 type joinSecret struct {
 	token      *pki.JoinToken
@@ -41,19 +43,18 @@ type joinSecret struct {
 // errNoJoinSecret refuses a node that has neither a join token nor a cluster key.
 const errNoJoinSecret rpc.RefusedError = "this node has nothing that lets it in: give it a join token (`grove operator join-token` on a member makes one), or the cluster key that the members have"
 
-// empty reports whether there is nothing in t that lets a node in.
+// empty reports whether there is neither a token nor a cluster key.
 func (t *joinSecret) empty() bool { return t.token == nil && !t.clusterKey }
 
-// canRetry reports whether a node whose credentials were not taken can get others: the cluster key
-// lets it in as often as it likes.
+// canRetry reports whether a node can enroll again after its credentials failed with err. Unlike a
+// join token, the cluster key can be used repeatedly.
 func (t *joinSecret) canRetry(err error) bool {
 	var refused rpc.RefusedError
 	var unsent rpc.NotSentError
 	return t.clusterKey && (errors.As(err, &refused) || errors.As(err, &unsent))
 }
 
-// findJoinSecret returns what the node has: the given token, else the cluster key, else the
-// configured token.
+// findJoinSecret selects the given token, else the cluster key, else the configured token.
 func (j *joiner) findJoinSecret(token string) (*joinSecret, error) {
 	if token == "" && !j.peers.tls.HasClusterKey() {
 		token = j.cfg.Join.Token
@@ -65,7 +66,7 @@ func (j *joiner) findJoinSecret(token string) (*joinSecret, error) {
 	return &joinSecret{token: &t}, err
 }
 
-// requestCertificate asks the member that p points to for credentials.
+// requestCertificate obtains credentials from the leader of p and stores them.
 func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *joinSecret) error {
 	if by.empty() {
 		return errNoJoinSecret
@@ -101,7 +102,7 @@ func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *
 	case err != nil:
 		return err
 	case c.Name.Cluster != p.ClusterID:
-		return rpc.RefusedError(fmt.Sprintf("the address is of cluster %s, but the member is of cluster %s", p.ClusterID, c.Name.Cluster))
+		return rpc.RefusedError(fmt.Sprintf("the API address reports cluster %s, but the issued certificate is of cluster %s", p.ClusterID, c.Name.Cluster))
 	}
 	return j.peers.tls.StoreIssued(c)
 }
@@ -124,7 +125,8 @@ func (ca *caManager) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
 	rpc.WriteOutcome(conn, out, err)
 }
 
-// issueCertificate makes the grant for a newcomer. Only the leader does: it knows who is a member.
+// issueCertificate returns the grant for a new node. Only the leader issues grants, because it
+// knows the current members.
 func (ca *caManager) issueCertificate(ctx context.Context, r io.Reader, st tls.ConnectionState) ([]byte, error) {
 	tag, der, err := rpc.ReadFrame(bufio.NewReader(r))
 	if err != nil || tag != tagCertificateRequest {
@@ -152,15 +154,16 @@ func (ca *caManager) issueCertificate(ctx context.Context, r io.Reader, st tls.C
 	if err := ca.members.ReplaceIncarnation(ctx, ra, node); err != nil {
 		return nil, err
 	}
-	ca.cfg.Logger.Info("a certificate for a node that joins", "id", node.Node, "by", st.NegotiatedProtocol)
+	ca.cfg.Logger.Info("issuing a certificate to a joining node", "id", node.Node, "by", st.NegotiatedProtocol)
 	s := ca.peers.tls.Current()
 	if s.Bundle.Version < ca.agreedTrust().Version {
-		return nil, rpc.ErrBusy // a rotation goes on, and this node is about to follow
+		return nil, rpc.ErrBusy // this node has not completed the last rotation step yet
 	}
 	return s.Grant(ca.cfg.Rand, node, key, ca.cfg.Now(), ca.cfg.Tune.CertificateLife)
 }
 
-// useJoinToken uses up the token that the peer has proved to hold, for the key of a node.
+// useJoinToken consumes the token that the peer presented, and binds it to the hash of the node's
+// key.
 func (ca *caManager) useJoinToken(ctx context.Context, st tls.ConnectionState, node [32]byte) error {
 	key, err := pki.KeyOf(st.PeerCertificates[0])
 	if err != nil {
@@ -169,7 +172,7 @@ func (ca *caManager) useJoinToken(ctx context.Context, st tls.ConnectionState, n
 	c := &fsm.UseJoinToken{Hash: pki.HashKey(key), Node: node}
 	known := false
 	ca.replica.View(func(m *fsm.Machine) { _, known = m.JoinToken(c.Hash, token.InstantOf(ca.cfg.Now())) })
-	if !known { // strangers do not get at the log
+	if !known { // an unknown token must not cause a log entry
 		return rpc.RefusedError(fsm.UnknownJoinToken)
 	}
 	_, err = ca.proposer.Apply(ctx, c)

@@ -35,7 +35,7 @@ func checkJoins(t *testing.T, n *cluster.Node, api, token string) {
 	retryChange(t, n.ID()+" joins", func() error { return n.Join(ctx, api, token, false) })
 }
 
-// checkRefused checks that a join is refused as the caller's fault, with a text.
+// checkRefused checks that a join fails with Invalid and the given text.
 func checkRefused(t *testing.T, what, want string, join func() error) {
 	t.Helper()
 	var err error
@@ -70,7 +70,7 @@ func TestJoinTokens(t *testing.T) {
 	checkRefused(t, "the ID of a member", "member already", func() error { return startOutsideNode(t, "a", cluster.Join{}).Join(ctx, api, text, false) })
 	b := startOutsideNode(t, "b", cluster.Join{})
 	harness.Await(t, "it has credentials, and is cut off before it is a member", func() bool { return b.Enroll(ctx, api, text) == nil })
-	// the refusal of another node has not used it up, and its own first attempt lets it in
+	// The other node's refused attempt has not consumed the token.
 	checkJoins(t, b, api, text)
 	waitForMembership(t, b)
 	unknown, _, err := c.Nodes[0].MintJoinToken()
@@ -89,8 +89,8 @@ func TestJoinTokens(t *testing.T) {
 	})
 }
 
-// TestMembersDoNotJoin: a member refuses to join a cluster, without a question to the address, and
-// nothing in its data directory changes, also where the token is one of a copy of its own cluster.
+// TestMembersDoNotJoin: a member refuses Join without contacting the address or changing its data
+// directory, even with a token from a copy of its own cluster.
 func TestMembersDoNotJoin(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})
@@ -121,8 +121,8 @@ func TestMembersDoNotJoin(t *testing.T) {
 	}
 }
 
-// TestFailedJoinChangesNothing: a node that was not let in keeps no setting of the attempt, and
-// follows no redirect.
+// TestFailedJoinChangesNothing: a refused node stores no setting of the attempt and follows no
+// redirect.
 func TestFailedJoinChangesNothing(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64
@@ -153,7 +153,8 @@ func TestFailedJoinChangesNothing(t *testing.T) {
 func TestJoinByItself(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})
-	free, err := freeport.Get(1) // it keeps its address, which nobody may take while it is down
+	// Reserve the address, so that it stays free while the node is down.
+	free, err := freeport.Get(1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,8 +175,8 @@ func TestJoinByItself(t *testing.T) {
 	}
 }
 
-// TestJoinTokenOfAnother: a node does not talk to a cluster that its token does not name, so that
-// the token is good afterwards.
+// TestJoinTokenOfAnother: a node refuses a cluster that its token does not name, and the token
+// stays valid.
 func TestJoinTokenOfAnother(t *testing.T) {
 	t.Parallel()
 	a := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})

@@ -15,8 +15,8 @@ const expireLimit = 1000
 // expiryPause is the longest pause after a failed proposal or between two reclaiming entries.
 const expiryPause = 500 * time.Millisecond
 
-// runExpiry expires tokens and leases when they are due, and lets the machine reclaim what died,
-// while this node leads. It sleeps until the next deadline or until something was applied.
+// runExpiry expires tokens and leases and drives the reclaiming of dead tokens while this node
+// leads. It sleeps until the next deadline or the next applied entry.
 func (l *leaderLoop) runExpiry(ctx context.Context) {
 	for ctx.Err() == nil {
 		var next, lease token.Instant
@@ -31,9 +31,9 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 		case timeUntil(next, now) == 0:
 			_, err = l.proposer.Apply(ctx, &fsm.ExpireTokens{Limit: expireLimit})
 		case wait == 0:
-			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // leases go with time
+			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // leases expire when the time advances
 		case pending:
-			// At half speed, so that requests keep a core: nobody waits for what is reclaimed.
+			// Reclaiming is not urgent. It runs at half speed to leave CPU time for requests.
 			begin := time.Now()
 			_, err = l.proposer.Apply(ctx, &fsm.Tick{})
 			task.Sleep(ctx, min(time.Since(begin), expiryPause))
@@ -47,8 +47,8 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 	}
 }
 
-// timeUntil is how long it is to a deadline, an hour at most, also if there is none. States of the
-// first release may hold a deadline before 1970, from which now must not be subtracted.
+// timeUntil returns the time until deadline, at most an hour. Zero means no deadline. A state of
+// the first release can hold a deadline before 1970, for which the subtraction could overflow.
 func timeUntil(deadline, now token.Instant) time.Duration {
 	switch {
 	case deadline == 0:

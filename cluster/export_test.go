@@ -23,7 +23,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Secrets returns what must not be found anywhere but in credentials.json.
+// Secrets returns the secrets that must appear nowhere outside credentials.json.
 func Secrets(dir, joinToken string) ([][]byte, error) {
 	c, err := pki.Load(dir)
 	if err != nil {
@@ -36,7 +36,7 @@ func Secrets(dir, joinToken string) ([][]byte, error) {
 	return [][]byte{c.Key.Seed(), c.Bundle.Issuing().Key.Seed(), t.Key().Seed(), []byte(joinToken)}, nil
 }
 
-// Rejoin makes a node with the data of a member a member again, which Join refuses.
+// Rejoin joins with the data of a former member, which Join would refuse.
 func (n *Node) Rejoin(ctx context.Context, api string) error {
 	return n.joiner.join(ctx, joinRequest{api: api})
 }
@@ -58,11 +58,10 @@ func (n *Node) Gossips() int {
 // Signer is the fingerprint of the authority that has signed the node's certificate.
 func (n *Node) Signer() string { return n.peers.tls.Current().SignedBy }
 
-// Authorities is how many authorities the node believes.
+// Authorities returns the number of CAs that the node trusts.
 func (n *Node) Authorities() int { return len(n.peers.tls.Current().Bundle.Authorities) }
 
-// LoseAuthority makes the cluster believe an authority of which nobody has the key, and returns
-// its fingerprint.
+// LoseAuthority makes the cluster trust a CA, discards its key, and returns its fingerprint.
 func (n *Node) LoseAuthority() (string, error) {
 	s := n.peers.tls.Current()
 	a, err := pki.NewAuthority(n.cfg.Rand, s.Name.Cluster, n.cfg.Now())
@@ -72,7 +71,7 @@ func (n *Node) LoseAuthority() (string, error) {
 	return a.Fingerprint().String(), n.admin.ca.proposeTrust(n.tasks.Context(), fsm.Trust{Version: 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
 }
 
-// CallEverything makes every call that only members may make, and returns what became of each.
+// CallEverything makes the calls that are reserved for members, and returns their errors.
 func (n *Node) CallEverything(addr string) []error {
 	f := n.peers.tls.Current().Bundle.Issuing().Fingerprint()
 	var errs []error
@@ -86,7 +85,7 @@ func (n *Node) CallEverything(addr string) []error {
 // ErrOtherNode is peertls.ErrOtherNode.
 var ErrOtherNode = peertls.ErrOtherNode
 
-// DialAll dials a member in every way that members do.
+// DialAll dials addr with each protocol that members use.
 func (n *Node) DialAll(addr string) map[string]error {
 	errs := map[string]error{}
 	for _, proto := range []string{peertls.ProtoRaft, peertls.ProtoCalls, peertls.ProtoMux} {
@@ -99,7 +98,7 @@ func (n *Node) DialAll(addr string) map[string]error {
 	return errs
 }
 
-// OldLinks is how many links the node has that were made under an older trust.
+// OldLinks counts the connections that were opened under an older CA bundle.
 func (n *Node) OldLinks() (old int) {
 	mu := privateField[sync.Mutex](n.peers.port, "mu")
 	mu.Lock()
@@ -112,7 +111,7 @@ func (n *Node) OldLinks() (old int) {
 	return old
 }
 
-// Enroll gets credentials, and goes no further.
+// Enroll obtains credentials without joining.
 func (n *Node) Enroll(ctx context.Context, api, token string) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
@@ -127,7 +126,7 @@ func (n *Node) Enroll(ctx context.Context, api, token string) error {
 	return n.joiner.requestCertificate(ctx, p, by)
 }
 
-// UnknownClocks is how many voters' clocks the node has not been told yet.
+// UnknownClocks counts the voters without a clock sample.
 func (n *Node) UnknownClocks() int {
 	return n.clocks.Unsampled()
 }
@@ -138,13 +137,13 @@ const CampaignAnyway = campaignAnyway * localraft.ElectionTimeout
 // WriteDeadline is raftlog.WriteDeadline.
 const WriteDeadline = raftlog.WriteDeadline
 
-// StallDisk makes writes of the log wait until release is called, and returns the last entry on the
-// disk: Raft may not have heard yet that it is there.
+// StallDisk blocks log writes until release is called. It returns the last index on disk, which can
+// be ahead of Raft's.
 func (n *Node) StallDisk() (last uint64, release func()) {
 	unblock := n.raft.Store().BlockWrites()
 	last, err := n.raft.Store().LastIndex()
 	if err != nil {
-		panic(err) // no log fails so
+		panic(err)
 	}
 	return last, sync.OnceFunc(unblock)
 }
@@ -156,7 +155,7 @@ func (n *Node) LastIndex() uint64 { return n.raft.LastIndex() }
 func (n *Node) FirstIndex() uint64 {
 	first, err := n.raft.Store().FirstIndex()
 	if err != nil {
-		panic(err) // no log fails so
+		panic(err)
 	}
 	return first
 }
@@ -173,7 +172,7 @@ func (n *Node) IneligibleReason() string { return n.runner.votes.ineligibleReaso
 // Log puts an entry into the log as it is.
 func (n *Node) Log(entry []byte) { n.raft.Get().Apply(entry, time.Minute) }
 
-// RemoveDeadServer takes a node out as dead.
+// RemoveDeadServer removes a node as the autopilot would.
 func (n *Node) RemoveDeadServer(id string) error {
 	p := n.admin.members.Autopilot()
 	if p == nil {
@@ -205,7 +204,7 @@ func (n *Node) DemoteAndPromote(id string) error {
 	return n.raft.WaitForFuture(n.raft.Get().AddVoter(s.ID, s.Address, 0, membership.ChangeTimeout))
 }
 
-// AutopilotAge is for how long the node's autopilot runs; 0: it has none yet.
+// AutopilotAge returns how long the autopilot has been running, or 0.
 func (n *Node) AutopilotAge() time.Duration {
 	p := n.admin.members.Autopilot()
 	if p == nil {
@@ -214,8 +213,8 @@ func (n *Node) AutopilotAge() time.Duration {
 	return time.Since(*privateField[time.Time](p, "started"))
 }
 
-// Diverge flips a bit in the hash of the youngest token on this replica alone, and returns what it
-// was.
+// Diverge flips a bit in the hash of the newest token on this replica only, and returns the
+// original hash.
 func (n *Node) Diverge() (gone token.Hash, err error) {
 	mu, machine := privateField[sync.RWMutex](n.replica, "mu"), privateField[*fsm.Machine](n.replica, "machine")
 	mu.Lock()
@@ -256,7 +255,7 @@ func (n *Node) Diverge() (gone token.Hash, err error) {
 // Running reports whether Raft runs.
 func (n *Node) Running() bool { return n.raft.Get() != nil }
 
-// Vote notes a vote as Raft would, for the term that the node has voted in.
+// Vote stores a vote as Raft would, in the term of the last vote.
 func (n *Node) Vote() error {
 	term, err := n.raft.Store().GetUint64([]byte("LastVoteTerm"))
 	if err != nil {
@@ -265,7 +264,7 @@ func (n *Node) Vote() error {
 	return n.raft.Store().SetUint64([]byte("LastVoteTerm"), term)
 }
 
-// VoteAt is Vote of a node that was let in when the leader had entry admitted. It also stands.
+// VoteAt returns nil if a node with the join index admitted may campaign or vote.
 func (n *Node) VoteAt(admitted uint64) error {
 	before := n.runner.votes.joinIndex.Swap(admitted)
 	defer n.runner.votes.joinIndex.Store(before)
@@ -275,10 +274,10 @@ func (n *Node) VoteAt(admitted uint64) error {
 	return n.Vote()
 }
 
-// Incarnation is that of the node's data directory.
+// Incarnation returns the incarnation of the data directory.
 func (n *Node) Incarnation() string { return n.runner.identity.incarnation() }
 
-// KnownIndex is how far the log of a member went when this node led, by what the member said.
+// KnownIndex returns the last index that an incarnation reported to this leader.
 func (n *Node) KnownIndex(incarnation string) uint64 {
 	return n.admin.members.Reports().Positions()[incarnation].Index
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// useRace has clients on nodes use up limited tokens, each until it is refused.
+// useRace runs clients that use limited tokens until they are refused.
 type useRace struct {
 	granted []atomic.Int64 // per token: acknowledged uses
 	unknown []atomic.Int64 // per token: uses of which the outcome is unknown
@@ -25,7 +25,7 @@ type useRace struct {
 	wg      sync.WaitGroup
 }
 
-// startRace starts clients that go round the tokens. pause is between two uses of a client.
+// startRace starts clients that cycle through the tokens, with pause between two uses.
 func startRace(nodes []*cluster.Node, clients int, hs []token.Hash) *useRace {
 	r := &useRace{granted: make([]atomic.Int64, len(hs)), unknown: make([]atomic.Int64, len(hs))}
 	for w := range clients {
@@ -71,7 +71,7 @@ func (r *useRace) sum() int64 {
 	return n
 }
 
-// createAll makes tokens of so many uses, on all running nodes in turn.
+// createAll creates tokens with the given number of uses, on all running nodes in turn.
 func createAll(c *harness.Cluster, tokens int, uses uint32) []token.Hash {
 	var up []*harness.Node
 	for _, n := range c.Nodes {
@@ -155,11 +155,10 @@ func TestUsesThroughPartitions(t *testing.T) {
 	}
 }
 
-// TestUsesThroughLostAnswers cuts the followers' connections again and again, so that answers to
-// what was applied are lost: a number that is sent again must not be charged again. It cuts only
-// after something was granted since the last time: a busy machine may need longer for a new
-// connection than lies between two cuts. And it goes on until there were enough: the clients may be
-// done before this goroutine has its turn.
+// TestUsesThroughLostAnswers repeatedly cuts the followers' connections, so responses to applied
+// commands are lost. A resent command must not be charged again. The test cuts only after progress,
+// because reconnecting can be slow on a busy machine. It repeats until there were enough cuts,
+// because the clients can finish early.
 func TestUsesThroughLostAnswers(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -191,7 +190,7 @@ func (r *useRace) cutFollowers(c *harness.Cluster) (cuts int) {
 			return cuts
 		case <-tick.C:
 			now := r.sum()
-			if now == before || cuts == 50 { // enough: each may cost a busy machine a second
+			if now == before || cuts == 50 { // each cut can cost a busy machine a second
 				continue
 			}
 			before = now
@@ -203,7 +202,7 @@ func (r *useRace) cutFollowers(c *harness.Cluster) (cuts int) {
 	}
 }
 
-// checkUses checks that each token was good for so many uses, and that nobody was refused.
+// checkUses checks that each token granted the given number of uses and that no proposal failed.
 func (r *useRace) checkUses(t *testing.T, uses int64) {
 	t.Helper()
 	for i := range r.granted {
@@ -249,7 +248,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 	for range 120 {
 		hs = append(hs, create(c, c.Leader(), 0))
 	}
-	behind.Start() // the log it needs is gone: a snapshot brings it up
+	behind.Start() // its entries were compacted, so it needs a snapshot
 	for _, h := range hs {
 		if _, ok, err := lookup(behind, h); !ok || err != nil {
 			t.Fatalf("token is missing on the node that was away: %v", err)
@@ -283,8 +282,8 @@ func TestRestartKeepsEverything(t *testing.T) {
 	}
 }
 
-// processClock is the time that this process had, in steps: a ticker drops what comes while the
-// machine does something else.
+// processClock measures the time in which this process was scheduled. It counts ticks, which are
+// dropped while the process is not running.
 type processClock struct{ steps atomic.Int64 }
 
 const processClockStep = 20 * time.Millisecond
@@ -304,8 +303,8 @@ func (l *processClock) run(end <-chan struct{}) {
 
 func (l *processClock) now() time.Duration { return time.Duration(l.steps.Load()) * processClockStep }
 
-// TestNoQuorumIsRefusedInTime: whoever asks, and whenever, is told within two seconds, and why.
-// What the machine spends on others does not count.
+// TestNoQuorumIsRefusedInTime: every request is refused within two seconds of processClock, with
+// the reason.
 func TestNoQuorumIsRefusedInTime(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3, Multiplier: 1, Tune: cluster.Tuning{ProbeTimeout: 300 * time.Millisecond}})
@@ -313,7 +312,7 @@ func TestNoQuorumIsRefusedInTime(t *testing.T) {
 	c.Nodes[1].Kill()
 	c.Nodes[2].Kill()
 	harness.Await(t, "the leader is lost", func() bool { return last.Status().Leader.ID == "" })
-	const bound = 2500 * time.Millisecond // 2 s, and something for a busy machine
+	const bound = 2500 * time.Millisecond // 2 s plus slack for a busy machine
 	var clock processClock
 	end := make(chan struct{})
 	defer close(end)
@@ -354,7 +353,7 @@ func TestIsolatedLeader(t *testing.T) {
 	h := create(c, c.Any(), 3)
 	old, others := c.Lineup()
 	c.Isolate(old)
-	// A use that the old leader takes in now has no quorum; it must not be charged twice.
+	// A use that the old leader accepts now has no quorum. It must not be charged twice.
 	done := make(chan error, 1)
 	go func() {
 		_, err := old.Propose(ctx, &fsm.UseToken{Caller: fsm.Caller{Token: h, Epoch: 1}})
@@ -376,9 +375,8 @@ func TestIsolatedLeader(t *testing.T) {
 	})
 }
 
-// TestStepDownUnderLoad: leadership moves again and again while clients of all nodes use up limited
-// tokens. No request fails, and nothing is doubled. Where nobody could take over in time, as on a
-// busy machine, there is another load.
+// TestStepDownUnderLoad: leadership moves repeatedly while clients use limited tokens. No request
+// fails or is applied twice. The load repeats if no transfer succeeded, as on a busy machine.
 func TestStepDownUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -404,14 +402,14 @@ func TestStepDownUnderLoad(t *testing.T) {
 	}
 }
 
-// TestNoTransferToIneligibleNode: the one other voter that answers is chosen; when none does,
-// nothing happens, and the leader takes writes at once.
+// TestNoTransferToIneligibleNode: the only reachable voter is chosen. Without one, the leader stays
+// and accepts writes immediately.
 func TestNoTransferToIneligibleNode(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
 	c.Followers()[0].Kill()
 	l, next := c.HandOver()
-	l.Kill() // no other voter is left, and the quorum is not yet missed
+	l.Kill() // No other voter is left, and the leader has not noticed yet.
 	err := next.StepDown(ctx)
 	if err == nil || !strings.Contains(err.Error(), "does not answer") && !strings.Contains(err.Error(), "no leader") {
 		t.Errorf("step-down with nobody left: %v", err)
@@ -433,8 +431,8 @@ func TestLateTransfer(t *testing.T) {
 	}
 }
 
-// TestLeaderWithStuckTransferStops: a leader whose Raft refuses entries for ever, as after #696,
-// ends, and the others go on.
+// TestLeaderWithStuckTransferStops: a leader that refuses entries forever (hashicorp/raft #696)
+// stops, and the others continue.
 func TestLeaderWithStuckTransferStops(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -450,7 +448,7 @@ func TestLeaderWithStuckTransferStops(t *testing.T) {
 			return true
 		default:
 		}
-		if l := c.Leader(); l != jammed { // an election came between: only a leader is jammed
+		if l := c.Leader(); l != jammed { // after an election, block the new leader
 			l.StepDown(ctx)
 		}
 		return false

@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestGossipIsSecret: members find each other, and nobody without the key finds them.
+// TestGossipIsSecret: members find each other, and a node without the key cannot join the pool.
 func TestGossipIsSecret(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 2})
@@ -44,7 +44,7 @@ func TestGossipIsSecret(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if n := c.Nodes[0].Gossips(); n > 2 { // the other member may be taken for dead for a moment
+	if n := c.Nodes[0].Gossips(); n > 2 { // The other member may briefly be considered dead.
 		t.Errorf("%d nodes gossip, want 2", n)
 	}
 }

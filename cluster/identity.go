@@ -16,41 +16,39 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 )
 
-// formatVersion is that of the data directory as a whole.
+// formatVersion is the version of the data directory's layout.
 const formatVersion = 1
 
-// identity is what a data directory belongs to: DataDir/grove.json.
+// identity is the content of DataDir/grove.json. It names the node and the cluster that own the
+// directory. Files of earlier builds lack Incarnation, the addresses and Checksum.
 type identity struct {
 	Format    int    `json:"format_version"`
 	NodeID    string `json:"node_id"`
 	ClusterID string `json:"cluster_id"`
-	// Bootstrapping: this node makes the cluster, and is not known to have finished. After a crash,
-	// Init goes on with it.
+	// Bootstrapping is true while this node creates the cluster. Init resumes after a crash.
 	Bootstrapping bool `json:"founding,omitempty"`
-	// Incarnation is a random number that is made with the directory, "" in those of earlier
-	// builds. A node that comes back with an empty directory, under the same ID, has another one.
+	// Incarnation is a random ID of the directory. A node that returns with an empty directory has
+	// the same NodeID and a new incarnation.
 	Incarnation string `json:"birth,omitempty"`
-	// JoinIndex is the last entry that the leader had when it let the node in.
+	// JoinIndex is the leader's last index when it admitted the node.
 	JoinIndex uint64 `json:"admitted_at,omitempty"`
-	// ClusterAddr is where the other members reached the node when it used the directory last, ""
-	// in directories of earlier builds.
+	// ClusterAddr is the advertised cluster address at the last start.
 	ClusterAddr string `json:"cluster_address,omitempty"`
-	// APIAddr is where clients reached the node at its last start, "" in directories of earlier
-	// builds.
+	// APIAddr is the advertised API address at the last start.
 	APIAddr string `json:"api_address,omitempty"`
-	// NonVoter: an operator has made the node join without a vote.
+	// NonVoter is true if an operator joined the node as a permanent non-voter.
 	NonVoter bool `json:"non_voter,omitempty"`
-	// Checksum is the CRC-32C of the file with zeros in its place, "" in files of earlier builds.
+	// Checksum is the CRC-32C of the file, computed with zeros in this field.
 	Checksum string `json:"checksum,omitempty"`
 }
 
 // emptyDirectoryHint ends the messages about damaged files.
 const emptyDirectoryHint = "Empty the directory, and the node joins its cluster again"
 
-// checksumField is the checksum in an identity file.
+// checksumField matches the checksum in an identity file.
 var checksumField = regexp.MustCompile(`"checksum": "([0-9a-f]{8})"`)
 
-// identityChecksum returns the checksum of an identity file, and the one that it has, "" if none.
+// identityChecksum returns the computed checksum of an identity file and the stored one, if any.
 func identityChecksum(file []byte) (sum, stored string) {
 	if m := checksumField.FindSubmatch(file); m != nil {
 		stored = string(m[1])
@@ -61,7 +59,7 @@ func identityChecksum(file []byte) (sum, stored string) {
 
 func identityFile(dir string) string { return filepath.Join(dir, "grove.json") }
 
-// loadIdentity reads or makes the identity of dir. wanted is the configured node ID, if any.
+// loadIdentity reads or creates the identity of dir. wanted is the configured node ID, if any.
 func loadIdentity(dir, wanted string, random io.Reader) (identity, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return identity{}, fmt.Errorf("data directory: %w", err)
@@ -95,8 +93,7 @@ func loadIdentity(dir, wanted string, random io.Reader) (identity, error) {
 	return id, nil
 }
 
-// APIAddr returns where clients reach the node whose data directory dir is. The node may be
-// running.
+// APIAddr returns the API address of the node that owns dir. The node may be running.
 func APIAddr(dir string) (string, error) {
 	b, err := os.ReadFile(identityFile(dir))
 	switch {
@@ -112,7 +109,7 @@ func APIAddr(dir string) (string, error) {
 	return id.APIAddr, nil
 }
 
-// newIdentity makes the identity of an empty directory.
+// newIdentity creates the identity of an empty directory.
 func newIdentity(dir, wanted string, random io.Reader) (identity, error) {
 	id := identity{Format: formatVersion, NodeID: wanted}
 	if hasLog(dir) {
@@ -120,7 +117,7 @@ func newIdentity(dir, wanted string, random io.Reader) (identity, error) {
 	}
 	r := make([]byte, 16)
 	if _, err := io.ReadFull(random, r); err != nil {
-		return id, fmt.Errorf("minting a node id: %w", err)
+		return id, fmt.Errorf("generating a node id: %w", err)
 	}
 	id.Incarnation = hex.EncodeToString(r[:8])
 	if id.NodeID == "" {
@@ -129,17 +126,17 @@ func newIdentity(dir, wanted string, random io.Reader) (identity, error) {
 	return id, id.save(dir)
 }
 
-// restrictDataDir takes the data directory away from everybody but this user, also one that was
-// made before. The folder itself may be a volume of somebody else: what is in it is safe all the
-// same, unless others may replace it.
+// restrictDataDir makes the data directory accessible to this user only. If the directory itself
+// belongs to another user, as a mounted volume may, only its content is restricted. That is safe
+// unless other users can replace the files.
 func restrictDataDir(cfg *Config) error {
 	err := disk.Restrict(cfg.DataDir)
 	if st, e := os.Stat(cfg.DataDir); errors.Is(err, fs.ErrPermission) && e == nil && st.Mode().Perm()&0o077 != 0 {
-		cfg.Logger.Warn("other users may look into the data directory, and it belongs to another user: use a folder in it as the path", "path", cfg.DataDir, "mode", st.Mode().Perm())
+		cfg.Logger.Warn("the data directory belongs to another user and is accessible to others: use a subdirectory as the path", "path", cfg.DataDir, "mode", st.Mode().Perm())
 		err = disk.RestrictContent(cfg.DataDir)
 	}
 	if err != nil {
-		return fmt.Errorf("data directory: it must be this user's alone, and cannot be made so: %w", err)
+		return fmt.Errorf("data directory: cannot restrict access to this user: %w", err)
 	}
 	return nil
 }
@@ -149,7 +146,7 @@ func hasLog(dir string) bool {
 	return err == nil
 }
 
-// save writes the file whole or not at all.
+// save writes the file atomically.
 func (id identity) save(dir string) error {
 	id.Checksum = "00000000"
 	b, err := json.MarshalIndent(id, "", "  ")
@@ -197,7 +194,7 @@ func (s *identityStore) isBootstrapping() bool {
 	return s.current.Bootstrapping
 }
 
-// markBootstrapped notes that the cluster is made.
+// markBootstrapped records that the cluster was created.
 func (s *identityStore) markBootstrapped() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,7 +209,7 @@ func (s *identityStore) markBootstrapped() error {
 	return nil
 }
 
-// nonVoter reports whether the node wants no vote.
+// nonVoter reports whether the node is a permanent non-voter.
 func (s *identityStore) nonVoter() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 )
 
-// TestDamagedIdentity: whatever bit of the identity file is flipped, the node has its identity, or
-// refuses to start and says what helps.
+// TestDamagedIdentity: after any bit flip in the identity file, the node either loads the correct
+// identity or refuses to start and names the remedy.
 func TestDamagedIdentity(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -45,8 +45,8 @@ func TestDamagedIdentity(t *testing.T) {
 	}
 }
 
-// TestRemoveLeftovers: what a crash has left is deleted at the start, and nothing else. A snapshot
-// that another process is writing stays.
+// TestRemoveLeftovers: a start deletes only the temporary files of a crash. A snapshot that another
+// process is writing stays.
 func TestRemoveLeftovers(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)

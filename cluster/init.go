@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// Init makes a new cluster of this node alone. It is Invalid when the node is in one already, or is
-// configured to join one that is there.
+// Init creates a cluster with this node as its only member. It fails with Invalid if the node is
+// already in a cluster, or is configured to join an existing one.
 func (n *Node) Init(ctx context.Context, c fsm.Initialize) error {
 	if err := n.joiner.checkNoExistingCluster(ctx); err != nil {
 		return err
@@ -45,8 +45,8 @@ func (n *Node) Init(ctx context.Context, c fsm.Initialize) error {
 
 func errInitialized() error { return fsm.Errorf(fsm.Invalid, "Vault is already initialized") }
 
-// addFirstDataKey makes the keyring of a cluster that was just made, so that whoever is told of the
-// cluster can seal.
+// addFirstDataKey creates the keyring of a new cluster, so that encryption works as soon as Init
+// returns.
 func (n *Node) addFirstDataKey(ctx context.Context) error {
 	k, err := n.admin.keys.keyring.Mint()
 	if err != nil || k.Term != 1 {
@@ -62,8 +62,8 @@ func (n *Node) addFirstDataKey(ctx context.Context) error {
 	return n.WaitIndex(ctx, r.Index)
 }
 
-// bootstrap makes this node the only voter of a new cluster, and returns the cluster's ID. When a
-// crash came in the middle, it goes on there, under the ID of the first attempt.
+// bootstrap makes this node the only voter of a new cluster and returns the cluster ID. After a
+// crash it resumes with the ID of the first attempt.
 func (rr *raftRunner) bootstrap(cluster string) (string, error) {
 	rr.identity.mu.Lock()
 	defer rr.identity.mu.Unlock()
@@ -76,19 +76,19 @@ func (rr *raftRunner) bootstrap(cluster string) (string, error) {
 		id := rr.identity.current
 		id.ClusterID, id.Bootstrapping = cluster, true
 		if err := rr.identity.saveLocked(id); err != nil {
-			return "", fmt.Errorf("making the cluster: %w", err)
+			return "", fmt.Errorf("creating the cluster: %w", err)
 		}
 	}
 	if rr.raft.Get() == nil {
 		if err := rr.startRaft(nil); err != nil {
-			return "", fmt.Errorf("making the cluster: %w", err)
+			return "", fmt.Errorf("creating the cluster: %w", err)
 		}
 	}
 	return rr.identity.current.ClusterID, nil
 }
 
-// verifyClusterID compares the machine, once it is initialized, with the data directory: a log of
-// another cluster stops the node.
+// verifyClusterID waits until the state is initialized, and stops the node if the state belongs to
+// a different cluster than the data directory.
 func (rr *raftRunner) verifyClusterID() {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -100,7 +100,7 @@ func (rr *raftRunner) verifyClusterID() {
 			return
 		case known:
 			if err := rr.identity.markBootstrapped(); err != nil {
-				rr.cfg.Logger.Error("noting that the cluster is made", "error", err)
+				rr.cfg.Logger.Error("failed to record that the cluster was created", "error", err)
 			}
 			return
 		}
@@ -112,8 +112,8 @@ func (rr *raftRunner) verifyClusterID() {
 	}
 }
 
-// compareClusterID reports whether the machine is initialized, and an error if it is of another
-// cluster than the data directory.
+// compareClusterID reports whether the state is initialized. It returns an error if the state
+// belongs to a different cluster than the data directory.
 func (rr *raftRunner) compareClusterID() (known bool, err error) {
 	var of fsm.Identity
 	rr.replica.View(func(m *fsm.Machine) { of = m.Identity() })

@@ -34,14 +34,13 @@ type joiner struct {
 	requestMu sync.Mutex // held while an operator's join request is served
 }
 
-// Join is an operator's request to make this node a member of the cluster that any member's API
-// address names. token is a join token, "" to get in by what the configuration has, or by
-// credentials of that cluster that the node holds already. nonVoter makes it replicate without a
-// vote, for ever.
+// Join makes this node a member of the cluster behind api, the API address of any member. If token
+// is empty, the node uses its configured secret or credentials that it already holds. nonVoter
+// makes it a permanent non-voter.
 //
-// A node that is in a cluster refuses at once: it sends nothing and changes nothing. Invalid means
-// that the node is in a cluster, has nothing that lets it in, or that a member has refused it; what
-// an address that proves no membership answers is Unavailable.
+// The error is Invalid if the node has no secret, if a member refuses it, or if it is already in a
+// cluster. In the last case nothing is sent or changed. Any answer from an address that has not
+// proved its membership results in Unavailable.
 func (n *Node) Join(ctx context.Context, api, token string, nonVoter bool) error {
 	if n.raft.Get() != nil {
 		return errAlreadyMember()
@@ -54,29 +53,31 @@ func (n *Node) Join(ctx context.Context, api, token string, nonVoter bool) error
 }
 
 const (
-	// retryJoinInterval is how long a node waits before it asks around again.
+	// retryJoinInterval is the pause between two rounds of join attempts.
 	retryJoinInterval = 250 * time.Millisecond
 	// retryJoinWarnInterval is how often a node warns that it is still in no cluster.
 	retryJoinWarnInterval = time.Minute
-	// locateTimeout bounds one question to an API address.
+	// locateTimeout bounds one request to an API address.
 	locateTimeout = 5 * time.Second
 )
 
-// errAlreadyMember refuses a request to join by a node that is in a cluster.
+// errAlreadyMember is the error of Join on a node that is in a cluster.
 func errAlreadyMember() error {
 	return fsm.Errorf(fsm.Invalid, "this node is in a cluster already: to have it join one, stop it, empty its data directory and start it again")
 }
 
-// joinRequest is how a node joins a cluster.
+// joinRequest holds the parameters of a join.
 type joinRequest struct {
 	api, token string
 	nonVoter   bool
-	// keepCredentials: the node's credentials are not replaced, because they are those of a cluster
+	// keepCredentials forbids a new enrollment, because the node holds the credentials of a cluster
 	// that it has joined.
 	keepCredentials bool
 }
 
-// join makes this node a member. Nothing is stored before a member has proved that it is one.
+// join makes this node a member. Nothing is stored until the peer has proved its membership. The
+// node stores its credentials, is admitted by the leader, and only then stores the cluster ID. With
+// the ID first, a refused node would be bound to a cluster that does not know it.
 func (j *joiner) join(ctx context.Context, by joinRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
@@ -109,7 +110,7 @@ func (j *joiner) join(ctx context.Context, by joinRequest) error {
 		case err == nil:
 			return j.completeJoin(p.ClusterID, admitted, by.nonVoter)
 		case !fresh && !by.keepCredentials && key.canRetry(err):
-			apply = true // what the node holds may be of before a rotation
+			apply = true // the stored credentials may predate a CA rotation
 			continue
 		case errors.As(err, &refused) && by.keepCredentials:
 			return fsm.Errorf(fsm.Invalid, "joining through %s again: %v. With an empty data directory this node joins as a new one", p.Leader, err)
@@ -122,8 +123,8 @@ func (j *joiner) join(ctx context.Context, by joinRequest) error {
 	}
 }
 
-// completeJoin starts Raft as a member of a cluster that has taken the node in, with an empty log:
-// it does not vote before that holds the entry at admitted.
+// completeJoin starts Raft with an empty log after the leader has admitted the node. The node does
+// not vote until its log reaches the index admitted.
 func (j *joiner) completeJoin(cluster string, admitted uint64, nonVoter bool) error {
 	j.identity.mu.Lock()
 	defer j.identity.mu.Unlock()
@@ -148,8 +149,8 @@ func (j *joiner) completeJoin(cluster string, admitted uint64, nonVoter bool) er
 	return nil
 }
 
-// requestJoin asks the leader at addr to add this node, or, of a returning one, to note its
-// address. It returns the last entry that the leader had then.
+// requestJoin asks the leader at addr to add this node or, if returning is true, to update its
+// address. It returns the leader's last index at that time.
 func (j *joiner) requestJoin(ctx context.Context, addr, cluster string, returning, nonVoter bool) (uint64, error) {
 	in := j.reporter.localInfo()
 	in.Cluster, in.Returning, in.Incarnation, in.Empty, in.NonVoter = cluster, returning, j.identity.incarnation(), j.raft.Get() == nil, in.NonVoter || nonVoter
@@ -160,7 +161,7 @@ func (j *joiner) requestJoin(ctx context.Context, addr, cluster string, returnin
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
 	out, err := j.peers.rpc.Call(ctx, addr, rpc.CallJoin, arg)
-	if err != nil || len(out) != 8 { // a leader of an earlier build says nothing
+	if err != nil || len(out) != 8 { // a leader of an earlier build returns no index
 		return 0, err
 	}
 	return binary.BigEndian.Uint64(out), nil
@@ -200,7 +201,7 @@ func (j *joiner) retryJoin() {
 	}
 }
 
-// hasConfiguration reports whether the node makes or has a cluster, so that it needs no other.
+// hasConfiguration reports whether Raft is running with at least one server.
 func (j *joiner) hasConfiguration() bool {
 	r := j.raft.Get()
 	return r != nil && len(r.GetConfiguration().Configuration().Servers) > 0
@@ -209,9 +210,9 @@ func (j *joiner) hasConfiguration() bool {
 // rejoinWithoutLog joins again with an empty log.
 func (j *joiner) rejoinWithoutLog() {
 	if len(j.cfg.Join.Addresses) == 0 {
-		j.cfg.Logger.Error("this node has no log: it was lost, or the node got none before it stopped. Without retry_join it cannot ask the cluster to take it in again: use `grove operator raft join`", "cluster", j.identity.current.ClusterID)
+		j.cfg.Logger.Error("this node has no log: it was lost or never received. Without retry_join the node cannot rejoin automatically: use `grove operator raft join`", "cluster", j.identity.current.ClusterID)
 		return
 	}
-	j.cfg.Logger.Warn("this node has no log: it was lost, or the node got none before it stopped. It asks the cluster to take it in again", "cluster", j.identity.current.ClusterID)
+	j.cfg.Logger.Warn("this node has no log: it was lost or never received. Rejoining the cluster", "cluster", j.identity.current.ClusterID)
 	j.tasks.Go(j.retryJoin)
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// clusterLocation is what a node answers to GET /v1/sys/grove/cluster.
+// clusterLocation is the response to GET /v1/sys/grove/cluster.
 type clusterLocation struct {
 	Initialized bool   `json:"initialized"`
 	ClusterID   string `json:"cluster_id"`
 	Leader      string `json:"leader_cluster_address"`
-	untrusted   error  // the certificate of the address was not accepted
+	untrusted   error  // set if the API's TLS certificate failed verification
 }
 
-// locateCluster asks a member's API where its cluster is.
+// locateCluster asks a member's API for the cluster ID and the leader's address.
 func (j *joiner) locateCluster(ctx context.Context, api string) (clusterLocation, error) {
 	var p clusterLocation
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
@@ -33,7 +33,7 @@ func (j *joiner) locateCluster(ctx context.Context, api string) (clusterLocation
 		return p, fmt.Errorf("address %q: %w", api, err)
 	}
 	client := *j.cfg.Join.HTTP
-	// an address answers for itself only
+	// Redirects are not followed: only the given address may answer.
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	resp, err := client.Do(req)
 	if err != nil {
@@ -55,11 +55,11 @@ func (j *joiner) locateCluster(ctx context.Context, api string) (clusterLocation
 	return p, nil
 }
 
-// joinDiscoveryTimeout bounds one question to all configured API addresses.
+// joinDiscoveryTimeout bounds queryJoinAddresses.
 const joinDiscoveryTimeout = time.Second
 
-// queryJoinAddresses asks all configured addresses but this node's own at once, and yields the
-// answers as they come: an empty one of those that say nothing within a moment.
+// queryJoinAddresses queries the other nodes' retry_join addresses concurrently and yields the
+// answers as they arrive. An address that does not answer in time yields an empty location.
 func (j *joiner) queryJoinAddresses(ctx context.Context) iter.Seq2[string, clusterLocation] {
 	return func(yield func(api string, p clusterLocation) bool) {
 		ctx, cancel := context.WithTimeout(ctx, joinDiscoveryTimeout)
@@ -72,7 +72,7 @@ func (j *joiner) queryJoinAddresses(ctx context.Context) iter.Seq2[string, clust
 		asked := 0
 		for _, api := range j.cfg.Join.Addresses {
 			if strings.TrimRight(api, "/") != j.raft.Self().APIAddr && j.tasks.Go(func() {
-				// an error may come with an answer: there is no leader
+				// p can be valid despite an error, if the cluster has no leader.
 				p, err := j.locateCluster(ctx, api)
 				if untrusted := new(tls.CertificateVerificationError); errors.As(err, &untrusted) {
 					p.untrusted = untrusted
@@ -90,10 +90,9 @@ func (j *joiner) queryJoinAddresses(ctx context.Context) iter.Seq2[string, clust
 	}
 }
 
-// checkForeignCluster refuses a data directory that is of another cluster than the one which the
-// configuration names: all its addresses answer, and none that it is in this one. One alone may be
-// a mistake, and members that start at the same time do not answer yet: each would wait for the
-// others to start.
+// checkForeignCluster refuses the data directory if all retry_join addresses report a different
+// cluster. If some do not answer, it only logs an error: a single address may be a mistake, and
+// members that start together cannot answer each other yet.
 func (j *joiner) checkForeignCluster() error {
 	var other error
 	unsure := false
@@ -114,19 +113,19 @@ func (j *joiner) checkForeignCluster() error {
 	return other
 }
 
-// checkNoExistingCluster refuses to make a cluster beside the one that the configuration names:
-// this node has lost its data, or has not joined yet. Who does not answer hinders nobody: at the
-// first Init the others may be down.
+// checkNoExistingCluster refuses to create a cluster if a retry_join address is already in one.
+// This node has then lost its data or has not joined yet. Addresses that do not answer are ignored:
+// at the first init the other nodes may not be running.
 func (j *joiner) checkNoExistingCluster(ctx context.Context) error {
 	if j.identity.clusterID() != "" {
-		return nil // found knows what to do
+		return nil // bootstrap resumes or refuses
 	}
 	for api, p := range j.queryJoinAddresses(ctx) {
 		if p.Initialized {
-			return fsm.Errorf(fsm.Invalid, "retry_join names %s, which is in a cluster: this node is to join that. For a cluster of its own, take the address out of the configuration", api)
+			return fsm.Errorf(fsm.Invalid, "retry_join names %s, which is in a cluster: this node should join it. To create a separate cluster, remove the address from the configuration", api)
 		}
 		if p.untrusted != nil {
-			return fsm.Errorf(fsm.Invalid, "retry_join names %s, and this node cannot ask it whether there is a cluster to join: %v. Name its authority with leader_ca_cert_file, or take the address out of the configuration", api, p.untrusted)
+			return fsm.Errorf(fsm.Invalid, "retry_join names %s, and this node cannot ask it whether there is a cluster to join: %v. Set its CA with leader_ca_cert_file, or remove the address from the configuration", api, p.untrusted)
 		}
 	}
 	return nil

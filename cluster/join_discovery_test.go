@@ -14,8 +14,8 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestNoSecondCluster: a node that is configured to join a cluster makes none of its own beside it,
-// but does when the others are in none, or down.
+// TestNoSecondCluster: Init fails if a retry_join address is in a cluster, and succeeds if the
+// addresses are uninitialized or down.
 func TestNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	api := func(answer string) string {
@@ -31,7 +31,8 @@ func TestNoSecondCluster(t *testing.T) {
 		defer n.Close()
 		return n.Init(ctx, harness.Genesis("new"))
 	}
-	down, blank, member := "http://127.0.0.1:1", api(`{"initialized":false}`), api(`{"initialized":true}`) // which has just started, and knows no more
+	// The member has just started and reports only that it is initialized.
+	down, blank, member := "http://127.0.0.1:1", api(`{"initialized":false}`), api(`{"initialized":true}`)
 	if err := initialize(down, blank); err != nil {
 		t.Errorf("the first init: %v", err)
 	}
@@ -43,7 +44,7 @@ func TestNoSecondCluster(t *testing.T) {
 		err := initialize(secured.URL)
 		return err != nil && strings.Contains(err.Error(), "leader_ca_cert_file")
 	})
-	// when that answers within a second
+	// Retry, because the member must answer within a second.
 	harness.Await(t, "init is refused beside a member", func() bool {
 		err := initialize(down, blank, member)
 		var e *fsm.Error
@@ -54,8 +55,8 @@ func TestNoSecondCluster(t *testing.T) {
 	})
 }
 
-// TestOneForeignAddress: a node of another cluster at one of the configured addresses keeps no
-// member from starting while others do not answer: they may be waiting for the same.
+// TestOneForeignAddress: one retry_join address in another cluster does not prevent a start while
+// other addresses do not answer. Those nodes may be starting too.
 func TestOneForeignAddress(t *testing.T) {
 	t.Parallel()
 	a := harness.Start(t, harness.Options{Nodes: 1})

@@ -42,7 +42,7 @@ func (l *leaderLoop) watchLeadership(r *raft.Raft, notify <-chan bool) {
 	defer r.DeregisterObserver(o)
 	stop := func() {}
 	defer func() { stop() }()
-	// Observations are dropped when the channel is full; the ticker sees what was missed.
+	// Raft drops observations when the channel is full. The ticker catches missed changes.
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -62,7 +62,7 @@ func (l *leaderLoop) watchLeadership(r *raft.Raft, notify <-chan bool) {
 	}
 }
 
-// forwardLatest keeps Raft from ever blocking on its notifications: the latest value wins.
+// forwardLatest forwards Raft's notifications and keeps only the latest, so Raft never blocks.
 func (l *leaderLoop) forwardLatest(from <-chan bool, to chan bool) {
 	for {
 		select {
@@ -78,7 +78,7 @@ func (l *leaderLoop) forwardLatest(from <-chan bool, to chan bool) {
 	}
 }
 
-// startLeadership starts everything that only a leader does, and returns what ends it.
+// startLeadership starts the leader's work and returns the function that stops it.
 func (l *leaderLoop) startLeadership(r *raft.Raft) context.CancelFunc {
 	ctx, cancel := context.WithCancel(l.tasks.Context())
 	l.tasks.Go(func() { l.establishLeadership(ctx, r) })
@@ -87,21 +87,21 @@ func (l *leaderLoop) startLeadership(r *raft.Raft) context.CancelFunc {
 
 // establishLeadership makes this node ready to serve as the leader of the current term.
 //
-// An entry of the own term must be committed before the commit index means anything (Raft
-// §8). It is a Tick, not a Barrier, so that the machine sees it too: its index then reaches every
-// commit index. The term is read first: should leadership be lost and won again
-// meanwhile, the node is ready for a term that is over, which is harmless.
+// The commit index is reliable only after an entry of the current term is committed (Raft §8). That
+// entry is a Tick rather than a raft.Barrier, so that the state machine sees it and its index
+// reaches the commit index. The term is read first. If leadership is lost and regained meanwhile,
+// the node becomes ready for a past term, which is harmless.
 func (l *leaderLoop) establishLeadership(ctx context.Context, r *raft.Raft) {
 	term := r.CurrentTerm()
 	if l.clocks.Unsampled() > 0 {
-		l.clocks.Sample(ctx) // before anything is stamped
+		l.clocks.Sample(ctx) // before the first entry is stamped
 	}
 	for {
 		_, err := l.proposer.Apply(ctx, &fsm.Tick{})
 		if err == nil {
 			break
 		}
-		l.cfg.Logger.Debug("first entry of the term", "error", err)
+		l.cfg.Logger.Debug("failed to commit the first entry of the term", "error", err)
 		l.leader.WaitForChange(ctx, l.tasks.Context())
 		if ctx.Err() != nil {
 			return

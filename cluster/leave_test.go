@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// leave has a node ask to be taken out.
+// leave calls Leave on a node.
 func leave(c *harness.Cluster, n *harness.Node) {
 	c.T.Helper()
 	retryChange(c.T, n.Name+" leaves", func() error {
@@ -22,13 +22,14 @@ func leave(c *harness.Cluster, n *harness.Node) {
 	})
 }
 
-// TestLeave: a node that leaves is taken out, but three voters stay, or more if min_quorum says so.
+// TestLeave: a leaving node is removed only if three voters remain, or min_quorum if that is
+// higher.
 func TestLeave(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 5})
 	leaver := c.Leader()
 	harness.Await(t, "another leader", func() bool {
-		leaver.Yield(ctx) // again: on a busy machine nobody may be able to take over in time
+		leaver.Yield(ctx) // retried: a transfer can time out on a busy machine
 		return c.Leader() != leaver
 	})
 	leave(c, leaver)

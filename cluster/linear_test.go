@@ -11,8 +11,8 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestReadsSeeWhatWasAcknowledged: a read that starts after a write was acknowledged, anywhere,
-// sees it, on every node, while leaders are cut off, alone or from one follower only.
+// TestReadsSeeWhatWasAcknowledged: a read on any node sees every write acknowledged before it,
+// while leaders are partitioned from all followers or from one.
 func TestReadsSeeWhatWasAcknowledged(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -20,7 +20,7 @@ func TestReadsSeeWhatWasAcknowledged(t *testing.T) {
 	stop := make(chan struct{})
 	var running sync.WaitGroup
 	end := sync.OnceFunc(func() { close(stop); running.Wait() })
-	t.Cleanup(end) // before the nodes are gone, also when the test fails
+	t.Cleanup(end) // runs before the nodes close, even after a failure
 	loop := func(f func(ctx context.Context)) {
 		running.Go(func() {
 			for {
@@ -49,7 +49,7 @@ func TestReadsSeeWhatWasAcknowledged(t *testing.T) {
 			loop(func(ctx context.Context) {
 				before := acknowledged.Load()
 				if n.Barrier(ctx) != nil {
-					return // no leader in time: it says so
+					return // no leader in time
 				}
 				var index uint64
 				n.View(func(m *fsm.Machine) { index = m.Index() })

@@ -10,12 +10,11 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
-// Raft takes a snapshot after a number of entries, and keeps a number of them behind it. Entries
-// can have megabytes, so that neither bounds the disk that a log takes. This does.
+// Raft's snapshot threshold and trailing logs count entries. An entry can have megabytes, so these
+// settings do not bound the size of the log on disk.
 
-// limitLogSize takes a snapshot when the log has grown too large, or when an entry cannot be read
-// any more: this node could not send it to another one, and the snapshot takes its place. It also
-// shortens the log that Raft leaves behind a snapshot.
+// limitLogSize takes a snapshot and compacts the log when the log exceeds MaxLogBytes. It does the
+// same when an entry is unreadable, so that followers get the snapshot instead of that entry.
 func (rr *raftRunner) limitLogSize(r *raft.Raft, s *raftlog.Store) {
 	tick := time.NewTicker(rr.cfg.Tune.SnapshotInterval)
 	defer tick.Stop()
@@ -31,7 +30,7 @@ func (rr *raftRunner) limitLogSize(r *raft.Raft, s *raftlog.Store) {
 		}
 		size, err := s.Size()
 		if err != nil {
-			rr.cfg.Logger.Warn("cannot tell how large the log is", "error", err)
+			rr.cfg.Logger.Warn("failed to determine the log size", "error", err)
 		}
 		if size <= rr.cfg.Tune.MaxLogBytes && !unreadable {
 			continue
@@ -41,7 +40,8 @@ func (rr *raftRunner) limitLogSize(r *raft.Raft, s *raftlog.Store) {
 			rr.cfg.Logger.Warn("the log is too large, and a snapshot that would shorten it failed", "log_bytes", size, "error", err)
 			continue
 		}
-		snapshot, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64) // raft has formatted it
+		// always a number
+		snapshot, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
 		if err := s.Compact(rr.cfg.Tune.MaxLogBytes/2, snapshot); err != nil {
 			rr.cfg.Logger.Warn("the log is too large, and cannot be shortened", "log_bytes", size, "error", err)
 		}

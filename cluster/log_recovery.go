@@ -16,10 +16,10 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-// A node whose disk is damaged repairs itself when other nodes have what is gone: it deletes what
-// cannot be read, starts, and gets the rest as any follower does. But the cluster counts on every
-// entry that the node has acknowledged. Until it has them again, it neither votes nor leads. If
-// another node can be elected without its vote, that one has all committed entries.
+// A node with damaged files repairs itself if other nodes have the lost data. It deletes the
+// unreadable parts, starts, and catches up like any follower. The cluster relies on every entry
+// that the node has acknowledged, so the node neither votes nor leads until it has them again (see
+// voteGuard). A leader elected without its vote has all committed entries.
 
 // recovery repairs the data directory before Raft starts.
 type recovery struct {
@@ -30,14 +30,14 @@ type recovery struct {
 	votes    *voteGuard
 }
 
-// openLog opens the log of a member, and repairs it. It returns nil when there is neither a log nor
-// a snapshot: both were lost, or the node was let in and got nothing yet. The log of a founder may
-// be empty.
+// openLog opens and repairs the log of a member. It returns nil if there is neither a log nor a
+// snapshot: both were lost, or the node was admitted and has received nothing yet. The log of a
+// bootstrapping node may be empty.
 func (rc *recovery) openLog() (*raftlog.Store, error) {
 	dir := rc.cfg.DataDir
 	votes, err := raftlog.OpenStable(dir)
 	if _, noFile := os.Stat(peersFile(dir)); errors.Is(err, raftlog.ErrDamaged) && noFile == nil {
-		rc.cfg.Logger.Warn("raft.db is damaged. An operator says who the members are, so earlier votes do not count: it is made anew", "error", err)
+		rc.cfg.Logger.Warn("raft.db is damaged. Recreating it, because a recovery with peers.json discards earlier votes", "error", err)
 		if err = os.Remove(filepath.Join(dir, "raft.db")); err == nil {
 			votes, err = raftlog.OpenStable(dir)
 		}
@@ -45,7 +45,8 @@ func (rc *recovery) openLog() (*raftlog.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	// the library leaves them; nobody else is writing one, now that raft.db is locked
+	// The library leaves unfinished snapshots behind. No other process is writing one, because
+	// raft.db is locked now.
 	disk.RemoveLeftovers(dir, "snapshots/*.tmp")
 	store, err := rc.repairLog(votes)
 	if store == nil {
@@ -54,7 +55,7 @@ func (rc *recovery) openLog() (*raftlog.Store, error) {
 	return store, err
 }
 
-// repairLog opens the log behind the latest snapshot that can be read.
+// repairLog deletes damaged files and opens the log after the latest readable snapshot.
 func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 	snapshots, err := snapshotstore.Inspect(rc.cfg.DataDir, rc.cfg.Logger)
 	if err == nil {
@@ -66,7 +67,7 @@ func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 	latest := snapshots.Latest()
 	found, err := votes.Inspect(latest.Index)
 	if err != nil {
-		return nil, fmt.Errorf("looking at the log: %w", err)
+		return nil, fmt.Errorf("inspecting the log: %w", err)
 	}
 	empty := found.Last+latest.Index == 0 && !rc.identity.isBootstrapping()
 	damage := append(snapshots.Damage, found.Damage...)
@@ -74,7 +75,7 @@ func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 		return nil, err
 	}
 	for _, err := range damage {
-		rc.cfg.Logger.Error("the data directory is damaged. What cannot be read is deleted, and the other nodes are asked for it", "error", err)
+		rc.cfg.Logger.Error("the data directory is damaged. Unreadable data is deleted, and the other nodes are asked for it", "error", err)
 	}
 	if err := snapshots.DeleteDamaged(); err != nil || empty {
 		return nil, err
@@ -87,14 +88,13 @@ func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 	return store, nil
 }
 
-// checkRepairable returns an error if this node has something that no other node can give back: its
-// votes, or entries of which it had the only copy. An operator who says who the members are gives
-// that up.
+// checkRepairable returns an error if this node has lost data that no other node can supply: its
+// votes, or the only copy of some entries. By writing peers.json an operator accepts that loss.
 func (rc *recovery) checkRepairable(votes *raftlog.Stable, found *raftlog.Recovery, latest raft.SnapshotMeta, damage error, empty bool) error {
 	_, err := os.Stat(peersFile(rc.cfg.DataDir))
 	switch missing := found.Missing != (raftlog.Position{}); {
 	case err == nil && missing:
-		rc.cfg.Logger.Warn("log entries are lost. An operator says who the members are, so the node goes on without them", "last_entry", found.Last, "lost_until", found.Missing.Index)
+		rc.cfg.Logger.Warn("log entries are lost. Continuing without them, because peers.json requests a recovery", "last_entry", found.Last, "lost_until", found.Missing.Index)
 		return found.GiveUpMissing()
 	case err == nil:
 		return nil
@@ -107,8 +107,8 @@ func (rc *recovery) checkRepairable(votes *raftlog.Stable, found *raftlog.Recove
 	return votes.CheckVotes()
 }
 
-// othersHaveLog reports whether this node can get entries from others: whether there is another
-// voter, by the latest configuration that can be read, or by the node's own configuration.
+// othersHaveLog reports whether another voter can supply lost entries. It uses the latest readable
+// Raft configuration, or retry_join if there is none.
 func (rc *recovery) othersHaveLog(found *raftlog.Recovery, latest raft.SnapshotMeta) bool {
 	c := latest.Configuration
 	if found.Configuration != nil {

@@ -98,8 +98,8 @@ func restoreOlderCopy(t *testing.T, n *harness.Node, older, part string) {
 	}
 }
 
-// TestOlderCopy: a node starts with an older copy of its whole folder. Nothing on its disk says so,
-// but its leader knows, and the node does not vote before it has caught up.
+// TestOlderCopy: a node starts with an old copy of its data directory. Only the leader can detect
+// that, and the node does not vote until it has caught up.
 func TestOlderCopy(t *testing.T) {
 	t.Parallel()
 	var told atomic.Bool
@@ -131,8 +131,8 @@ func TestOlderCopy(t *testing.T) {
 	}
 }
 
-// TestRestartIsNoOlderCopy: what a node acknowledges while it asks the others how far it was does
-// not count.
+// TestRestartIsNoOlderCopy: entries that arrive during the startup comparison do not make a node
+// look like an old copy.
 func TestRestartIsNoOlderCopy(t *testing.T) {
 	t.Parallel()
 	var told atomic.Bool
@@ -165,8 +165,8 @@ func TestRestartIsNoOlderCopy(t *testing.T) {
 	}
 }
 
-// TestDamagedLogIsNoOlderCopy: a node that has noticed the damage to its log is not told by its
-// leader that somebody put back a copy.
+// TestDamagedLogIsNoOlderCopy: a node that has detected damage to its log does not also report an
+// old copy.
 func TestDamagedLogIsNoOlderCopy(t *testing.T) {
 	t.Parallel()
 	var told atomic.Bool
@@ -189,8 +189,8 @@ func TestDamagedLogIsNoOlderCopy(t *testing.T) {
 	}
 }
 
-// TestOnlyNodeWithDamagedLog: nobody else has what the only node of a cluster has lost. It refuses
-// to start, names the file and what to do, and that works.
+// TestOnlyNodeWithDamagedLog: a single node with a damaged log refuses to start. The error names
+// the file and a remedy that works.
 func TestOnlyNodeWithDamagedLog(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
@@ -216,7 +216,8 @@ func TestOnlyNodeWithDamagedLog(t *testing.T) {
 	create(c, n, 0)
 }
 
-// TestOnlyNodeWithoutSnapshots: the log alone is whole, but begins behind what the snapshot had.
+// TestOnlyNodeWithoutSnapshots: the log is intact, but the lost snapshot held the entries before
+// it.
 func TestOnlyNodeWithoutSnapshots(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Tune: manySnapshots})
@@ -293,8 +294,8 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 	create(c, n, 0)
 }
 
-// TestDamageWhileRunning: the disk of a leader damages entries that a node needs which was down. It
-// gets a snapshot instead, and nobody stops.
+// TestDamageWhileRunning: the leader's disk damages entries that a follower needs. The follower
+// gets a snapshot instead, and no node stops.
 func TestDamageWhileRunning(t *testing.T) {
 	t.Parallel()
 	var told atomic.Bool
@@ -337,8 +338,8 @@ func TestDamageWhileRunning(t *testing.T) {
 	}
 }
 
-// TestDamageBeforeApplying: a node waits for others with entries that it has not applied yet, and
-// its disk damages one. The node stops with a message, and its next start repairs the log.
+// TestDamageBeforeApplying: the disk damages an entry that is not applied yet. The node stops with
+// a message, and its next start repairs the log.
 func TestDamageBeforeApplying(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})

@@ -11,14 +11,14 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// configurationBegins is what a leader logs before it changes the configuration.
+// configurationBegins is the leader's log message before a configuration change.
 const configurationBegins = "updating configuration"
 
-// memberCrash lets a node crash at a step of a change of the members.
+// memberCrash crashes a node at one step of a membership change.
 type memberCrash struct {
 	crashPoint
 	changing     *harness.Node // the fourth node: it joins, moves and leaves
-	who          string        // crashes
+	who          string        // selects the node that crashes
 	acknowledged []token.Hash
 }
 
@@ -42,9 +42,9 @@ func (m *memberCrash) other(than *harness.Node) *harness.Node {
 	return m.Nodes[slices.IndexFunc(m.Nodes, func(n *harness.Node) bool { return n != than && n != m.changing })]
 }
 
-// during begins a change, and lets a node crash at a step of it. A step is a message:
-// configurationBegins of the leader, or one of the node that crashes. The node starts again when
-// the others have acknowledged another write, under a new leader if need be.
+// during starts a change and crashes a node at one step. A step is a log message: the leader's
+// configurationBegins, or one of the victim. The victim restarts after the others have acknowledged
+// another write.
 func (m *memberCrash) during(crashes *harness.Node, step int, begin func()) {
 	m.Helper()
 	other := m.other(crashes)
@@ -92,7 +92,7 @@ func (m *memberCrash) moves(step int) {
 	m.checkWrites(m.Nodes)
 }
 
-// leaves takes a node out. Step 0 is no crash.
+// leaves removes a node. Step 0 means no crash.
 func (m *memberCrash) leaves(gone *harness.Node, step int) {
 	if step > 0 {
 		n := m.victim()
@@ -103,7 +103,7 @@ func (m *memberCrash) leaves(gone *harness.Node, step int) {
 	harness.Await(m, gone.Name+" is taken out", func() bool {
 		for _, n := range members {
 			if _, all := serverIDs(n); strings.Contains(all, gone.Name) {
-				n.RemovePeer(ctx, gone.Name) // again: nobody knows what became of the first request
+				n.RemovePeer(ctx, gone.Name) // retried: the first outcome is unknown
 				return false
 			}
 		}
@@ -119,9 +119,9 @@ func (m *memberCrash) joins(step int) {
 	m.checkWrites(m.Nodes)
 }
 
-// TestCrashInAChangeOfMembers: a node moves to another address, is taken out, joins again with an
-// empty disk, and gets its vote. The leader, another voter or the node itself crashes at any step
-// of each change. The change is completed all the same, and the node that has crashed works again.
+// TestCrashInAChangeOfMembers: a node moves, is removed, rejoins empty and is promoted. The leader,
+// another voter or the node itself crashes at each step. The change still completes, and the
+// crashed node recovers.
 func TestCrashInAChangeOfMembers(t *testing.T) {
 	t.Parallel()
 	for _, who := range []string{"the leader", "another voter", "the node itself"} {
@@ -135,7 +135,7 @@ func TestCrashInAChangeOfMembers(t *testing.T) {
 			for step := 1; step <= 2; step++ {
 				m.moves(step)
 				if who == "the node itself" {
-					m.leaves(m.changing, 1) // it may never get the entry that takes it out
+					m.leaves(m.changing, 1) // it may never receive its removal entry
 				} else {
 					m.leaves(m.changing, step)
 				}

@@ -15,8 +15,7 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// retryChange makes a change of the members until its outcome is known: an election that comes
-// between leaves that open. Each may be made again.
+// retryChange repeats an idempotent membership change while an election leaves its outcome unknown.
 func retryChange(t testing.TB, what string, change func() error) {
 	t.Helper()
 	harness.Await(t, what, func() bool {
@@ -33,7 +32,7 @@ func retryChange(t testing.TB, what string, change func() error) {
 	})
 }
 
-// removePeer takes a node out.
+// removePeer removes a node from the cluster.
 func removePeer(c *harness.Cluster, id string) {
 	c.T.Helper()
 	by := c.Nodes[slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n.Up() && n.Name != id })]
@@ -181,9 +180,9 @@ func TestMoved(t *testing.T) {
 	})
 }
 
-// TestMovedWithoutLeader: a node that has missed a write comes back at another address, and the
-// leader is down, so that no configuration can have the new address. The third node, which alone
-// can lead, gets its vote.
+// TestMovedWithoutLeader: a node that missed a write restarts at a new address while the leader is
+// down, so the configuration cannot be updated. The third node, the only possible leader, still
+// gets its vote.
 func TestMovedWithoutLeader(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3, Multiplier: 1})
@@ -201,15 +200,15 @@ func TestMovedWithoutLeader(t *testing.T) {
 	}
 }
 
-// TestAnotherNodeAtAnAddress: a member does not talk to another one than the configuration has at
-// an address, neither for calls nor for Raft.
+// TestAnotherNodeAtAnAddress: neither RPC nor Raft connects to a member other than the one
+// configured at an address.
 func TestAnotherNodeAtAnAddress(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 4})
 	n, others := c.Lineup()
 	a, b := others[0], others[1]
 	addr := a.Addr()
-	for _, o := range others { // so that there is no leader who gives b the address
+	for _, o := range others { // without a leader, b cannot claim the address
 		o.Kill()
 	}
 	harness.Await(t, "the leader has given up", func() bool { return !n.Status().IsLeader })
@@ -268,7 +267,7 @@ func TestDataOfAnotherCluster(t *testing.T) {
 	n := a.Nodes[0]
 	n.Kill()
 	var err error
-	// when that answers within a second
+	// Retry, because the other cluster must answer within a second.
 	harness.Await(t, "a folder of another cluster than retry_join is refused", func() bool {
 		var wrong *cluster.Node
 		wrong, err = cluster.Open(cluster.Config{

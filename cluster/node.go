@@ -20,7 +20,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// Node is one member of a cluster. Open makes one.
+// Node is one member of a cluster. Create it with Open.
 type Node struct {
 	cfg   *Config
 	tasks *task.Group
@@ -39,9 +39,9 @@ type Node struct {
 	admin adminServices
 }
 
-// Open starts a node: a member goes on where it stopped, a new one waits for Init, or joins by
-// itself when the configuration names a cluster. It fails when the data directory is not
-// its own, cannot be written, or the address is taken.
+// Open starts a node. An existing member resumes. A new node waits for Init or Join, or joins
+// automatically if Config.Join has addresses. Open fails if the data directory belongs to another
+// node or is not writable, or if the address is in use.
 func Open(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// startOrJoin starts Raft for a member, or the search for a cluster.
+// startOrJoin starts Raft if the node is a member. Otherwise it starts looking for a cluster.
 func (n *Node) startOrJoin() error {
 	if n.runner.identity.current.ClusterID == "" {
 		if len(n.cfg.Join.Addresses) > 0 {
@@ -97,7 +97,7 @@ func (n *Node) startOrJoin() error {
 	}
 	bootstrapping, err := n.runner.resume(store)
 	if err == nil {
-		_, err = n.runner.compareClusterID() // a snapshot has been restored by now
+		_, err = n.runner.compareClusterID() // Raft has restored the latest snapshot by now
 	}
 	if err == nil && !bootstrapping {
 		n.tasks.Go(func() { n.runner.votes.compareLogWithMembers(n.raft.Get()) })
@@ -109,25 +109,24 @@ func (n *Node) startOrJoin() error {
 // ID returns the node's stable ID.
 func (n *Node) ID() string { return n.raft.ID() }
 
-// Addr returns the address that peers reach the node at.
+// Addr returns the advertised cluster address.
 func (n *Node) Addr() string { return n.raft.Addr() }
 
-// Now returns the time by which this node judges what has expired: that of its own clock, corrected
-// while this differs from the clocks of the other voters by more than max_clock_skew.
+// Now returns the time for expiry decisions. It is the local clock, corrected while that differs
+// from the other voters' clocks by more than max_clock_skew.
 func (n *Node) Now() time.Time { return n.clocks.Now() }
 
-// Keys is what seals and opens on this node.
+// Keys returns the keyring that encrypts and decrypts secrets on this node.
 func (n *Node) Keys() *seal.Keyring { return n.admin.keys.keyring }
 
-// Failed yields an error when this replica cannot be trusted any more. The process must end.
+// Failed delivers an error when the replica can no longer be trusted. The process must then exit.
 func (n *Node) Failed() <-chan error { return n.replica.Failed() }
 
-// View runs f with a consistent view of the local machine. f must not block, and not keep
-// the machine.
+// View runs f with a consistent view of the local state machine. f must not block or retain m.
 func (n *Node) View(f func(m *fsm.Machine)) { n.replica.View(f) }
 
-// Freeze returns an image of what View sees, in O(pages), for reads that look at much of it:
-// everybody else would wait for a View. An error is an *fsm.Error, Unavailable.
+// Freeze returns an immutable image of the state in O(pages). Long reads use it because a long View
+// would block other requests. The error is an *fsm.Error with code Unavailable.
 func (n *Node) Freeze() (*fsm.Frozen, error) {
 	f, err := n.replica.Freeze()
 	if err != nil {
@@ -136,9 +135,9 @@ func (n *Node) Freeze() (*fsm.Frozen, error) {
 	return f, nil
 }
 
-// Propose replicates c and returns its result. It is applied at most once, and waits for a
-// new leader when one is lost. An error is an *fsm.Error: Unavailable (certainly not
-// applied) or OutcomeUnknown. A refusal by apply is in the Result.
+// Propose replicates c and returns its result. It retries across leader changes, and c is applied
+// at most once. The error is an *fsm.Error: Unavailable (certainly not applied) or OutcomeUnknown.
+// A refusal by the state machine is part of the Result.
 func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if n.raft.Get() == nil {
 		return fsm.Result{}, localraft.NoClusterError()
@@ -146,9 +145,9 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return n.forwarder.Propose(ctx, c)
 }
 
-// Barrier returns when the local machine holds everything that was acknowledged anywhere
-// in the cluster before the call: a View that follows is a linearizable read. Concurrent
-// calls share rounds. It fails with Unavailable when there is no leader in time.
+// Barrier returns when the local replica has every write that any node acknowledged before the
+// call. A View after it is a linearizable read. Concurrent calls share one read index. It fails
+// with Unavailable if no leader is found in time.
 func (n *Node) Barrier(ctx context.Context) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
@@ -181,7 +180,7 @@ func isFSMError(err error) bool {
 	return errors.As(err, &e)
 }
 
-// Close stops the node without leaving the cluster, and waits for everything that it started.
+// Close stops the node without leaving the cluster, and waits for its goroutines.
 func (n *Node) Close() error {
 	if !n.tasks.Stop() {
 		return nil

@@ -130,9 +130,8 @@ func TestCloseUnderLoad(t *testing.T) {
 	}
 }
 
-// TestDataDirectoryIsPrivate: nobody but the node's user has rights on the data directory or
-// anything in it, while the node takes snapshots and after a start on a folder that others could
-// read.
+// TestDataDirectoryIsPrivate: only the node's user can access the data directory, including new
+// snapshots and files that were readable before the start.
 func TestDataDirectoryIsPrivate(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Tune: cluster.Tuning{SnapshotThreshold: 1, SnapshotInterval: 50 * time.Millisecond}})

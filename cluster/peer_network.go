@@ -45,7 +45,7 @@ func (n *Node) servePeer(conn *tls.Conn) {
 	}
 }
 
-// handlers is the catalogue of calls.
+// handlers returns the table of RPC handlers.
 func (n *Node) handlers(reporter *infoReporter) rpc.Handlers {
 	calls := map[byte]rpc.Handler{
 		rpc.CallPropose:   n.raft.RequireMember(n.forwarder.ServeBatch),

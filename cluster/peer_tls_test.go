@@ -24,8 +24,8 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-// TestPlainConnectionsAreRefused: whatever is not TLS 1.3 with a protocol of the cluster port and a
-// certificate of the cluster never gets the byte that says yes.
+// TestPlainConnectionsAreRefused: a connection without a valid TLS handshake never receives the
+// byte that accepts it.
 func TestPlainConnectionsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
@@ -50,7 +50,7 @@ func TestPlainConnectionsAreRefused(t *testing.T) {
 	}
 }
 
-// dialWithConfig dials n as cfg says, and returns what becomes of it.
+// dialWithConfig dials n with cfg and returns the error.
 func dialWithConfig(n *Node, cfg *tls.Config) error {
 	conn, err := n.peers.port.DialTLS(n.Addr(), time.Minute, cfg)
 	if err == nil {
@@ -59,7 +59,7 @@ func dialWithConfig(n *Node, cfg *tls.Config) error {
 	return err
 }
 
-// insecureClientConfig is a client that takes any server.
+// insecureClientConfig returns a client configuration that accepts any server.
 func insecureClientConfig(proto string, certs ...tls.Certificate) *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true, NextProtos: []string{proto}, Certificates: certs}
 }
@@ -150,8 +150,8 @@ func TestForeignNodes(t *testing.T) {
 	}
 }
 
-// TestSessionsAreResumed: a link that is made again costs no certificates, and one that was agreed
-// under other credentials is made anew.
+// TestSessionsAreResumed: a second connection resumes the TLS session, unless the credentials have
+// changed.
 func TestSessionsAreResumed(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
@@ -181,8 +181,8 @@ func TestSessionsAreResumed(t *testing.T) {
 	}
 }
 
-// TestRenewal: a certificate that is about to end is replaced while the node runs, and one that has
-// ended while it was down at the start.
+// TestRenewal: a running node renews its certificate before it expires, and a starting node renews
+// an expired one.
 func TestRenewal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -213,7 +213,7 @@ func TestRenewal(t *testing.T) {
 		t.Errorf("the certificate was not renewed at the start: until %v", third.NotAfter)
 	}
 	var err error
-	// that may be over, and the next one is on its way
+	// Retry, because the short-lived certificate may have expired again.
 	waitForCondition(t, "a link with the renewed certificate", func() bool {
 		_, err = n.peers.port.Dial(peertls.ProtoCalls, n.Addr(), time.Minute)
 		if err != nil {
@@ -279,8 +279,8 @@ func TestCredentialsAtStart(t *testing.T) {
 	}
 }
 
-// TestSilentConnectionsAreClosed: connections that say nothing are closed beyond a number, and keep
-// no member out for longer than their time-out.
+// TestSilentConnectionsAreClosed: connections that send nothing are limited in number, and block
+// members at most until their timeout.
 func TestSilentConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)

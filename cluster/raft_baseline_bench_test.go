@@ -16,9 +16,9 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-// BenchmarkBareApply is what a bare Raft costs one client: three nodes with a Grove node's stores,
-// transport, TLS and configuration, and a machine that does nothing. Its latency is what that of
-// BenchmarkPropose/leader/1 is compared with; so its name has the same parts.
+// BenchmarkBareApply measures plain Raft for one client: three nodes with Grove's stores,
+// transport, TLS and settings, and an empty state machine. It is the baseline for
+// BenchmarkPropose/leader/1.
 func BenchmarkBareApply(b *testing.B) {
 	r := startRaftOnlyCluster(b, 3)
 	entry := make([]byte, 200)
@@ -37,7 +37,7 @@ func BenchmarkBareApply(b *testing.B) {
 	})
 }
 
-// ReportMedian reports the median of what single operations took.
+// ReportMedian reports the median duration of the operations.
 func ReportMedian(b *testing.B, took []time.Duration) {
 	if len(took) > 0 {
 		slices.Sort(took)
@@ -93,11 +93,10 @@ func startRaftOnlyCluster(b *testing.B, n int) *raft.Raft {
 	return nil
 }
 
-// newRaftOnlyNode makes a node that has links and credentials, and nothing behind them. The first
-// makes the authority.
+// newRaftOnlyNode opens a node with credentials but without Raft. The first one generates the CA.
 func newRaftOnlyNode(b *testing.B, name string, founder **pki.Credentials) *Node {
 	b.Helper()
-	// as the harness has
+	// The same multiplier as in the harness.
 	cfg := Config{DataDir: b.TempDir(), NodeID: name, ClusterAddr: "127.0.0.1:0", Multiplier: 2}
 	n, err := Open(cfg)
 	if err != nil {
@@ -140,7 +139,7 @@ func issueTestCredentials(founder *pki.Credentials, name string, cfg *Config) (*
 	return a.Accept(grant)
 }
 
-// startRaftOnly is startRaft without what Grove does around Raft.
+// startRaftOnly is startRaft without Grove's hooks and background loops.
 func (n *Node) startRaftOnly(b *testing.B, voters raft.Configuration) *raft.Raft {
 	b.Helper()
 	store, err := raftlog.OpenEmpty(n.cfg.DataDir, n.cfg.Logger)
@@ -152,7 +151,7 @@ func (n *Node) startRaftOnly(b *testing.B, voters raft.Configuration) *raft.Raft
 		Stream: n.peers.port.StreamLayer(), MaxPool: 4, Timeout: 10 * time.Second, Logger: n.cfg.Logger,
 	})
 	b.Cleanup(func() { trans.Close() })
-	c := n.runner.raftConfig(make(chan bool, 16)) // who leads changes less often
+	c := n.runner.raftConfig(make(chan bool, 16)) // more than the expected leader changes
 	snaps := raft.NewInmemSnapshotStore()
 	err = raft.BootstrapCluster(c, store, store, snaps, rafttransport.Transport{NetworkTransport: trans}, voters)
 	if err != nil {

@@ -10,10 +10,9 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestStalledLeader: the disk of the leader stalls. Its write ends at the deadline, so that it
-// steps down, and the requests that waited succeed on the next leader; while its setback lasts it
-// is not elected. Without the deadline it would lead for as long as its heartbeats go out, and take
-// no writes.
+// TestStalledLeader: the leader's disk stalls. The write deadline makes it step down, waiting
+// requests succeed on the next leader, and it is not elected during its backoff. Without the
+// deadline it would keep sending heartbeats and accept no writes.
 func TestStalledLeader(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -66,8 +65,8 @@ func TestDisksWriteAtTheSameTime(t *testing.T) {
 	}
 }
 
-// TestUnknownEntriesStopNodes: an entry that this build does not know must not be skipped. (A
-// leader refuses what it does not know before it reaches the log.)
+// TestUnknownEntriesStopNodes: an entry that this build does not know must not be skipped. The test
+// bypasses the leader's check for unknown commands.
 func TestUnknownEntriesStopNodes(t *testing.T) {
 	t.Parallel()
 	kind := fsm.AppendEntry(nil, fsm.Entry{At: 1, Groups: []fsm.Group{{Items: []fsm.Item{{Kind: 9999, Body: []byte{0xa0}}}}}})
@@ -83,7 +82,7 @@ func TestUnknownEntriesStopNodes(t *testing.T) {
 				go func(f <-chan error) { failed <- <-f }(n.Failed())
 			}
 			stopped := 0
-			// the third may have no leader any more that tells it what is committed
+			// The third node may never learn that the entry is committed.
 			harness.Await(t, "two nodes stop", func() bool {
 				select {
 				case err := <-failed:
@@ -91,7 +90,7 @@ func TestUnknownEntriesStopNodes(t *testing.T) {
 						t.Errorf("a node stopped with %v", err)
 					}
 				default:
-					// whoever leads: an entry can be lost with its leader
+					// try all nodes: an entry can be lost with its leader
 					for _, n := range cl.Nodes {
 						n.Log(c.entry)
 					}

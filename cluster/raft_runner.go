@@ -45,8 +45,8 @@ func (rr *raftRunner) resume(store *raftlog.Store) (bootstrapping bool, err erro
 	return bootstrapping, rr.startRaft(store)
 }
 
-// startRaft starts Raft, of a founder as the only voter. store is opened if it is nil. n.mu is
-// held.
+// startRaft starts Raft, as the only voter if the node is bootstrapping. If store is nil, it opens
+// an empty one. The caller holds the identity lock.
 func (rr *raftRunner) startRaft(store *raftlog.Store) error {
 	if rr.identity.current.Bootstrapping {
 		if err := rr.peers.tls.Bootstrap(pki.Name{Cluster: rr.identity.current.ClusterID, Node: rr.identity.current.NodeID, Incarnation: rr.identity.current.Incarnation}); err != nil {
@@ -67,7 +67,7 @@ func (rr *raftRunner) startRaft(store *raftlog.Store) error {
 	r, err := rr.newRaft(rr.raftConfig(notify), store, snaps, trans)
 	if err != nil {
 		if failed := rr.replica.Err(); failed != nil {
-			err = failed // Raft says only that no snapshot could be restored
+			err = failed // Raft's error says only that no snapshot could be restored
 		}
 		return errors.Join(fmt.Errorf("starting raft: %w", err), trans.Close(), store.Close())
 	}
@@ -86,7 +86,7 @@ func (rr *raftRunner) prepareDataDir() (*snapshotstore.Store, error) {
 		}
 	}
 	snaps, err := snapshotstore.Open(rr.cfg.DataDir, 2, rr.cfg.Logger)
-	if err == nil { // the libraries have made files that everybody may read
+	if err == nil { // the libraries create world-readable files
 		err = disk.RestrictContent(rr.cfg.DataDir)
 	}
 	return snaps, err
@@ -108,7 +108,7 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 	return trans
 }
 
-// newRaft starts Raft on its stores.
+// newRaft bootstraps or recovers the configuration if necessary, and creates the Raft instance.
 func (rr *raftRunner) newRaft(c *raft.Config, store *raftlog.Store, snaps *snapshotstore.Store, trans rafttransport.Transport) (*raft.Raft, error) {
 	if rr.identity.current.Bootstrapping {
 		self := raft.Server{ID: c.LocalID, Address: raft.ServerAddress(rr.raft.Addr()), Suffrage: raft.Voter}
@@ -172,21 +172,20 @@ func (rr *raftRunner) shutdown() error {
 	return err
 }
 
-// stopWhenBroken ends Raft on a replica that cannot be trusted: it must neither lead nor vote
-// any more.
+// stopWhenBroken shuts Raft down when the replica stops, so that the node no longer leads or votes.
 func (rr *raftRunner) stopWhenBroken(r *raft.Raft) {
 	select {
 	case <-rr.replica.Stopped():
 		if err := r.Shutdown().Error(); err != nil {
-			rr.cfg.Logger.Error("stopping raft", "error", err)
+			rr.cfg.Logger.Error("failed to stop raft", "error", err)
 		}
 	case <-rr.tasks.Done():
 	}
 }
 
-// stopIfUnapplied stops the node if a damaged entry of the log is one that the replica still has to
-// apply. No snapshot can take its place here, and the next start repairs the log. Others may need
-// an entry that was applied: they get a snapshot.
+// stopIfUnapplied stops the node if a damaged log entry has not been applied yet. No local snapshot
+// can replace that entry, and the next start repairs the log. Followers that need a damaged entry
+// that was applied get a snapshot instead.
 func (rr *raftRunner) stopIfUnapplied(index uint64) (stopped bool) {
 	if rr.raft.Get() == nil || index <= rr.replica.Applied() {
 		return false

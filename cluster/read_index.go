@@ -18,16 +18,16 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// A read index (Raft §6.4) is the leader's commit index, with proof that it was still the
-// leader when it was asked. The proof is that a majority of the voters, itself included, is
-// in its term, asked after the question came. Terms only grow, and a voter moves to a term
-// before it votes in it: whoever leads a later term was elected by a majority that
-// shares a voter with this one, hence after the question. So everything that was acknowledged
-// before the question was acknowledged in this term or before, and lies below the commit index.
+// A read index (Raft §6.4) is the leader's commit index, with proof that it still led when the read
+// arrived. The proof is that a majority of the voters, including the leader, reports the leader's
+// term after the read arrived. Terms only grow, and a voter enters a term before it votes in it.
+// Any later leader needs a vote from that majority, so it was elected after the read arrived. Hence
+// the commit index covers every write acknowledged before the read.
 //
-// A follower that asks is a voter that says its term: of three nodes, it and the leader are
-// a majority already. raft.VerifyLeader proves the same with a heartbeat of every follower, which
-// costs several times as much, and an order (#603) that is easy to get wrong.
+// A follower includes its term in the request. With three voters, that follower and the leader
+// already form a majority. raft.VerifyLeader gives the same proof with a heartbeat to every
+// follower, but costs several times as much and is easy to call in the wrong order (hashicorp/raft
+// #603).
 
 // readIndexer obtains read indexes for this node and, on the leader, serves them to followers.
 type readIndexer struct {
@@ -42,7 +42,7 @@ type readIndexer struct {
 	preferredVoter atomic.Pointer[raft.ServerID] // the voter that confirmed the term last
 }
 
-// confirmLeadership is a read index for the leader's own reads: it asks the other voters.
+// confirmLeadership returns a read index on the leader, after asking other voters for their terms.
 func (ri *readIndexer) confirmLeadership(time.Time) (uint64, error) {
 	t, ok, leaderCtx := ri.leader.Current()
 	if !ok || !t.Local || !ri.raft.LeadsInTerm(t.Term) {
@@ -63,9 +63,9 @@ func (ri *readIndexer) confirmLeadership(time.Time) (uint64, error) {
 	return index, nil
 }
 
-// soleVoterReadIndex is a read index of a leader that is a majority by itself, and an error on any
-// other node. Nobody is asked, so that a round would only make thousands of requests wait for each
-// other, and leave the processor's caches in between.
+// soleVoterReadIndex returns a read index if this node leads and is a majority by itself. It
+// bypasses the coalescer: without an RPC to share, requests would only wait for each other and lose
+// their CPU caches.
 func (ri *readIndexer) soleVoterReadIndex() (uint64, error) {
 	if !ri.raft.LeadsInTerm(ri.raft.Get().CurrentTerm()) {
 		return 0, rpc.ErrNotLeader
@@ -76,13 +76,11 @@ func (ri *readIndexer) soleVoterReadIndex() (uint64, error) {
 	return ri.confirmLeadership(time.Time{})
 }
 
-// hedgeDelay is how long a leader that needs one more voter waits for the one that answered last
-// before it asks all of them.
+// hedgeDelay is how long the leader waits for the preferred voter before it asks all voters.
 const hedgeDelay = 5 * time.Millisecond
 
-// majorityInTerm asks voters for their terms until need of them are in term, and reports whether
-// they are. With three nodes one of the two others is enough: the one that answered last is asked
-// first.
+// majorityInTerm reports whether at least need of the voters are in term. If one is enough, as with
+// three nodes, it first asks the voter that answered last.
 func (ri *readIndexer) majorityInTerm(ctx context.Context, term uint64, voters []raft.Server, need int) bool {
 	preferred := ri.preferredVoter.Load()
 	i := slices.IndexFunc(voters, func(s raft.Server) bool { return preferred != nil && s.ID == *preferred })
@@ -123,7 +121,7 @@ func (ri *readIndexer) voterInTerm(ctx context.Context, term uint64, s raft.Serv
 	return err == nil && len(b) == 8 && binary.BigEndian.Uint64(b) == term
 }
 
-// serveTerm answers the node's current term.
+// serveTerm returns the node's current term.
 func (ri *readIndexer) serveTerm(context.Context, []byte) ([]byte, error) {
 	r := ri.raft.Get()
 	if r == nil {
@@ -132,10 +130,10 @@ func (ri *readIndexer) serveTerm(context.Context, []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, r.CurrentTerm()), nil
 }
 
-// serveReadIndex answers a follower, which says its term.
+// serveReadIndex returns a read index to a follower. arg is the follower's term.
 func (ri *readIndexer) serveReadIndex(ctx context.Context, arg []byte) ([]byte, error) {
 	if len(arg) != 8 {
-		return nil, rpc.RefusedError("malformed question for a read index")
+		return nil, rpc.RefusedError("malformed read index request")
 	}
 	if _, err := ri.leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
@@ -150,8 +148,8 @@ func (ri *readIndexer) serveReadIndex(ctx context.Context, arg []byte) ([]byte, 
 	return binary.BigEndian.AppendUint64(nil, index), nil
 }
 
-// readIndexForVoter is a read index for a question that is a vote, so that nobody else needs to be
-// asked: the asker is a voter in the leader's term, and makes a majority with it.
+// readIndexForVoter returns a read index without any RPC if the caller is a voter in the leader's
+// term and forms a majority with the leader.
 func (ri *readIndexer) readIndexForVoter(caller string, arg []byte) (uint64, bool) {
 	t, ok, _ := ri.leader.Current()
 	if !ok || !t.Local || len(arg) != 8 || binary.BigEndian.Uint64(arg) != t.Term {
@@ -165,7 +163,7 @@ func (ri *readIndexer) readIndexForVoter(caller string, arg []byte) (uint64, boo
 	return index, ri.raft.LeadsInTerm(t.Term) && !ri.replica.ReadsBlocked()
 }
 
-// answerInline answers a call that waits for nothing, and reports whether it is one.
+// answerInline serves the calls that need no waiting; see rpc.Handlers.Inline.
 func (ri *readIndexer) answerInline(ctx context.Context, kind byte, arg []byte) (payload []byte, ok bool) {
 	switch kind {
 	case rpc.CallTerm:
@@ -179,7 +177,7 @@ func (ri *readIndexer) answerInline(ctx context.Context, kind byte, arg []byte) 
 	return nil, false
 }
 
-// fetchReadIndex gets one read index from whoever leads, waiting for a leader if need be.
+// fetchReadIndex gets one read index from the leader, waiting for an election if necessary.
 func (ri *readIndexer) fetchReadIndex(start time.Time) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ri.tasks.Context(), rpc.RequestTimeout)
 	defer cancel()
@@ -213,8 +211,8 @@ func (ri *readIndexer) readIndexFrom(ctx context.Context, t leadership.Target) (
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// readIndex returns a read index that was asked for after the call. The leader asks itself; only
-// when that fails it looks for another leader, and waits for one, as the other nodes do.
+// readIndex returns a read index that was requested after the call began. A leader first tries to
+// confirm its own leadership. If that fails, it waits for a leader like any other node.
 func (ri *readIndexer) readIndex(ctx context.Context) (uint64, error) {
 	if index, err := ri.soleVoterReadIndex(); err == nil {
 		return index, nil

@@ -42,7 +42,7 @@ func TestReadIndexOfAnotherTerm(t *testing.T) {
 func TestPreferredVoter(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and says nothing
+	l, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections and never answers
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,9 +15,8 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestRejoinAfterDataLoss: a node that comes back under its ID with an empty folder, or without its
-// log, loses its vote before it starts, catches up, and gets it back. Nobody does anything, and the
-// others serve on.
+// TestRejoinAfterDataLoss: a node that returns without its data or log is demoted before it starts
+// Raft, catches up, and is promoted. This needs no operator, and the others keep serving.
 func TestRejoinAfterDataLoss(t *testing.T) {
 	t.Parallel()
 	for name, lost := range map[string][]string{"everything": nil, "the log": {"wal", "snapshots"}, "all but the identity": {"wal", "snapshots", "raft.db"}} {
@@ -27,13 +26,13 @@ func TestRejoinAfterDataLoss(t *testing.T) {
 			first := c.Nodes[0] // it knows the addresses of the others
 			victim := slices.DeleteFunc(c.Followers(), func(n *harness.Node) bool { return n == first })[0]
 			before := create(c, c.Any(), 0)
-			// Whoever is not healthy stays a non-voter, so that nobody can miss it.
+			// Delay the promotion, so that the test cannot miss the demotion.
 			configureAutopilot(c, fsm.PutAutopilot{ServerStabilizationTime: pointerTo(time.Second), LastContactThreshold: pointerTo(time.Nanosecond)})
 			var writes atomic.Int64
 			end := make(chan struct{})
 			var load sync.WaitGroup
 			halt := sync.OnceFunc(func() { close(end); load.Wait() })
-			t.Cleanup(halt) // before the nodes are gone, also when the test fails
+			t.Cleanup(halt) // runs before the nodes close, even after a failure
 			for _, n := range c.Nodes {
 				if n == victim {
 					continue
@@ -57,7 +56,7 @@ func TestRejoinAfterDataLoss(t *testing.T) {
 			victim.Wipe(lost...)
 			victim.Start()
 			harness.Await(t, "the wiped node runs without a vote", func() bool {
-				running := victim.Running() // before the look at its vote
+				running := victim.Running() // read before the suffrage
 				v, all := serverIDs(c.Leader())
 				if !strings.Contains(all, victim.Name) {
 					t.Error("the wiped node was taken out of the configuration")
@@ -121,8 +120,8 @@ func TestReplacedIncarnationIsRefused(t *testing.T) {
 	create(c, victim, 0)
 }
 
-// TestReplacedWhileAway: a node was away while the folder of another was replaced. It must talk to
-// the new one, of which it has never heard: if that leads by now, nobody else can tell it.
+// TestReplacedWhileAway: a node was down while another got a new incarnation. It must accept the
+// unknown incarnation, which may be the leader by now.
 func TestReplacedWhileAway(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 5})
@@ -153,8 +152,7 @@ func TestReplacedWhileAway(t *testing.T) {
 	create(c, away, 0)
 }
 
-// TestNoVoteBeforeCatchUp: a node without the entry that let it in notes no vote, and asks for
-// none.
+// TestNoVoteBeforeCatchUp: a node that has not reached its join index neither votes nor campaigns.
 func TestNoVoteBeforeCatchUp(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -167,7 +165,7 @@ func TestNoVoteBeforeCatchUp(t *testing.T) {
 	}
 }
 
-// TestLiveMemberIsNotReplaced: whoever comes with the ID of a member that answers is refused.
+// TestLiveMemberIsNotReplaced: a new node with the ID of a live member is refused.
 func TestLiveMemberIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})

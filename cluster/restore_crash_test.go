@@ -33,7 +33,7 @@ func TestCrashInRestoreOfOneNode(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Multiplier: 1, Logged: images.logged})
 	n := c.Nodes[0]
 	file := saveSnapshot(t, n)
-	marker := create(c, n, 0) // the restore takes it away
+	marker := create(c, n, 0) // the restore removes it
 	images.arm(n)
 	if _, err := n.RestoreSnapshot(ctx, bytes.NewReader(file), false); err != nil {
 		t.Fatal(err)
@@ -51,15 +51,15 @@ func TestCrashInRestoreOfOneNode(t *testing.T) {
 	}
 }
 
-// TestCrashInRestoreOfALeader: a leader is cut off while it restores a snapshot, and the others
-// elect another one. Whatever the former leader has done of the restore, it becomes a follower with
-// the state of the others: without a restart, and after a crash at any step.
+// TestCrashInRestoreOfALeader: a leader is partitioned during a restore, and the others elect a new
+// one. The former leader ends up as a follower with their state, both without a restart and after a
+// crash at each step.
 func TestCrashInRestoreOfALeader(t *testing.T) {
 	t.Parallel()
 	var c *harness.Cluster
 	images := newCrashImages(t, restoreBegins, restoreSteps...)
 	images.before = func(n *harness.Node, step string) {
-		if step == snapshotStored { // nobody else has it yet
+		if step == snapshotStored { // no other node has the snapshot yet
 			c.Isolate(n)
 		}
 	}
@@ -71,7 +71,7 @@ func TestCrashInRestoreOfALeader(t *testing.T) {
 	if _, err := old.RestoreSnapshot(ctx, bytes.NewReader(file), false); err == nil {
 		t.Fatal("a leader without a majority has restored a snapshot")
 	}
-	// it may lose its place before it writes an entry
+	// The leader may be deposed before it writes an entry.
 	taken := images.collect(restoreBegins, snapshotBegins, snapshotStored, entriesGo, entriesGone)
 	rejoins := func(t *testing.T) {
 		write(t, c, others[0])
@@ -91,9 +91,9 @@ func TestCrashInRestoreOfALeader(t *testing.T) {
 	}
 }
 
-// TestLostRestoreOnAFollower: a leader and one follower of five have restored a snapshot when they
-// are cut off. Reads there see the state from before, and when the others are in reach again both
-// get the state of these.
+// TestLostRestoreOnAFollower: the leader and one follower of five are partitioned after restoring a
+// snapshot. Reads there see the previous state. After the partition heals, both adopt the
+// majority's state.
 func TestLostRestoreOnAFollower(t *testing.T) {
 	t.Parallel()
 	var c *harness.Cluster

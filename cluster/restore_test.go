@@ -33,7 +33,7 @@ func saveSnapshot(t *testing.T, n *harness.Node) []byte {
 	return b.Bytes()
 }
 
-// stateDigest is the hash of what a restore brings.
+// stateDigest hashes the part of the state that a restore replaces.
 func stateDigest(t *testing.T, m *fsm.Machine) [32]byte {
 	t.Helper()
 	d, err := snapshot.Digest(m.Freeze().Portable())
@@ -58,8 +58,8 @@ func tokenExists(t *testing.T, n *harness.Node, h token.Hash) bool {
 	return ok
 }
 
-// TestRestore: the state of a snapshot is the state of all nodes, asked of any of them, and what
-// was revoked meanwhile comes back, which is said.
+// TestRestore: a restore through any node replaces the state on all nodes. Tokens revoked since the
+// snapshot return, and the report counts them.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -115,8 +115,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestRestoreElsewhere: a snapshot of another cluster is only taken by force; then everything in it
-// is there, and the cluster is still itself.
+// TestRestoreElsewhere: a snapshot of another cluster requires force. All its data is restored, and
+// the cluster keeps its identity.
 func TestRestoreElsewhere(t *testing.T) {
 	t.Parallel()
 	a := harness.Start(t, harness.Options{Nodes: 1})
@@ -149,8 +149,8 @@ func TestRestoreElsewhere(t *testing.T) {
 	b.AwaitVoters(4)
 }
 
-// TestRestoreElsewhereOrphansNoLease: under the keys of another cluster nobody could take back what
-// was lent here.
+// TestRestoreElsewhereOrphansNoLease: a restore is refused if its keys would make existing leases
+// impossible to revoke.
 func TestRestoreElsewhereOrphansNoLease(t *testing.T) {
 	t.Parallel()
 	a, b := harness.Start(t, harness.Options{Nodes: 1}), harness.Start(t, harness.Options{Nodes: 1})
@@ -183,8 +183,8 @@ func TestRestoreElsewhereOrphansNoLease(t *testing.T) {
 	}
 }
 
-// TestNothingOfAWrongFileIsRestored: cut, flipped, padded, broken off: refused by leader and
-// follower, and nothing has changed.
+// TestNothingOfAWrongFileIsRestored: leader and follower refuse a truncated, corrupted, padded or
+// interrupted upload, and nothing changes.
 func TestNothingOfAWrongFileIsRestored(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -216,8 +216,8 @@ func TestNothingOfAWrongFileIsRestored(t *testing.T) {
 	}
 }
 
-// TestRestoreUnderLoad: clients that write and read on all nodes while a snapshot is restored are
-// answered from before or from after, everybody in the same order, or told that nothing was done.
+// TestRestoreUnderLoad: during a restore, all clients see the old state and then the new one, or
+// get an error that guarantees no effect.
 func TestRestoreUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -280,8 +280,8 @@ func TestRestoreUnderLoad(t *testing.T) {
 	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
 }
 
-// TestRestoreWhileMembersChange: the configuration stands still while a snapshot is restored. An
-// entry of it behind the frozen state would make the replicas keep what they have.
+// TestRestoreWhileMembersChange: a restore blocks configuration changes. A configuration entry
+// after the frozen state would make the replicas ignore the snapshot.
 func TestRestoreWhileMembersChange(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -320,8 +320,7 @@ func TestRestoreWhileMembersChange(t *testing.T) {
 	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
 }
 
-// TestRestoreOfAnEarlierTerm: a state that was frozen before an election is not taken, and nothing
-// has changed.
+// TestRestoreOfAnEarlierTerm: a state that was frozen before an election is refused.
 func TestRestoreOfAnEarlierTerm(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -338,8 +337,8 @@ func TestRestoreOfAnEarlierTerm(t *testing.T) {
 	}
 }
 
-// TestUnwrittenSnapshotReleasesItsPlace: a snapshot that was asked for and is not sent holds up
-// later ones only as long as who has asked is there.
+// TestUnwrittenSnapshotReleasesItsPlace: an export that is never written blocks later saves only
+// until its context ends.
 func TestUnwrittenSnapshotReleasesItsPlace(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Nodes: 1}).Nodes[0]

@@ -59,8 +59,8 @@ func fileNames(t *testing.T, dir string) (all []string) {
 	return all
 }
 
-// TestAutomaticSnapshots: the leader takes them, they can be restored, the next leader goes on, and
-// it keeps as many as it must and touches no other file.
+// TestAutomaticSnapshots: the leader writes restorable snapshots, and the next leader continues.
+// Retention deletes only the schedule's own files.
 func TestAutomaticSnapshots(t *testing.T) {
 	t.Parallel()
 	s := &scheduledCluster{t, harness.Start(t, harness.Options{Nodes: 3})}
@@ -70,7 +70,7 @@ func TestAutomaticSnapshots(t *testing.T) {
 	others := []string{
 		"notes", "grove.snap", "grove-20200101T000000.000000000Z-1.snap", "copy-" + filepath.Base(first.File),
 		strings.TrimSuffix(filepath.Base(first.File), ".snap") + "-copy.snap",
-		// another configuration's
+		// files of another schedule
 		"grove-20200101T000000.000000000Z-1-000000000000.snap", ".000000000000-1.tmp",
 	}
 	for _, name := range others {
@@ -80,14 +80,14 @@ func TestAutomaticSnapshots(t *testing.T) {
 	}
 	harness.Await(t, "the next leader takes one", func() bool {
 		if l := s.c.Leader(); l.Name == first.Node {
-			l.StepDown(ctx) // again, if nobody can take over in time, or it was elected once more
+			l.StepDown(ctx) // retried if the transfer times out or the node is reelected
 		}
 		return s.status().Good.Node != first.Node
 	})
 	s.nextRun()
 	harness.Await(t, "the first file goes", func() bool { _, err := os.Stat(first.File); return errors.Is(err, fs.ErrNotExist) })
 	all := fileNames(t, dir)
-	// two, one that is about to be removed, one that is written
+	// Two retained files, one about to be deleted, and one being written.
 	if own := len(all) - len(others); own < 1 || own > 4 {
 		t.Errorf("%q, want two besides %q", all, others)
 	}
@@ -97,12 +97,12 @@ func TestAutomaticSnapshots(t *testing.T) {
 		}
 	}
 	s.nextRun()
-	// one more may be under way: this one is kept beside it
+	// One more snapshot may be in progress. The retention keeps this one too.
 	s.put(fsm.Schedule{PathPrefix: dir, Interval: time.Hour})
 	checkSaved(t, s.status().Good.File)
 }
 
-// checkSaved restores a file, and looks who can read it.
+// checkSaved restores a file and checks its permissions.
 func checkSaved(t *testing.T, file string) {
 	t.Helper()
 	f, err := os.Open(file)
@@ -120,8 +120,7 @@ func checkSaved(t *testing.T, file string) {
 	}
 }
 
-// TestAutomaticSnapshotsFail: what fails is said and counted, leaves nothing behind, and is tried
-// until it succeeds.
+// TestAutomaticSnapshotsFail: a failure is reported and counted, leaves no file, and is retried.
 func TestAutomaticSnapshotsFail(t *testing.T) {
 	t.Parallel()
 	s := &scheduledCluster{t, harness.Start(t, harness.Options{Nodes: 1})}
@@ -144,7 +143,7 @@ func TestAutomaticSnapshotsFail(t *testing.T) {
 	if now := s.status(); now.Last.Error != "" {
 		t.Errorf("%+v", now)
 	}
-	// unless newer ones have taken its place since the look at its name
+	// Retry, because the retention may have deleted the file since its name was read.
 	harness.Await(t, "the file is there", func() bool {
 		return slices.Contains(fileNames(t, dir), filepath.Base(s.status().Good.File))
 	})

@@ -20,7 +20,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// newSingleNode is a cluster of one node.
+// newSingleNode starts a cluster of one node.
 func newSingleNode(t *testing.T) *Node {
 	t.Helper()
 	n, err := Open(Config{DataDir: t.TempDir(), ClusterAddr: "127.0.0.1:0", Tune: Tuning{NoGossip: true}})
@@ -35,7 +35,7 @@ func newSingleNode(t *testing.T) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// from then on it writes nothing that nobody asks for
+	// After this the leader writes no entries on its own.
 	waitForCondition(t, "the leader has noted itself", func() (noted bool) {
 		n.View(func(m *fsm.Machine) { _, noted = m.Member(n.ID()) })
 		return noted && n.admin.members.IncarnationOf(n.ID()) != ""
@@ -43,8 +43,7 @@ func newSingleNode(t *testing.T) *Node {
 	return n
 }
 
-// TestHostileCalls: nothing that comes in as a call harms the node, and what is refused
-// certainly did nothing.
+// TestHostileCalls: malformed calls are refused, do not reach the log, and leave the node working.
 func TestHostileCalls(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
@@ -137,11 +136,11 @@ func waitForCondition(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// TestNodeCountsItself: a node that is too busy to answer its own question is there all the same.
+// TestNodeCountsItself: a quorum probe counts the local node even if it is too busy to answer.
 func TestNodeCountsItself(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
-	n.runner.identity.mu.Lock() // as who saves the identity on a slow disk holds it
+	n.runner.identity.mu.Lock() // as while the identity is saved to a slow disk
 	ok, err := n.leader.ProbeQuorum(time.Now())
 	n.runner.identity.mu.Unlock()
 	if ok != 1 || err != nil {
@@ -149,8 +148,8 @@ func TestNodeCountsItself(t *testing.T) {
 	}
 }
 
-// TestTimeSinceContactStartsWithLeadership: one who has led for a moment has heard of nobody, and
-// takes nobody for dead.
+// TestTimeSinceContactStartsWithLeadership: a new leader has no reports yet, and must not consider
+// members dead for that reason.
 func TestTimeSinceContactStartsWithLeadership(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)

@@ -17,8 +17,8 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// Status returns what this node knows without asking anyone; it answers without a quorum
-// and before the node is in a cluster.
+// Status returns this node's local view of the cluster. It works without a quorum and before the
+// node is in a cluster.
 func (n *Node) Status() fsm.ClusterStatus {
 	st := fsm.ClusterStatus{NodeID: n.raft.ID(), Leader: fsm.Member{}}
 	r := n.raft.Get()
@@ -28,7 +28,7 @@ func (n *Node) Status() fsm.ClusterStatus {
 	st.Initialized = !n.runner.identity.isBootstrapping()
 	t, known, _ := n.leader.Current()
 	addr, id := r.LeaderWithID()
-	st.IsLeader = known && t.Local && n.raft.LeadsInTerm(t.Term) // Raft knows first that it is over
+	st.IsLeader = known && t.Local && n.raft.LeadsInTerm(t.Term) // the tracker can lag behind Raft
 	st.Term = r.CurrentTerm()
 	if !st.IsLeader {
 		st.LastContact = r.LastContact()
@@ -69,9 +69,9 @@ type infoReporter struct {
 	votes    *voteGuard
 }
 
-// serveInfo answers what the node says about itself. Whoever asks says where it is.
+// serveInfo returns this node's Info and records addr as the caller's address.
 func (ir *infoReporter) serveInfo(ctx context.Context, addr []byte) ([]byte, error) {
-	// a node of release 495c6f6 does not say it
+	// Nodes of release 495c6f6 send no address.
 	if from := rpc.CallerOf(ctx); from != "" && len(addr) > 0 {
 		ir.peers.port.SetAddress(from, string(addr))
 	}
@@ -98,7 +98,7 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 	return in
 }
 
-// nodeinfo.LogProgress is where this node is.
+// localProgress returns the state of this node's log.
 func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
 	r := ir.raft.Get()
 	if r == nil {
@@ -112,9 +112,9 @@ func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
 	return p
 }
 
-// knownPositions is how far the logs of other members went when this node led last. A position that
-// this node's log contradicts, or does not reach, was the end of entries that were never committed.
-// Their node may have deleted them since, and must not take itself for an older copy then.
+// knownPositions returns the log ends that members reported when this node last led. It omits
+// positions that this node's log contradicts or does not reach. Those entries were never committed,
+// so their node may have truncated them, and must not mistake itself for an old copy.
 func (ir *infoReporter) knownPositions() map[string]raftlog.Position {
 	known := ir.members.Reports().Positions()
 	maps.DeleteFunc(known, func(_ string, p raftlog.Position) bool {
@@ -122,7 +122,7 @@ func (ir *infoReporter) knownPositions() map[string]raftlog.Position {
 			return true
 		}
 		var l raft.Log
-		// an entry that a snapshot has replaced was committed
+		// An entry that was compacted into a snapshot was committed.
 		return ir.raft.Store().GetLog(p.Index, &l) == nil && l.Term != p.Term
 	})
 	return known

@@ -29,12 +29,12 @@ type leaderTransfer struct {
 	lastFailedTransfer time.Time
 }
 
-// transferLeadership makes another voter lead. Raft's own transfer sends the next leader into its
-// election without knowing what that one has, can wait ten seconds for one that does not answer,
-// and when it fails twice in a term may leave a leader that refuses writes for ever (#696). So it
-// is used only when it cannot fail for such a reason: this node proposes nothing more, everything
-// under way has ended, and the next leader has just answered and said that it has the whole log. If
-// there is no such voter, nothing has happened. Requests wait meanwhile.
+// transferLeadership makes another voter the leader. Requests wait meanwhile.
+//
+// Raft's transfer does not check the target's log first, and can wait ten seconds for a dead
+// target. Two failures in one term can leave a leader that refuses writes forever (hashicorp/raft
+// #696). Therefore it is called only when the proposer is paused, no entry is in flight, and the
+// target has just confirmed that it has the whole log. Without such a target nothing changes.
 func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
 	if !lt.mu.TryLock() {
 		return rpc.RefusedError("leadership is being transferred already")
@@ -64,15 +64,14 @@ func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
 			return rpc.RefusedError(fmt.Sprintf("leadership was not transferred: %v", err))
 		}
 	}
-	// who reads this answer must not find this node leading any more
+	// The caller must no longer see this node as the leader.
 	lt.leader.Update(r, time.Now())
 	lt.cfg.Logger.Info("another node leads now", "id", to.Member.ID, "took", time.Since(begin))
 	return nil
 }
 
-// leaderChanged reports whether another node leads, or does so within the time of an election. Raft
-// calls a transfer failed that takes too long, although the next leader may have been told to start
-// its election.
+// leaderChanged reports whether another node leads within two election timeouts. Raft reports a
+// slow transfer as failed even if the target has started its election.
 func (lt *leaderTransfer) leaderChanged(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, lt.raft.Scale(2*localraft.ElectionTimeout))
 	defer cancel()
@@ -89,8 +88,7 @@ func (lt *leaderTransfer) leaderChanged(ctx context.Context) bool {
 	}
 }
 
-// selectSuccessor asks the other voters, and returns the one that has most of the log among those
-// that answer and can lead.
+// selectSuccessor returns the reachable, eligible voter with the longest log.
 func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (nodeinfo.Info, error) {
 	others, _ := lt.raft.OtherVoters()
 	if len(others) == 0 {
@@ -112,7 +110,7 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (nodeinfo.Info, e
 	var best nodeinfo.Info
 	why := ""
 	for range others {
-		in := <-answers // fetchNodeInfo has a time-out
+		in := <-answers // Fetch has a timeout
 		if in.IneligibleReason != "" {
 			why += fmt.Sprintf("; %s: %s", in.Member.ID, in.IneligibleReason)
 		} else if best.Member.ID == "" || in.LastIndex > best.LastIndex {
@@ -125,7 +123,7 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (nodeinfo.Info, e
 	return best, nil
 }
 
-// waitForCatchUp waits until the next leader has the whole log of this one, which does not grow.
+// waitForCatchUp waits until the successor has the whole log. The proposer must be paused.
 func (lt *leaderTransfer) waitForCatchUp(ctx context.Context, r *raft.Raft, to nodeinfo.Info) (nodeinfo.Info, error) {
 	ctx, cancel := context.WithTimeout(ctx, lt.raft.Scale(localraft.ElectionTimeout))
 	defer cancel()

@@ -15,10 +15,9 @@ const (
 	listWritten = "wrote the list of segments"
 )
 
-// TestCrashWhileReplacingNeededEntries: a former leader replaces an entry that only it has by those
-// of the next leader, and crashes at any change of a file. The next leader knows how long its log
-// was. One of the others is down afterwards, so that nothing goes on without the node that has
-// crashed.
+// TestCrashWhileReplacingNeededEntries: a former leader crashes at each file change while replacing
+// an uncommitted entry. The next leader knows its former log length. Another node is then down, so
+// the quorum needs the crashed node.
 func TestCrashWhileReplacingNeededEntries(t *testing.T) {
 	t.Parallel()
 	p := &crashPoint{T: t}

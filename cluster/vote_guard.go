@@ -31,16 +31,17 @@ type voteGuard struct {
 }
 
 const (
-	// campaignAnyway is how many election time-outs a node that must not lead waits for another
-	// leader. It may be the only one left that has the whole log: then it has to win, if only to
-	// hand over.
+	// campaignAnyway is the number of election timeouts without a leader after which an ineligible
+	// node campaigns. It may be the only node with the whole log. It then has to win, let another
+	// node catch up, and hand over. For the same reason, other nodes do not refuse to vote for it.
 	campaignAnyway = 6
 )
 
-// ineligibleReason returns why this node must not lead, "" if it may, or if Raft does not run yet.
+// ineligibleReason returns why this node must not lead. It returns "" if the node may lead or Raft
+// is not running.
 func (g *voteGuard) ineligibleReason() string {
 	if g.raft.Get() == nil {
-		return "" // nor is there a store
+		return "" // the store is not open either
 	}
 	if err := g.clocks.Check(); err != nil {
 		return err.Error()
@@ -51,7 +52,7 @@ func (g *voteGuard) ineligibleReason() string {
 	return ""
 }
 
-// candidacyError returns why this node does not ask for votes now, nil if it may.
+// candidacyError returns an error while this node must not request votes.
 func (g *voteGuard) candidacyError() error {
 	if err := g.checkVote(); err != nil {
 		return err
@@ -63,23 +64,20 @@ func (g *voteGuard) candidacyError() error {
 	return rpc.RefusedError("this node does not stand for election: " + why)
 }
 
-// caughtUpSinceJoin reports whether the node's log holds everything that the leader knew when it
-// let the node in.
+// caughtUpSinceJoin reports whether the log has reached the index at which the node was admitted.
 //
-// A node that comes back without its log, under the ID that it had, has forgotten whom it has voted
-// for, and which entries it has promised to keep. The leader takes its vote away before it lets
-// the node in again. But the log that the node then gets begins long before that: on its
-// way the node sees itself as the voter that it was. Were it to vote then, two leaders could be
-// elected in a term that it has voted in already. Once it holds the entry that took its vote
-// away, it refuses every candidate that does not, and no other can win: that entry is
-// committed.
+// A node that returns under its old ID without its log has forgotten its votes and the entries it
+// acknowledged. The leader demotes it before admitting it. But while the node replays older
+// entries, it sees itself as a voter again. If it voted then, one term could get two leaders. Once
+// it has the demotion entry, it refuses every candidate that lacks this entry. Such a candidate
+// cannot win, because the entry is committed.
 func (g *voteGuard) caughtUpSinceJoin() bool {
 	r := g.raft.Get()
 	return g.joinIndex.Load() == 0 || r != nil && r.LastIndex() >= g.joinIndex.Load()
 }
 
-// mayVote reports whether the node votes. One that has lost entries which it had acknowledged must
-// not vote before it has them again: another node could win an election without them.
+// mayVote reports whether the node may vote. A node that has lost acknowledged entries must wait
+// until it has them again, or it could elect a leader that lacks them.
 func (g *voteGuard) mayVote() bool { return g.caughtUpSinceJoin() && g.hasAcknowledgedEntries() }
 
 // checkVote returns an error if mayVote is false.
@@ -90,15 +88,16 @@ func (g *voteGuard) checkVote() error {
 	return errors.New("this node does not vote: its log lacks entries that it has acknowledged, or that the cluster had when the node joined")
 }
 
-// missingEntries is what this node has acknowledged and lost.
+// missingEntries tracks entries that this node has acknowledged and lost.
 type missingEntries struct {
-	until     atomic.Pointer[raftlog.Position] // where the log ended; nil: nothing is missing
-	comparing atomic.Bool                      // the other members have not been asked yet
-	// closed when they have been asked; nil: they need not be
+	until     atomic.Pointer[raftlog.Position] // the former end of the log, or nil
+	comparing atomic.Bool                      // true until compareLogWithMembers has finished
+	// compared is closed when compareLogWithMembers has finished. It is nil if no comparison is
+	// needed.
 	compared chan struct{}
 }
 
-// setMissingEntries keeps this node from voting until its log is as long as it was.
+// setMissingEntries prevents this node from voting until its log reaches until.
 func (g *voteGuard) setMissingEntries(until raftlog.Position) {
 	if until == (raftlog.Position{}) {
 		return
@@ -119,8 +118,8 @@ func (g *voteGuard) hasAcknowledgedEntries() bool {
 	if r == nil {
 		return false
 	}
-	// Entries of a later term come from a leader that was elected without this node, and so has all
-	// that was committed before. Without the term only the index counts.
+	// Entries of a later term come from a leader that was elected without this node, and therefore
+	// has all committed entries. If the term is unknown, only the index is compared.
 	end := raftlog.Position{Term: until.Term, Index: r.LastIndex()}
 	if until.Term > 0 {
 		end.Term = localraft.LastLogTerm(r)
@@ -134,10 +133,10 @@ func (g *voteGuard) hasAcknowledgedEntries() bool {
 	return !g.missing.comparing.Load()
 }
 
-// compareLogWithMembers asks the other members how far the log of this node went. An older copy of
-// a data directory looks whole, and nothing on the disk says that it is old. The node does not vote
-// before all have answered or have had the time to, and it takes no entries for a moment: the
-// answers would count them.
+// compareLogWithMembers asks the other members how long this node's log was. This detects an old
+// copy of the data directory, which looks intact on disk. Until all members have answered or timed
+// out, the node does not vote. It also accepts no entries, because they would distort the
+// comparison.
 func (g *voteGuard) compareLogWithMembers(r *raft.Raft) {
 	defer close(g.missing.compared)
 	defer g.missing.comparing.Store(false)
@@ -153,7 +152,7 @@ func (g *voteGuard) compareLogWithMembers(r *raft.Raft) {
 			if err != nil || !ok || !end.Behind(known) {
 				return
 			}
-			// otherwise the damage was noticed
+			// Log only if damage on disk does not already explain the gap.
 			if until := g.missing.until.Load(); until == nil || until.Index < known.Index {
 				g.cfg.Logger.Error("this data directory is an older copy: the node has acknowledged more than its log holds. Never put back a copy of it: empty it, and the node joins again",
 					"directory", g.cfg.DataDir, "last_entry", end.Index, "acknowledged", known.Index, "known_by", s.ID)

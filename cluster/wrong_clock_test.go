@@ -11,8 +11,8 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestWrongClockDoesNotLead: the clock of the leader jumps. It stamps nothing with it, hands over,
-// and is not elected while it is off, whoever else dies; when it is right again, it may lead.
+// TestWrongClockDoesNotLead: the leader's clock jumps. The leader stamps no entry, hands over, and
+// is not elected again until its clock is correct.
 func TestWrongClockDoesNotLead(t *testing.T) {
 	t.Parallel()
 	for name, jump := range map[string]time.Duration{"ahead": 30 * time.Minute, "behind": -30 * time.Minute} {
@@ -49,11 +49,11 @@ func TestWrongClockDoesNotLead(t *testing.T) {
 	}
 }
 
-// campaignAnyway is after how long without a leader a node stands that must not lead: where the
-// other one does not come to its election for so long, this one may win, if only to hand over.
+// campaignAnyway is the time without a leader after which an ineligible node campaigns. If the
+// other node is that slow, the ineligible one may win and then hand over.
 const campaignAnyway = 3 * cluster.CampaignAnyway // the harness stretches it
 
-// awaitClocks waits until everybody has asked everybody.
+// awaitClocks waits until every node has sampled all clocks.
 func awaitClocks(c *harness.Cluster) {
 	harness.Await(c.T, "all clocks are known", func() bool {
 		for _, n := range c.Nodes {
@@ -91,7 +91,8 @@ func onlyOthersLead(c *harness.Cluster, off *harness.Node) {
 	}
 }
 
-// TestTwoNodesWithDifferentClocks: nobody can tell which one is right, so that writes go on.
+// TestTwoNodesWithDifferentClocks: with two nodes neither clock can be shown wrong, so writes
+// continue.
 func TestTwoNodesWithDifferentClocks(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 2})
@@ -103,8 +104,8 @@ func TestTwoNodesWithDifferentClocks(t *testing.T) {
 	create(c, off, 0)
 }
 
-// TestClockSetAfterStart: a machine starts with a clock that is weeks ahead, and its node renews
-// its certificate, which no peer takes when the clock is set. So it makes another.
+// TestClockSetAfterStart: a node renews its certificate while its clock is weeks ahead. After the
+// clock is corrected, peers refuse that certificate, so the node renews it again.
 func TestClockSetAfterStart(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
@@ -119,7 +120,7 @@ func TestClockSetAfterStart(t *testing.T) {
 	})
 }
 
-// TestTimeOfANodeWithAWrongClock: what has expired is judged by the time of the other voters.
+// TestTimeOfANodeWithAWrongClock: a node with a wrong clock uses the other voters' time for expiry.
 func TestTimeOfANodeWithAWrongClock(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})

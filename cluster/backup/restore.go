@@ -18,8 +18,8 @@ import (
 	"github.com/tokengrove/grove/snapshot"
 )
 
-// restoreOnLeader restores a file on the leader that this node is. Errors are those of a call:
-// refusal, rpc.ErrNotLeader and rpc.ErrBusy mean that nothing happened.
+// restoreOnLeader restores a snapshot file on this node, which must be the leader. If
+// rpc.NotApplied is true for the error, nothing was restored.
 func (bm *Manager) restoreOnLeader(ctx context.Context, file *os.File, force bool) (fsm.RestoreReport, error) {
 	if !bm.restoreSem.TryAcquire() {
 		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: try again when that is done")
@@ -31,36 +31,36 @@ func (bm *Manager) restoreOnLeader(ctx context.Context, file *os.File, force boo
 	m, err := snapshot.Read(bufio.NewReaderSize(file, 1<<20))
 	switch {
 	case errors.Is(err, snapshot.ErrCorrupt), errors.Is(err, snapshot.ErrVersion):
-		return fsm.RestoreReport{}, rpc.RefusedError(fmt.Sprintf("this is no snapshot that can be restored, and nothing was changed: %v", err))
+		return fsm.RestoreReport{}, rpc.RefusedError(fmt.Sprintf("invalid snapshot, nothing was changed: %v", err))
 	case err != nil:
 		return fsm.RestoreReport{}, err
 	}
-	// An entry of the configuration behind the state that is frozen here would be newer than it.
-	// The lock comes before the pause: who holds it may have something to propose.
+	// A configuration entry written during the restore would be newer than the merged state. The
+	// lock is taken before the pause, because its holder may need to propose.
 	bm.cfg.MembershipLock.Lock()
 	defer bm.cfg.MembershipLock.Unlock()
 	r, err := bm.cfg.Raft.Leading()
 	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
-	if _, err := bm.cfg.ConfirmLeadership(ctx); err != nil { // with a majority behind it
+	if _, err := bm.cfg.ConfirmLeadership(ctx); err != nil {
 		return fsm.RestoreReport{}, rpc.ErrNotLeader
 	}
 	if !bm.cfg.TransferLock.TryLock() {
 		return fsm.RestoreReport{}, rpc.ErrBusy
 	}
 	defer bm.cfg.TransferLock.Unlock()
-	// The client may leave; what has begun goes on.
+	// From here on the restore continues even if the client disconnects.
 	ctx = context.WithoutCancel(ctx)
 	resume := bm.cfg.Proposer.Pause(ctx)
 	defer resume()
 	return bm.replaceState(ctx, r, m, force, resume)
 }
 
-// replaceState makes m the state of the cluster. Nothing is proposed meanwhile, and the
-// configuration stands still.
+// replaceState makes m the state of the cluster. The caller has paused the proposer and blocked
+// configuration changes.
 func (bm *Manager) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machine, force bool, resume context.CancelFunc) (fsm.RestoreReport, error) {
-	leader, _, _ := bm.cfg.Leader.Current() // all that came before it is applied here
+	leader, _, _ := bm.cfg.Leader.Current() // all entries of earlier terms are applied
 	c, image, err := bm.mergeRestored(m, force)
 	if err != nil {
 		return c, err
@@ -79,14 +79,14 @@ func (bm *Manager) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machin
 	begin := time.Now()
 	bm.cfg.Replica.PinView()
 	err = bm.cfg.Raft.WaitForFuture(futureFunc(func() error {
-		// No time-out: Raft's would begin before the restore, and once it is over, chance decides
-		// whether a restore that has happened failed.
+		// No timeout: Raft's timer starts before the restore. Once it has expired, Raft can report
+		// a completed restore as failed.
 		return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, TermGuardReader{bufio.NewReaderSize(file, 1<<20), bm.cfg.Raft, end}, 0)
 	}))
 	switch {
 	case err != nil && bm.cfg.Replica.WasReplaced():
-		// The next leader decides, as about any entry that is not committed. Until then this node
-		// shows the state from before.
+		// The next leader decides, as for any uncommitted entry. Until then this node shows the
+		// previous state.
 		return c, fmt.Errorf("the leader changed during the restore, and whether the cluster has the snapshot is unknown: %w", err)
 	case err != nil:
 		bm.cfg.Replica.UnpinView()
@@ -95,21 +95,21 @@ func (bm *Manager) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machin
 	}
 	bm.cfg.Replica.CommitRestore()
 	resume()
-	// An entry that the machine sees: its index then reaches the commit index, and reads go on.
+	// The Tick advances the state machine to the commit index, so that reads continue.
 	ctx, cancel := context.WithTimeout(ctx, rpc.RequestTimeout)
 	defer cancel()
 	res, err := bm.cfg.Proposer.Apply(ctx, &fsm.Tick{})
 	if err != nil {
-		bm.cfg.Logger.Debug("first entry after a restore; a new leader makes another", "error", err)
+		bm.cfg.Logger.Debug("failed to propose the first entry after a restore", "error", err)
 	}
 	c.Applied = res.Index
 	bm.cfg.Logger.Warn("a snapshot was restored", "store_epoch", c.StoreEpoch, "took", time.Since(begin))
 	return c, nil
 }
 
-// TermGuardReader is a state that Raft takes only as the next entry of the term in which it was
-// frozen: if there was another leader since, it may have written. Raft reads the file on its main
-// loop, where no term ends and no entry is written.
+// TermGuardReader fails unless the snapshot becomes the entry at End, in the term in which it was
+// merged. Another leader could have written in between. Raft reads on its main loop, so neither the
+// term nor the log changes during the check.
 type TermGuardReader struct {
 	io.Reader
 	Raft *localraft.Handle
@@ -119,18 +119,18 @@ type TermGuardReader struct {
 // Read implements io.Reader.
 func (f TermGuardReader) Read(b []byte) (int, error) {
 	if !f.Raft.LeadsInTerm(f.End.Term) || f.Raft.LastIndex()+1 != f.End.Index {
-		return 0, errors.New("there was an election meanwhile: try again")
+		return 0, errors.New("an election interrupted the restore: try again")
 	}
 	return f.Reader.Read(b)
 }
 
-// futureFunc makes a function one of Raft's futures.
+// futureFunc adapts a function to raft.Future.
 type futureFunc func() error
 
 // Error implements raft.Future.
 func (f futureFunc) Error() error { return f() }
 
-// mergeRestored makes m the next state of this cluster, or refuses it.
+// mergeRestored checks that m may be restored, and merges the cluster's own state into it.
 func (bm *Manager) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreReport, f *fsm.Frozen, err error) {
 	bm.cfg.Replica.View(func(now *fsm.Machine) {
 		switch why := m.OriginMismatch(now); {
@@ -138,7 +138,7 @@ func (bm *Manager) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepor
 			err = rpc.RefusedError("the snapshot is not restored: " + why)
 			return
 		case why != "" && !force:
-			err = rpc.RefusedError("the snapshot is not restored: " + why + "; to take it all the same, use snapshot-force (`grove operator raft snapshot restore -force`)")
+			err = rpc.RefusedError("the snapshot is not restored: " + why + "; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")
 			return
 		}
 		if m.ClusterVersion() > now.ClusterVersion() {
@@ -146,7 +146,7 @@ func (bm *Manager) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepor
 			return
 		}
 		if n := m.CountUnrevocableLeases(now); n > 0 {
-			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it brings other keys, under which leases of this cluster (%d) could never be taken back: "+
+			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, so leases of this cluster (%d) could never be revoked: "+
 				"revoke them first, and wait until `sys/grove/revocations` is empty", n))
 			return
 		}
@@ -157,14 +157,14 @@ func (bm *Manager) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepor
 		return c, nil, err
 	}
 	if err := m.Check(); err != nil {
-		return c, nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: with this cluster's own part it would not be valid: %v", err))
+		return c, nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is invalid after merging with this cluster's state: %v", err))
 	}
 	sum, err := snapshot.Digest(f.Portable())
 	c.Hash = fmt.Sprintf("%x", sum)
 	return c, f, err
 }
 
-// spoolState writes an image to a file, and goes back to its beginning.
+// spoolState writes an image to a temporary file and rewinds the file.
 func (bm *Manager) spoolState(image *fsm.Frozen) (*os.File, int64, error) {
 	f, err := os.CreateTemp(bm.cfg.DataDir, SpoolPattern)
 	if err != nil {

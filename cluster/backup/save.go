@@ -51,10 +51,10 @@ type Config struct {
 // Manager saves and restores snapshots for operators.
 type Manager struct {
 	cfg        Config
-	saveSem    task.Semaphore // images that are held at once
-	uploadSem  task.Semaphore // snapshots that clients upload
-	relaySem   task.Semaphore // snapshots that other nodes send
-	restoreSem task.Semaphore // a snapshot that is restored
+	saveSem    task.Semaphore // concurrent saves
+	uploadSem  task.Semaphore // uploads from clients
+	relaySem   task.Semaphore // uploads from other nodes
+	restoreSem task.Semaphore // restores on the leader
 	scheduleMu sync.Mutex     // held while this node takes automatic snapshots
 }
 
@@ -66,15 +66,16 @@ func New(cfg Config) *Manager {
 	}
 }
 
-// maxSaves is how many snapshots a node gives out at once. Each holds an image, which costs a copy
-// of every page that changes meanwhile.
+// maxSaves limits concurrent saves. Each holds an image, which costs a copy of every page that
+// changes meanwhile.
 const maxSaves = 2
 
-// Save freezes the state, as it is after everything that was acknowledged before the call,
-// on this node, and returns what writes it as an archive, at most once; what it wrote is a snapshot
-// only if it returns nil. One that is not written takes up a place until ctx ends. The history
-// moves on before the call ends, by an entry that does nothing: a batch token is known by where in
-// it the token was issued, and one that is issued afterwards is not of the snapshot.
+// Save freezes a state that contains every write acknowledged before the call. The export's Write
+// may be called once, and its output is valid only if it returns nil. An unwritten export counts
+// against maxSaves until ctx ends.
+//
+// Save also proposes a Tick. A batch token records the index at which it was issued, so tokens
+// issued after the call must get a later index than the snapshot.
 func (bm *Manager) Save(ctx context.Context) (fsm.SnapshotExport, error) {
 	if err := bm.cfg.Node.Barrier(ctx); err != nil {
 		return fsm.SnapshotExport{}, err
@@ -92,7 +93,7 @@ func (bm *Manager) Save(ctx context.Context) (fsm.SnapshotExport, error) {
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "nothing was saved, try again: %v", err)
 	}
 	release := sync.OnceFunc(bm.saveSem.Release)
-	context.AfterFunc(ctx, release) // who asked may be refused the answer, and never write it
+	context.AfterFunc(ctx, release) // the caller may never call Write
 	h := f.Header()
 	return fsm.SnapshotExport{ID: snapshotID(h), Index: h.Index, At: h.At, Write: func(w io.Writer) error {
 		defer release()

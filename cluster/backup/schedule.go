@@ -20,15 +20,15 @@ import (
 )
 
 const (
-	// scheduleCheckInterval is how often the leader looks whether an automatic snapshot is due.
+	// scheduleCheckInterval is how often the leader checks whether an automatic snapshot is due.
 	scheduleCheckInterval = time.Second
-	// scheduleTimeFormat is the time in the name of a file. Names sort by it.
+	// scheduleTimeFormat is the time format in file names. It sorts chronologically.
 	scheduleTimeFormat = "20060102T150405.000000000Z"
 )
 
 // RunSchedules takes the automatic snapshots, one at a time, while this node leads.
 func (bm *Manager) RunSchedules(ctx context.Context) {
-	bm.scheduleMu.Lock() // the last reign of this node may still be at its last file
+	bm.scheduleMu.Lock() // the loop of an earlier term may still be writing
 	defer bm.scheduleMu.Unlock()
 	for ctx.Err() == nil {
 		var all []fsm.Schedule
@@ -42,7 +42,7 @@ func (bm *Manager) RunSchedules(ctx context.Context) {
 	}
 }
 
-// takeScheduledSnapshot takes one, and records what became of it.
+// takeScheduledSnapshot takes one snapshot and replicates the outcome.
 func (bm *Manager) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 	run := fsm.SnapshotRun{Start: token.InstantOf(bm.cfg.Now()), Node: bm.cfg.Raft.ID()}
 	err := bm.writeScheduledSnapshot(ctx, s, &run)
@@ -51,17 +51,17 @@ func (bm *Manager) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 	}
 	if run.End = token.InstantOf(bm.cfg.Now()); err != nil {
 		run.File, run.Error = "", err.Error()
-		bm.cfg.Logger.Error("an automatic snapshot failed and is tried again", "name", s.Name, "folder", s.PathPrefix, "error", err)
+		bm.cfg.Logger.Error("automatic snapshot failed, will retry", "name", s.Name, "folder", s.PathPrefix, "error", err)
 	} else {
 		bm.cfg.Logger.Info("took an automatic snapshot", "name", s.Name, "file", run.File, "index", run.Index)
 	}
 	if _, err := bm.cfg.Proposer.Apply(ctx, &fsm.RecordSnapshot{Name: s.Name, Run: run}); err != nil {
-		bm.cfg.Logger.Warn("what became of an automatic snapshot is not recorded", "name", s.Name, "error", err)
+		bm.cfg.Logger.Warn("failed to record the result of an automatic snapshot", "name", s.Name, "error", err)
 	}
 }
 
-// writeScheduledSnapshot writes, verifies and names one file, and then removes those that are too
-// many.
+// writeScheduledSnapshot writes, verifies and renames one file, and then deletes the files beyond
+// the retention.
 func (bm *Manager) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
 	folder, err := bm.prepareFolder(s)
 	if err != nil {
@@ -85,33 +85,34 @@ func (bm *Manager) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, r
 		return err
 	}
 	if _, err := snapshot.Inspect(bufio.NewReaderSize(f, 1<<20)); err != nil {
-		return fmt.Errorf("what was written is not what can be read: %w", err)
+		return fmt.Errorf("verifying the written snapshot: %w", err)
 	}
 	run.File = filepath.Join(s.PathPrefix, fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix, run.Start.Time().UTC().Format(scheduleTimeFormat), run.Index, folder.tag))
 	if err := os.Rename(f.Name(), run.File); err != nil {
 		return err
 	}
-	if err := disk.SyncDir(s.PathPrefix); err != nil { // the new one lasts before an old one goes
+	// the new file must be durable before an old one is deleted
+	if err := disk.SyncDir(s.PathPrefix); err != nil {
 		return err
 	}
 	for _, old := range folder.tooMany {
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
-			bm.cfg.Logger.Warn("an old automatic snapshot stays", "file", old, "error", err)
+			bm.cfg.Logger.Warn("failed to delete an old automatic snapshot", "file", old, "error", err)
 		}
 	}
 	return nil
 }
 
-// scheduleFolder is what a configuration has in its folder before its next snapshot.
+// scheduleFolder describes the existing files of a schedule.
 type scheduleFolder struct {
-	tag     string   // marks the files of this configuration of this cluster
-	tooMany []string // files that go once there is a new one
-	used    uint64   // bytes of those that stay
-	room    uint64   // bytes that the new one may have, if space is limited
+	tag     string   // see scheduleTag
+	tooMany []string // files to delete after the next snapshot
+	used    uint64   // bytes of the retained files
+	room    uint64   // bytes available for the next snapshot, if space is limited
 }
 
-// scheduleFolder makes the folder if it is not there, removes what an interrupted snapshot of this
-// configuration has left, and looks which files are its own: only those are ever removed.
+// prepareFolder creates the folder, deletes the schedule's unfinished files, and lists its
+// snapshots. Files without the schedule's tag are never deleted.
 func (bm *Manager) prepareFolder(s fsm.Schedule) (d scheduleFolder, err error) {
 	if err := os.MkdirAll(s.PathPrefix, 0o700); err != nil {
 		return d, err
@@ -145,8 +146,8 @@ func (bm *Manager) prepareFolder(s fsm.Schedule) (d scheduleFolder, err error) {
 	return d, nil
 }
 
-// scheduleTag tells the files of a configuration from those of others, and of other clusters, in
-// the same folder.
+// scheduleTag returns the part of a file name that identifies the schedule and the cluster, so
+// several can share a folder.
 func (bm *Manager) scheduleTag(s fsm.Schedule) string {
 	var cluster string
 	bm.cfg.Replica.View(func(m *fsm.Machine) { cluster = m.Identity().ClusterID })
@@ -154,7 +155,7 @@ func (bm *Manager) scheduleTag(s fsm.Schedule) string {
 	return fmt.Sprintf("%x", sum[:6])
 }
 
-// quotaWriter writes no more than there is room for, and no longer than the node leads.
+// quotaWriter fails when the quota is exceeded or ctx ends.
 type quotaWriter struct {
 	ctx        context.Context
 	file       io.Writer
@@ -168,7 +169,7 @@ func (f *quotaWriter) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	if f.limited && uint64(len(b)) > f.room {
-		return 0, fmt.Errorf("local_max_space is too small: the snapshots that stay have %d bytes, and this one does not fit beside them", f.used)
+		return 0, fmt.Errorf("local_max_space is too small: the retained snapshots use %d bytes, and the new one does not fit", f.used)
 	}
 	f.room -= min(f.room, uint64(len(b)))
 	return f.file.Write(b)

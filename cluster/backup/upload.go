@@ -19,30 +19,29 @@ import (
 )
 
 const (
-	// restoreTimeout bounds a restore from the moment on at which the whole file has arrived.
+	// restoreTimeout bounds a restore after the whole file has arrived.
 	restoreTimeout = 10 * time.Minute
 	// restoreRetryInterval is how long a node waits before it sends a file again.
 	restoreRetryInterval = 500 * time.Millisecond
-	// pieceTimeout is how long one piece of a file may take from node to node.
+	// pieceTimeout bounds each read and write of a file transfer between nodes.
 	pieceTimeout = 30 * time.Second
-	// lastPiece is more than io.Copy writes at once: an error of the last piece does not say that
-	// it has not arrived.
+	// lastPiece exceeds io.Copy's buffer size. If the last write fails, the leader may have
+	// received the whole file nevertheless.
 	lastPiece = 64 << 10
-	// SpoolPattern names files in the data directory that are deleted when they were used, and at
-	// start.
+	// SpoolPattern matches the temporary files in the data directory. They are deleted after use
+	// and at start.
 	SpoolPattern = "upload-*.tmp"
 )
 
-// restoreHeader says which snapshot follows on a call's stream.
+// restoreHeader is the argument of rpc.CallRestore. The snapshot follows it on the stream.
 type restoreHeader struct {
 	Size  int64 `json:"size"`
 	Force bool  `json:"force"`
 }
 
-// Restore makes a snapshot the state of the whole cluster, from any node, while it serves.
-// body is read to its end, at its own pace, before anything else happens; the file is verified
-// whole before anything is restored. An error that is Invalid or Unavailable means that nothing
-// was.
+// Restore replaces the state of the running cluster with a snapshot. It works on any member. It
+// first reads all of body, without a timeout, and the leader verifies the whole file before
+// restoring it. After an Invalid or Unavailable error nothing was restored.
 func (bm *Manager) Restore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
 	if bm.cfg.Raft.Get() == nil {
 		return fsm.RestoreReport{}, localraft.NoClusterError()
@@ -51,7 +50,7 @@ func (bm *Manager) Restore(ctx context.Context, body io.Reader, force bool) (fsm
 		return fsm.RestoreReport{}, fsm.Errorf(fsm.Unavailable, "another snapshot is being restored through this node: try again later")
 	}
 	defer bm.uploadSem.Release()
-	// a leader of an earlier release knows no archives
+	// Unpack here, because leaders of an earlier release cannot read archives.
 	file, size, err := bm.spoolUpload(snapshot.Unpack(body))
 	if err != nil {
 		return fsm.RestoreReport{}, err
@@ -86,11 +85,11 @@ func (bm *Manager) Restore(ctx context.Context, body io.Reader, force bool) (fsm
 	}
 }
 
-// spoolUpload keeps what r yields in a file of the data directory.
+// spoolUpload copies r to a temporary file in the data directory.
 func (bm *Manager) spoolUpload(r io.Reader) (*os.File, int64, error) {
 	f, err := os.CreateTemp(bm.cfg.DataDir, SpoolPattern)
 	if err != nil {
-		return nil, 0, fmt.Errorf("keeping the snapshot: %w", err)
+		return nil, 0, fmt.Errorf("storing the uploaded snapshot: %w", err)
 	}
 	size, err := io.Copy(f, r)
 	if err != nil {
@@ -98,9 +97,9 @@ func (bm *Manager) spoolUpload(r io.Reader) (*os.File, int64, error) {
 		var path *os.PathError
 		switch {
 		case errors.As(err, &path):
-			return nil, 0, fsm.Errorf(fsm.Unavailable, "keeping the snapshot: %v", err)
+			return nil, 0, fsm.Errorf(fsm.Unavailable, "storing the uploaded snapshot: %v", err)
 		case errors.Is(err, snapshot.ErrCorrupt):
-			return nil, 0, fsm.Errorf(fsm.Invalid, "this is no snapshot that can be restored, and nothing was changed: %v", err)
+			return nil, 0, fsm.Errorf(fsm.Invalid, "invalid snapshot, nothing was changed: %v", err)
 		}
 		return nil, 0, fsm.Errorf(fsm.Invalid, "the snapshot broke off after %d bytes; nothing was restored: %v", size, err)
 	}
@@ -133,7 +132,8 @@ func (bm *Manager) sendRestore(ctx context.Context, addr string, file *os.File, 
 	if err := rpc.WriteFrame(st, rpc.CallRestore, head); err != nil {
 		return c, rpc.NotSentError{Err: err}
 	}
-	// One that refuses says so at once, and reads no further.
+	// A leader can refuse without reading the file, so the outcome is read even after a write
+	// error.
 	sent, sendErr := io.Copy(stallTimeoutStream{st}, file)
 	if ctx.Err() == nil {
 		st.SetDeadline(time.Now().Add(restoreTimeout))
@@ -141,14 +141,14 @@ func (bm *Manager) sendRestore(ctx context.Context, addr string, file *os.File, 
 	out, err := rpc.ReadOutcome(st, addr)
 	if err != nil {
 		if sendErr != nil && !rpc.NotApplied(err) && sent < in.Size-lastPiece {
-			return c, rpc.NotSentError{Err: sendErr} // a leader restores nothing before it has all
+			return c, rpc.NotSentError{Err: sendErr} // the leader restores only complete files
 		}
 		return c, err
 	}
 	return c, json.Unmarshal(out, &c)
 }
 
-// stallTimeoutStream is a stream whose deadline moves on with every piece.
+// stallTimeoutStream renews the deadline before each read and write.
 type stallTimeoutStream struct{ net.Conn }
 
 // Read implements io.Reader.
@@ -163,7 +163,8 @@ func (p stallTimeoutStream) Write(b []byte) (int, error) {
 	return p.Conn.Write(b)
 }
 
-// ServeRestoreStream serves sendRestore. What in has buffered comes first.
+// ServeRestoreStream is the leader's side of sendRestore. The file begins with the bytes buffered
+// in in.
 func (bm *Manager) ServeRestoreStream(ctx context.Context, st net.Conn, in *bufio.Reader, arg []byte) {
 	st.SetDeadline(time.Time{})
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
@@ -182,7 +183,7 @@ func (bm *Manager) serveRestore(ctx context.Context, r io.Reader, arg []byte) ([
 		return nil, rpc.RefusedError("malformed restore")
 	}
 	r = io.LimitReader(r, in.Size)
-	defer io.Copy(io.Discard, r) // the sender reads the answer when it has sent all
+	defer io.Copy(io.Discard, r) // the sender reads the outcome only after sending everything
 	if _, err := bm.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
@@ -192,7 +193,7 @@ func (bm *Manager) serveRestore(ctx context.Context, r io.Reader, arg []byte) ([
 	defer bm.relaySem.Release()
 	file, size, err := bm.spoolUpload(r)
 	if err != nil {
-		return nil, rpc.ErrBusy // nothing was restored, and the other node has the file
+		return nil, rpc.ErrBusy // nothing was restored, and the sender can retry
 	}
 	defer closeAndRemove(file)
 	if size != in.Size {

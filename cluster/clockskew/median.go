@@ -9,49 +9,46 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A node's clock is judged by the median of the voters' clocks, its own included: a minority of
-// wrong clocks, however wrong, does not move the median out of the range of the right ones.
-// Each node judges for itself, from what it has asked the others:
-//   - without the opinion of a majority of the voters, itself included, there is no verdict, and
-//     the node counts as right: it could not lead either;
-//   - of an even number of opinions the middle one that is nearer to the own clock counts. Two
-//     nodes that differ therefore both count as right: nobody can tell which one is, and it is only
-//     said;
-//   - the last opinion of a voter that does not answer any more still counts. It is kept against
-//     the monotonic clock, so that a jump of the own clock is seen at the next stamp, without
-//     asking anyone;
-//   - half of the time that an answer took is taken off: so much is not known.
+// A node compares its clock with the median of all voters' clocks, including its own. A minority of
+// wrong clocks cannot move the median outside the range of the correct ones.
+//   - Without samples of a majority, the local clock counts as correct. The node could not lead
+//     anyway.
+//   - With an even number of samples, the middle one nearer to the local clock is the median. Two
+//     nodes that disagree therefore both count as correct, and the difference is only logged.
+//   - The last sample of an unreachable voter still counts. Samples are relative to the monotonic
+//     clock, so a jump of the local clock is detected at the next entry without an RPC.
+//   - Half of a sample's round-trip time is its uncertainty, which is subtracted from the skew.
 
 const (
-	// DefaultLimit is how far the clock of a leader may be off, unless Tuning says otherwise.
+	// DefaultLimit is the default for the largest skew that a leader may have.
 	DefaultLimit = 10 * time.Second
 	// clockCheckInterval is how often a node asks the other voters for their clocks.
 	clockCheckInterval = 2 * time.Second
 )
 
-// clockSample is the clock of a voter: its reading less the time since start, and how far that may
-// be wrong.
+// clockSample is a voter's clock reading minus the time since voterClocks.start, with its
+// uncertainty.
 type clockSample struct{ offset, uncertainty time.Duration }
 
-// voterClocks is what a node knows of the clocks of the voters.
+// voterClocks holds the latest clock sample of each voter.
 type voterClocks struct {
 	start time.Time // has a monotonic reading
 	now   func() time.Time
 	limit time.Duration
 
-	// lastMedian is the median that the guard has found last, nil without one.
+	// lastMedian is the result of updateMedian, or nil.
 	lastMedian atomic.Pointer[time.Duration]
 
 	mu            sync.Mutex
 	samples       map[string]clockSample
-	reportedWrong map[string]bool // clocks that the log has called wrong
+	reportedWrong map[string]bool // nodes with a skew that was logged
 }
 
 func (c *voterClocks) offsetOf(reading int64) time.Duration {
 	return time.Duration(reading) - time.Since(c.start)
 }
 
-// addSample takes the answer of a voter that was asked at asked, which has a monotonic reading.
+// addSample records a voter's clock. asked is the time of the request, with a monotonic reading.
 func (c *voterClocks) addSample(id string, reading int64, asked time.Time) {
 	half := time.Since(asked) / 2
 	c.mu.Lock()
@@ -59,8 +56,8 @@ func (c *voterClocks) addSample(id string, reading int64, asked time.Time) {
 	c.mu.Unlock()
 }
 
-// medianOffset returns the own clock and the median of the voters' clocks, and how far that may be
-// wrong. Without a majority they are the same. c.mu is held.
+// medianOffset returns the offset of the local clock, the median offset and its uncertainty.
+// Without a majority of samples the median is the local offset. The caller holds c.mu.
 func (c *voterClocks) medianOffset(self string, voters []raft.Server) (own, m, uncertainty time.Duration) {
 	own = c.offsetOf(c.now().UnixNano())
 	var room [9]time.Duration
@@ -90,7 +87,7 @@ func (c *voterClocks) skew(self string, voters []raft.Server) time.Duration {
 	return subtractUncertainty(own-m, uncertainty)
 }
 
-// updateMedian keeps the median for corrected. A node that knows no clock but its own has none.
+// updateMedian stores the median for correctedTime. Without samples there is none.
 func (c *voterClocks) updateMedian(self string, voters []raft.Server) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,8 +100,7 @@ func (c *voterClocks) updateMedian(self string, voters []raft.Server) {
 	c.lastMedian.Store(&m)
 }
 
-// correctedTime is the own clock, or, while that is off by more than the limit, the voters' median
-// against the monotonic clock.
+// correctedTime returns the local time, or the voters' median if the skew exceeds the limit.
 func (c *voterClocks) correctedTime() time.Time {
 	now := c.now()
 	m := c.lastMedian.Load()
@@ -117,7 +113,7 @@ func (c *voterClocks) correctedTime() time.Time {
 	return now
 }
 
-// skewByNode returns the same of self and of every voter that is known.
+// skewByNode returns the skew of self and of every sampled voter.
 func (c *voterClocks) skewByNode(self string, voters []raft.Server) map[string]time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,7 +127,7 @@ func (c *voterClocks) skewByNode(self string, voters []raft.Server) map[string]t
 	return all
 }
 
-// missingSamples returns those of whom there is no opinion.
+// missingSamples returns the IDs of the voters without a sample.
 func (c *voterClocks) missingSamples(voters []raft.Server) (ids []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,13 +143,14 @@ func newVoterClocks(now func() time.Time, limit time.Duration) *voterClocks {
 	return &voterClocks{start: time.Now(), now: now, limit: limit, samples: map[string]clockSample{}, reportedWrong: map[string]bool{}}
 }
 
-// median is the middle one; of an even number, that of the two which is nearer to own.
+// median returns the median of ds. For an even count it returns the value between the two middle
+// ones that is nearest to own.
 func median(ds []time.Duration, own time.Duration) time.Duration {
 	slices.Sort(ds)
 	return min(max(own, ds[(len(ds)-1)/2]), ds[len(ds)/2])
 }
 
-// subtractUncertainty is d less the doubt, 0 within it.
+// subtractUncertainty moves d towards 0 by up to uncertainty.
 func subtractUncertainty(d, uncertainty time.Duration) time.Duration {
 	switch {
 	case d > uncertainty:

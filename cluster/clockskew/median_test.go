@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestMedianOfVoterClocks gives a node, whose clock is right, opinions of others.
+// TestMedianOfVoterClocks computes the local skew from samples of other voters.
 func TestMedianOfVoterClocks(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	for name, c := range map[string]struct {
-		others []time.Duration // how far their clocks are ahead of the own one
-		silent int             // voters without an opinion
+		others []time.Duration // offsets from the local clock
+		silent int             // voters without a sample
 		want   time.Duration
 	}{
 		"alone":                       {nil, 0, 0},
@@ -35,7 +35,7 @@ func TestMedianOfVoterClocks(t *testing.T) {
 				now := time.Now().Round(0)
 				cl := newVoterClocks(func() time.Time { return now.Add(time.Since(now)) }, DefaultLimit)
 				voters := []raft.Server{{ID: "self"}, {ID: "guest", Suffrage: raft.Nonvoter}}
-				cl.addSample("guest", 1, time.Now()) // has no say
+				cl.addSample("guest", 1, time.Now()) // non-voters do not count
 				for i, ahead := range c.others {
 					id := string(rune('a' + i))
 					voters = append(voters, raft.Server{ID: raft.ServerID(id)})
@@ -52,7 +52,7 @@ func TestMedianOfVoterClocks(t *testing.T) {
 	}
 }
 
-// TestOwnClockJumpIsDetected: nobody needs to be asked.
+// TestOwnClockJumpIsDetected: detecting a local jump needs no new samples.
 func TestOwnClockJumpIsDetected(t *testing.T) {
 	t.Parallel()
 	off := time.Duration(0)
@@ -90,7 +90,7 @@ func TestCorrectedTime(t *testing.T) {
 	}
 }
 
-// TestSlowSamplesAreUncertain: half of the time that the answer took is not held against a clock.
+// TestSlowSamplesAreUncertain: half of the round-trip time does not count as skew.
 func TestSlowSamplesAreUncertain(t *testing.T) {
 	t.Parallel()
 	cl := newVoterClocks(time.Now, DefaultLimit)

@@ -61,7 +61,7 @@ func (cm *Monitor) Wake() {
 	}
 }
 
-// clockSkew returns how far this node's clock is off, as far as it knows.
+// clockSkew returns the skew of the local clock according to the latest samples.
 func (cm *Monitor) clockSkew() time.Duration {
 	r := cm.cfg.Raft.Get()
 	if r == nil {
@@ -70,7 +70,7 @@ func (cm *Monitor) clockSkew() time.Duration {
 	return cm.voters.skew(cm.cfg.Raft.ID(), r.GetConfiguration().Configuration().Servers)
 }
 
-// Check returns why this node must not stamp entries, nil if it may.
+// Check returns an error if the local clock is too far off to stamp entries.
 func (cm *Monitor) Check() error {
 	if d := cm.clockSkew(); d.Abs() > cm.voters.limit {
 		return fmt.Errorf("its clock is %s from the median of the voters, %s are allowed", d.Round(time.Millisecond), cm.voters.limit)
@@ -78,8 +78,8 @@ func (cm *Monitor) Check() error {
 	return nil
 }
 
-// Run asks for the voters' clocks, tells the operator of wrong ones, and gives up
-// leadership while the own one is wrong, until the node closes.
+// Run samples the voters' clocks and logs skews until the node closes. It calls transferLeadership
+// while this node leads with a wrong clock.
 func (cm *Monitor) Run(transferLeadership func(context.Context) error) {
 	tick := time.NewTicker(clockCheckInterval)
 	defer tick.Stop()
@@ -101,8 +101,8 @@ func (cm *Monitor) Run(transferLeadership func(context.Context) error) {
 	}
 }
 
-// Sample asks the other voters, at the same time, and returns when a majority has answered,
-// or all that do.
+// Sample queries the other voters concurrently. It returns early once a majority has answered and
+// every voter has a sample.
 func (cm *Monitor) Sample(ctx context.Context) {
 	others, need := cm.cfg.Raft.OtherVoters()
 	heard := make(chan bool, len(others))
@@ -120,7 +120,7 @@ func (cm *Monitor) Sample(ctx context.Context) {
 		}
 	}
 	for range others {
-		if <-heard { // fetchNodeInfo has a time-out
+		if <-heard { // Fetch has a timeout
 			need--
 		}
 		if need <= 0 && len(cm.voters.missingSamples(others)) == 0 {
@@ -129,8 +129,7 @@ func (cm *Monitor) Sample(ctx context.Context) {
 	}
 }
 
-// logClockSkew says once that a clock has become wrong, and once that it is right again. A clock
-// that differs by half of what is allowed is worth a word.
+// logClockSkew logs once when a clock's skew exceeds half of the limit, and once when it recovers.
 func (cm *Monitor) logClockSkew() {
 	skews := cm.voters.skewByNode(cm.cfg.Raft.ID(), cm.cfg.Raft.Servers())
 	cm.voters.mu.Lock()
@@ -144,7 +143,7 @@ func (cm *Monitor) logClockSkew() {
 		if wrong {
 			cm.cfg.Logger.Warn("a clock differs from the median of the voters", "node", id, "by", skews[id].Round(time.Millisecond), "allowed", cm.voters.limit)
 		} else {
-			cm.cfg.Logger.Info("a clock is right again", "node", id)
+			cm.cfg.Logger.Info("clock skew is back within the limit", "node", id)
 		}
 	}
 }

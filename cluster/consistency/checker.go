@@ -47,14 +47,15 @@ func New(cfg Config) *Checker {
 }
 
 const (
-	// hashTimeout is how long one question for a hash waits for it.
+	// hashTimeout is how long one ServeHash call waits for the hash.
 	hashTimeout = 10 * time.Second
-	// checkPauseFactor: the next comparison waits for so many times as long as the hash of the last
-	// one took, so that hashing a large state takes a twentieth of a core at most.
+	// checkPauseFactor times the duration of the last hash is the shortest pause between
+	// comparisons. Hashing a large state thus uses at most 5 % of a core.
 	checkPauseFactor = 20
 )
 
-// Run compares the replicas now and then while this node leads, when there was news.
+// Run compares the replicas periodically while this node leads. It skips a round if nothing was
+// applied.
 func (cc *Checker) Run(ctx context.Context) {
 	var seen uint64 // index after the last comparison
 	for ctx.Err() == nil {
@@ -65,7 +66,7 @@ func (cc *Checker) Run(ctx context.Context) {
 		report, err := cc.compareReplicas(ctx)
 		cc.checkSem.Release()
 		if err != nil {
-			cc.cfg.Logger.Debug("comparing the replicas", "error", err)
+			cc.cfg.Logger.Debug("failed to compare the replicas", "error", err)
 			continue
 		}
 		cc.recordCheck(report)
@@ -73,21 +74,21 @@ func (cc *Checker) Run(ctx context.Context) {
 	}
 }
 
-// recordCheck keeps what a comparison found, and raises the alarm.
+// recordCheck stores a report and logs its failures.
 func (cc *Checker) recordCheck(r fsm.CheckReport) {
 	cc.lastCheck.Store(&r)
 	for _, c := range r.Nodes {
 		switch c.State {
 		case fsm.CheckMismatch, fsm.CheckBroken:
-			cc.cfg.Logger.Error("ALARM: a replica is not what it must be, and stops", "id", c.ID, "index", c.Index, "state", c.State, "error", c.Error)
+			cc.cfg.Logger.Error("ALARM: a replica failed the consistency check", "id", c.ID, "index", c.Index, "state", c.State, "error", c.Error)
 		case fsm.CheckUnknown:
-			cc.cfg.Logger.Error("ALARM: the replicas differ, and no majority of the voters agrees: which of them is right cannot be told", "id", c.ID, "index", c.Index, "hash", c.Hash)
+			cc.cfg.Logger.Error("ALARM: the replicas differ, and no majority of the voters agrees on a state hash", "id", c.ID, "index", c.Index, "hash", c.Hash)
 		}
 	}
 }
 
-// compareReplicas makes all replicas hash their state at one index, and logs which hash most voters
-// have: one that has another stops itself. Replicas that do not answer are left out.
+// compareReplicas makes all replicas hash their state at one index, and replicates the majority's
+// hash. A replica with a different hash stops itself. Unreachable replicas are skipped.
 func (cc *Checker) compareReplicas(ctx context.Context) (fsm.CheckReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.CheckTimeout)
 	defer cancel()
@@ -117,8 +118,8 @@ func (cc *Checker) compareReplicas(ctx context.Context) (fsm.CheckReport, error)
 	return report, err
 }
 
-// compareHashes finds the hash that a majority of the voters has, "" if there is none, and says of
-// each node whether it has it.
+// compareHashes returns the hash of a majority of the voters, or "" if there is none. It sets the
+// state of each node accordingly.
 func compareHashes(nodes []fsm.NodeCheck, servers []raft.Server) string {
 	voters, votes, most := 0, map[string]int{}, ""
 	for i, s := range servers {
@@ -143,17 +144,17 @@ func compareHashes(nodes []fsm.NodeCheck, servers []raft.Server) string {
 		case most != "" && c.Hash == most:
 			c.State = fsm.CheckOK
 		case most != "":
-			c.State, c.Error = fsm.CheckMismatch, "its state is not that of the majority"
+			c.State, c.Error = fsm.CheckMismatch, "its state hash differs from the majority's"
 		case differ:
 			c.Error = "the replicas differ, and no majority of the voters agrees"
 		default:
-			c.State, c.Error = fsm.CheckUnreachable, "it answers, and a majority of the voters does not"
+			c.State, c.Error = fsm.CheckUnreachable, "it is reachable, but a majority of the voters is not"
 		}
 	}
 	return most
 }
 
-// forEachServer runs f for each server side by side, and waits for all.
+// forEachServer runs f concurrently for all servers and waits.
 func (cc *Checker) forEachServer(servers []raft.Server, f func(i int, s raft.Server)) {
 	var wg sync.WaitGroup
 	for i, s := range servers {
@@ -165,7 +166,7 @@ func (cc *Checker) forEachServer(servers []raft.Server, f func(i int, s raft.Ser
 	wg.Wait()
 }
 
-// fetchStateHash asks a server for the hash of its state at index, as long as it may still have it.
+// fetchStateHash asks a server for its hash at index, and retries while the server is busy.
 func (cc *Checker) fetchStateHash(ctx context.Context, s raft.Server, index uint64) ([]byte, error) {
 	arg := binary.BigEndian.AppendUint64(nil, index)
 	for {
@@ -182,10 +183,10 @@ func (cc *Checker) fetchStateHash(ctx context.Context, s raft.Server, index uint
 	}
 }
 
-// ServeHash answers the hash of the own state at an index; rpc.ErrBusy: not yet.
+// ServeHash returns the local hash at an index, or rpc.ErrBusy if it is not ready yet.
 func (cc *Checker) ServeHash(ctx context.Context, arg []byte) ([]byte, error) {
 	if len(arg) != 8 {
-		return nil, rpc.RefusedError("malformed question for a hash")
+		return nil, rpc.RefusedError("malformed hash request")
 	}
 	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
 	defer cancel()
@@ -196,7 +197,8 @@ func (cc *Checker) ServeHash(ctx context.Context, arg []byte) ([]byte, error) {
 	return cc.cfg.Replica.HashAt(ctx, index)
 }
 
-// ServeCheckAll runs on the leader.
+// ServeCheckAll checks all replicas, or returns the last report if arg is "last". It runs on the
+// leader.
 func (cc *Checker) ServeCheckAll(ctx context.Context, arg []byte) ([]byte, error) {
 	if _, err := cc.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
@@ -211,7 +213,7 @@ func (cc *Checker) ServeCheckAll(ctx context.Context, arg []byte) ([]byte, error
 	select {
 	case cc.checkSem <- struct{}{}:
 	case <-ctx.Done():
-		return nil, rpc.RefusedError("another check is under way")
+		return nil, rpc.RefusedError("another check is in progress")
 	}
 	defer cc.checkSem.Release()
 	report, err := cc.compareReplicas(ctx)
@@ -224,7 +226,7 @@ func (cc *Checker) ServeCheckAll(ctx context.Context, arg []byte) ([]byte, error
 	return json.Marshal(report)
 }
 
-// verifyServer has a server verify its invariants, and notes it in nodes if they do not hold.
+// verifyServer asks a server to verify its invariants, and records a failure in nodes.
 func (cc *Checker) verifyServer(ctx context.Context, s raft.Server, nodes []fsm.NodeCheck) {
 	for i := range nodes {
 		c := &nodes[i]
@@ -247,7 +249,7 @@ func (cc *Checker) verifyServer(ctx context.Context, s raft.Server, nodes []fsm.
 	}
 }
 
-// ServeCheck verifies the own state.
+// ServeCheck verifies the invariants of the local replica.
 func (cc *Checker) ServeCheck(context.Context, []byte) ([]byte, error) {
 	if err := cc.cfg.Replica.VerifyInvariants(); err != nil {
 		return nil, rpc.RefusedError(err.Error())

@@ -48,16 +48,16 @@ func New(cfg Config) *Pool {
 	return &Pool{cfg: cfg}
 }
 
-// gossipMeta is what a node gossips: a hint of where it is. Only Raft decides who is a member.
+// gossipMeta is the metadata that a node publishes.
 type gossipMeta struct {
 	ID          string `json:"i"`
-	ClusterID   string `json:"o"` // cluster ID
-	ClusterAddr string `json:"c"` // address
+	ClusterID   string `json:"o"`
+	ClusterAddr string `json:"c"`
 	API         string `json:"a"`
 	Version     string `json:"v"`
 }
 
-// gossipDelegate gives memberlist the node's meta and nothing else.
+// gossipDelegate supplies the node's metadata to memberlist.
 type gossipDelegate struct{ meta []byte }
 
 // NodeMeta implements memberlist.Delegate.
@@ -78,8 +78,8 @@ func (gossipDelegate) MergeRemoteState([]byte, bool) {}
 // gossipKeyBytes makes memberlist encrypt with AES-256-GCM.
 const gossipKeyBytes = 32
 
-// deriveKeys derives the keys of gossip from the cluster's authorities: messages are encrypted
-// with the key of the one that signs, and read with the key of any.
+// deriveKeys derives a gossip key from each CA. The signing CA's key encrypts, and all keys
+// decrypt.
 func (gp *Pool) deriveKeys() (*memberlist.Keyring, error) {
 	s := gp.cfg.TLS.Current()
 	primary, err := s.Bundle.Issuing().Derive(s.Name.Cluster, "gossip", gossipKeyBytes)
@@ -100,7 +100,7 @@ func (gp *Pool) deriveKeys() (*memberlist.Keyring, error) {
 	return memberlist.NewKeyring(all, primary)
 }
 
-// Rekey makes gossip follow the authorities.
+// Rekey updates the gossip keys after a step of a CA rotation.
 func (gp *Pool) Rekey() {
 	gp.mu.Lock()
 	ring := gp.keyring
@@ -110,7 +110,7 @@ func (gp *Pool) Rekey() {
 	}
 	now, err := gp.deriveKeys()
 	if err != nil {
-		gp.cfg.Logger.Warn("the keys of gossip", "error", err)
+		gp.cfg.Logger.Warn("failed to update the gossip keys", "error", err)
 		return
 	}
 	for _, k := range now.GetKeys() {
@@ -123,13 +123,12 @@ func (gp *Pool) Rekey() {
 		}
 	}
 	if err != nil {
-		gp.cfg.Logger.Warn("the keys of gossip", "error", err)
+		gp.cfg.Logger.Warn("failed to update the gossip keys", "error", err)
 	}
 }
 
-// Start starts memberlist on the port after the cluster port, encrypted, and labelled
-// with the cluster's ID, so that clusters which share a network never mix. A failure is logged
-// and harmless. n.mu is held.
+// Start runs memberlist on the port after the cluster port. Messages are encrypted and labeled with
+// the cluster ID, so clusters on one network never mix. A failure is only logged.
 func (gp *Pool) Start(clusterID string) {
 	gp.mu.Lock()
 	defer gp.mu.Unlock()
@@ -178,20 +177,20 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 	if adv, p, err := Addr(gp.cfg.Raft.Addr()); err == nil && net.ParseIP(adv) != nil {
 		c.AdvertiseAddr, c.AdvertisePort = adv, p
 	}
-	c.GossipInterval = time.Second // the default, 200 ms, is a fifth of an idle node's work
+	c.GossipInterval = time.Second // the default of 200 ms causes a fifth of an idle node's CPU use
 	c.Label = clusterID
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
 	if c.Keyring, err = gp.deriveKeys(); err != nil {
 		return nil, err
 	}
-	c.TCPTimeout = peertls.DialTimeout // Close waits for a Join that is under way
+	c.TCPTimeout = peertls.DialTimeout // Node.Close waits for a running Join
 	c.DeadNodeReclaimTime = 30 * time.Second
 	c.Delegate = gossipDelegate{m}
 	c.LogOutput = io.Discard
 	return c, nil
 }
 
-// joinMembers joins the gossip of the members that Raft knows, until there is more than this node.
+// joinMembers periodically contacts the cluster's members while some are missing from the pool.
 func (gp *Pool) joinMembers() {
 	tick := time.NewTicker(2 * time.Second)
 	defer tick.Stop()
@@ -218,7 +217,7 @@ func (gp *Pool) joinMembers() {
 	}
 }
 
-// Addresses returns the cluster addresses that gossip knows.
+// Addresses returns the cluster addresses of the other nodes in the pool.
 func (gp *Pool) Addresses() []string {
 	g := gp.running()
 	if g == nil {
@@ -234,7 +233,7 @@ func (gp *Pool) Addresses() []string {
 	return addrs
 }
 
-// Addr is the cluster address with the next port.
+// Addr returns the gossip address for a cluster address: the same host and the next port.
 func Addr(cluster string) (host string, port int, err error) {
 	h, p, err := net.SplitHostPort(cluster)
 	if err != nil {

@@ -9,18 +9,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// quorumProbe is the answer to the last question for a quorum.
+// quorumProbe is the result of ProbeQuorum.
 type quorumProbe struct{ responding, voters int }
 
-// quorumReachable reports whether enough voters answer to elect a leader. Concurrent
-// questions share one round of calls.
+// quorumReachable reports whether enough voters answer to elect a leader. Concurrent callers share
+// one probe.
 func (l *Tracker) quorumReachable(ctx context.Context) bool {
 	ok, err := l.probes.Get(ctx)
 	return err == nil && ok > 0
 }
 
-// ProbeQuorum asks all voters at once; 1: a majority answers. Members that have a leader, but not
-// this node in their configuration, tell it that it was removed while it was away.
+// ProbeQuorum queries all voters concurrently, and returns 1 if a majority answers. If a voter has
+// a leader and a configuration without this node, this node was removed while it was down.
 func (l *Tracker) ProbeQuorum(time.Time) (uint64, error) {
 	ctx, cancel := context.WithTimeout(l.cfg.Tasks.Context(), l.cfg.ProbeTimeout)
 	defer cancel()
@@ -31,7 +31,7 @@ func (l *Tracker) ProbeQuorum(time.Time) (uint64, error) {
 			continue
 		}
 		seen.voters++
-		if string(s.ID) == l.cfg.Raft.ID() { // it is there, however busy it is
+		if string(s.ID) == l.cfg.Raft.ID() { // this node counts even if it is too busy to answer
 			seen.responding++
 			continue
 		}
@@ -75,7 +75,7 @@ func (l *Tracker) latestProbe() quorumProbe {
 	return l.probe
 }
 
-// noLeaderReason tells an operator what to look at.
+// noLeaderReason explains to an operator why requests find no leader.
 func (l *Tracker) noLeaderReason() string {
 	if err := l.cfg.Replica.Err(); err != nil {
 		return "this node has stopped: " + err.Error()
@@ -83,7 +83,7 @@ func (l *Tracker) noLeaderReason() string {
 	if l.IsRemoved() {
 		return "this node is not a member of its cluster (removed, or still joining)"
 	}
-	if l.cfg.Raft.Get() != nil { // the store was there first
+	if l.cfg.Raft.Get() != nil { // Store is valid only then
 		if err := l.cfg.Raft.Store().Failure(); err != nil {
 			return "this node could not write its log: " + err.Error()
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-// Target is where proposals and read indexes go: a leader in its term.
+// Target is the leader to which proposals and read index requests go.
 type Target struct {
 	Local bool
 	Addr  string
@@ -31,7 +31,7 @@ type Config struct {
 	ProbeTimeout time.Duration // see cluster.Tuning
 }
 
-// leadership is what this node believes about who leads, and lets requests wait for it.
+// Tracker holds this node's view of the current leader, and lets requests wait for one.
 type Tracker struct {
 	cfg    Config
 	probes *task.Coalescer // of ProbeQuorum
@@ -39,12 +39,12 @@ type Tracker struct {
 	mu   sync.Mutex
 	id   string
 	addr string
-	// the last term in which this node led and its first entry was applied
+	// readyTerm is the last term in which this node led and applied its first entry.
 	readyTerm       uint64
-	hasLeader       bool      // requests have somewhere to go
-	lostAt          time.Time // when there was last somebody to go to
+	hasLeader       bool      // a leader is known and, if local, ready
+	lostAt          time.Time // when a leader was last lost
 	since           time.Time // when the leader last changed
-	removed         bool      // the other members say that this node is none
+	removed         bool      // other members report that this node was removed
 	probe           quorumProbe
 	leaderCtx       context.Context // ends at the next change
 	cancelLeaderCtx context.CancelFunc
@@ -59,11 +59,11 @@ func New(cfg Config) *Tracker {
 	return l
 }
 
-// Update takes what Raft says now, and wakes everyone who waits if that is news.
+// Update reads the leader from Raft, and wakes all waiters if it has changed.
 func (l *Tracker) Update(r *raft.Raft, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	addr, id := r.LeaderWithID() // under the lock: what is older never replaces what is newer
+	addr, id := r.LeaderWithID() // read under the lock, so an old value never replaces a newer one
 	known := id != "" && (string(id) != l.cfg.Raft.ID() || l.readyTerm == r.CurrentTerm())
 	if string(id) == l.id && string(addr) == l.addr && known == l.hasLeader {
 		return
@@ -82,15 +82,15 @@ func (l *Tracker) Update(r *raft.Raft, now time.Time) {
 	l.leaderCtx, l.cancelLeaderCtx = context.WithCancel(context.Background())
 }
 
-// SetReady notes that this node led in term and applied an entry of its own. Terms only
-// grow, so that "ready is the current term" says that this still holds.
+// SetReady records that this node has applied its first entry as the leader of term. Terms only
+// grow, so the node is ready as long as that term is current.
 func (l *Tracker) SetReady(term uint64) {
 	l.mu.Lock()
 	l.readyTerm = max(l.readyTerm, term)
 	l.mu.Unlock()
 }
 
-// Current returns the leader, if requests can go to one, and a context that ends at the next
+// Current returns the leader, whether it can take requests, and a context that ends at the next
 // change.
 func (l *Tracker) Current() (Target, bool, context.Context) {
 	l.mu.Lock()
@@ -98,7 +98,7 @@ func (l *Tracker) Current() (Target, bool, context.Context) {
 	return Target{Local: l.id == l.cfg.Raft.ID(), Addr: l.addr, Term: l.readyTerm}, l.hasLeader, l.leaderCtx
 }
 
-// LostSince returns the time from which patience counts.
+// LostSince returns when a leader was last lost, or the start time if there has been none.
 func (l *Tracker) LostSince() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +123,8 @@ func (l *Tracker) reportedRemoved() bool {
 	return l.removed
 }
 
-// IsRemoved reports whether the configuration does not have this node, or the others say so.
+// IsRemoved reports whether this node is missing from its own configuration or from that of other
+// members.
 func (l *Tracker) IsRemoved() bool {
 	return l.reportedRemoved() || !l.cfg.Raft.HasServer(l.cfg.Raft.ID())
 }

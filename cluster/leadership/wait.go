@@ -11,22 +11,21 @@ import (
 )
 
 const (
-	// WaitTimeout is how long a request waits for a leader before it is asked whether there
-	// can be one: a refusal for want of a quorum comes within two seconds.
+	// WaitTimeout is how long a request waits for a leader before the node probes for a quorum.
+	// Without a quorum the request is thus refused within two seconds.
 	WaitTimeout = 1200 * time.Millisecond
-	// DefaultProbeTimeout bounds that question, unless Tuning says otherwise.
+	// DefaultProbeTimeout is the default timeout of that probe.
 	DefaultProbeTimeout = 300 * time.Millisecond
-	// electionWaitTimeout is how long a request waits when a quorum is reachable, so that an
-	// election must be going on.
+	// electionWaitTimeout is how long a request waits if a quorum is reachable, which means that an
+	// election is in progress.
 	electionWaitTimeout = 10 * time.Second
-	// leaderRetryInterval is how long an edge waits for news before it asks the same leader again.
+	// leaderRetryInterval is the pause before a request is sent to the same leader again.
 	leaderRetryInterval = 20 * time.Millisecond
 )
 
-// Wait waits for a leader: until ctx is done, or there was none for the node's patience
-// counted from start or from when the last one was lost, whichever is later. While a quorum
-// is in reach, an election must come to an end, and the node is more patient. The context that
-// it returns ends when the leader changes.
+// Wait returns the leader and a context that ends when the leader changes. Without a leader it
+// waits up to WaitTimeout, or up to electionWaitTimeout while a quorum is reachable. Both count
+// from WaitStart(start).
 func (l *Tracker) Wait(ctx context.Context, start time.Time) (Target, context.Context, error) {
 	r := l.cfg.Raft.Get()
 	if r == nil {
@@ -34,7 +33,7 @@ func (l *Tracker) Wait(ctx context.Context, start time.Time) (Target, context.Co
 	}
 	for {
 		t, ok, leaderCtx := l.Current()
-		if ok && l.cfg.Replica.Err() == nil { // Raft ends a moment after the replica
+		if ok && l.cfg.Replica.Err() == nil { // Raft shuts down shortly after the replica stops
 			if !t.Local {
 				t.Term = r.CurrentTerm()
 			}
@@ -67,7 +66,7 @@ func (l *Tracker) Wait(ctx context.Context, start time.Time) (Target, context.Co
 	}
 }
 
-// WaitStart returns from when a request that came at start has waited for a leader.
+// WaitStart returns the later of a request's start and the loss of the last leader.
 func (l *Tracker) WaitStart(start time.Time) time.Time {
 	if lost := l.LostSince(); lost.After(start) {
 		return lost
@@ -75,8 +74,7 @@ func (l *Tracker) WaitStart(start time.Time) time.Time {
 	return start
 }
 
-// NoLeaderError returns why a request that came at start need not wait any longer, nil if it
-// should.
+// NoLeaderError returns an error if a request that began at start should stop waiting for a leader.
 func (l *Tracker) NoLeaderError(start time.Time) error {
 	if _, known, _ := l.Current(); known || time.Since(l.WaitStart(start)) < l.cfg.Raft.Scale(WaitTimeout) || l.quorumReachable(l.cfg.Tasks.Context()) {
 		return nil
@@ -84,7 +82,7 @@ func (l *Tracker) NoLeaderError(start time.Time) error {
 	return fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())
 }
 
-// WaitForChange waits for another leader than that of era, or a moment.
+// WaitForChange waits until leaderCtx ends, at most for leaderRetryInterval.
 func (l *Tracker) WaitForChange(ctx, leaderCtx context.Context) {
 	t := time.NewTimer(leaderRetryInterval)
 	defer t.Stop()
@@ -96,8 +94,8 @@ func (l *Tracker) WaitForChange(ctx, leaderCtx context.Context) {
 	}
 }
 
-// WaitUntilReady returns the term that this node leads in, once it can serve. A node that is no
-// leader says so at once.
+// WaitUntilReady waits until this leader can serve requests, and returns its term. On a follower it
+// fails immediately.
 func (l *Tracker) WaitUntilReady(ctx context.Context) (uint64, error) {
 	for {
 		t, ok, leaderCtx := l.Current()
@@ -114,9 +112,9 @@ func (l *Tracker) WaitUntilReady(ctx context.Context) (uint64, error) {
 	}
 }
 
-// Call runs a control call on the leader, wherever it is, again when leadership moves
-// before anything happened. A call that may be made twice is made again when its answer was lost,
-// too: the last step of a rotation closes the links under it.
+// Call runs an administrative call on the leader, and retries if the call had no effect. Idempotent
+// calls are also retried after a lost response, because the last step of a CA rotation closes their
+// connection.
 func (l *Tracker) Call(ctx context.Context, kind byte, arg []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.TimeoutOf(kind))
 	defer cancel()

@@ -34,7 +34,7 @@ func (h *Handle) HasServer(id string) bool {
 	return ok
 }
 
-// CountVoters is how many voters Raft's latest configuration has.
+// CountVoters returns the number of voters in Raft's latest configuration.
 func CountVoters(r *raft.Raft) (voters int) {
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
@@ -62,8 +62,8 @@ func (h *Handle) OtherVoters() (others []raft.Server, need int) {
 	return others, total/2 + 1 - self
 }
 
-// ExpectedNode is the node that the Raft configuration has at addr, "" if none, or this one, which
-// must have moved: then any member may answer there.
+// ExpectedNode returns the ID of the node that the configuration has at addr. It returns "" if
+// there is none, or if it is this node, which must have moved. Any member may answer at addr then.
 func (h *Handle) ExpectedNode(addr string) string {
 	r := h.Get()
 	if r == nil {
@@ -77,9 +77,9 @@ func (h *Handle) ExpectedNode(addr string) string {
 	return ""
 }
 
-// RequireMember keeps a leader from serving a node that it does not have in its configuration: the
-// certificate of a node that was taken out may hold for weeks. Another than the leader
-// does not know better, and says that it does not lead.
+// RequireMember makes a leader refuse callers that are not in its configuration, because a removed
+// node's certificate stays valid for weeks. A follower's configuration may be stale, so there next
+// runs and reports that the node does not lead.
 func (h *Handle) RequireMember(next rpc.Handler) rpc.Handler {
 	return func(ctx context.Context, arg []byte) ([]byte, error) {
 		if _, err := h.Leading(); err == nil {

@@ -16,13 +16,13 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// Times of a LAN; Multiplier stretches them. A killed leader is noticed after 1 to 2
-// heartbeat time-outs, and replaced within about one election time-out more.
+// Raft's timeouts for a LAN. A dead leader is detected after one to two heartbeat timeouts, and
+// replaced within about one more election timeout.
 const (
 	HeartbeatTimeout   = 400 * time.Millisecond
 	ElectionTimeout    = 400 * time.Millisecond
 	LeaderLeaseTimeout = 300 * time.Millisecond
-	CommitTimeout      = 200 * time.Millisecond // see parallelSender.sendCommitIndex
+	CommitTimeout      = 200 * time.Millisecond // can be long: rafttransport sends commit indexes
 )
 
 // Config describes the local server.
@@ -71,7 +71,7 @@ func (h *Handle) Scale(d time.Duration) time.Duration {
 
 func NoClusterError() error { return fsm.Errorf(fsm.Unavailable, "this node is not in a cluster yet") }
 
-// Leading returns Raft if this node leads.
+// Leading returns the Raft instance if this node leads, and rpc.ErrNotLeader otherwise.
 func (h *Handle) Leading() (*raft.Raft, error) {
 	r := h.Get()
 	if r == nil || r.State() != raft.Leader {
@@ -86,7 +86,7 @@ func (h *Handle) LeadsInTerm(term uint64) bool {
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
 }
 
-// CurrentTerm is Raft's current term, 0 before it runs.
+// CurrentTerm returns Raft's current term, or 0 before Raft runs.
 func (h *Handle) CurrentTerm() uint64 {
 	if r := h.Get(); r != nil {
 		return r.CurrentTerm()
@@ -94,7 +94,7 @@ func (h *Handle) CurrentTerm() uint64 {
 	return 0
 }
 
-// LastIndex is the last index of the log, 0 before Raft runs.
+// LastIndex returns the last index of the log, or 0 before Raft runs.
 func (h *Handle) LastIndex() uint64 {
 	if r := h.Get(); r != nil {
 		return r.LastIndex()
@@ -102,7 +102,7 @@ func (h *Handle) LastIndex() uint64 {
 	return 0
 }
 
-// CommitIndex is the last index that Raft knows to be committed, 0 before it runs.
+// CommitIndex returns Raft's commit index, or 0 before Raft runs.
 func (h *Handle) CommitIndex() uint64 {
 	if r := h.Get(); r != nil {
 		return r.CommitIndex()
@@ -110,16 +110,16 @@ func (h *Handle) CommitIndex() uint64 {
 	return 0
 }
 
-// LastLogTerm is the term of the last entry, in the log or in the latest snapshot.
+// LastLogTerm returns the term of the last entry in the log or the latest snapshot.
 func LastLogTerm(r *raft.Raft) uint64 {
-	stats := r.Stats() // raft has formatted the numbers
+	stats := r.Stats() // the values are always numbers
 	log, _ := strconv.ParseUint(stats["last_log_term"], 10, 64)
 	snapshot, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
 	return max(log, snapshot)
 }
 
-// WaitForFuture waits for a future of Raft, but no longer than the node lives: a future that
-// was queued when Raft shut down is never answered, and its goroutine is left behind.
+// WaitForFuture waits for f or until the node closes. Raft never answers a future that was queued
+// at its shutdown. The goroutine that waits for such a future leaks.
 func (h *Handle) WaitForFuture(f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
@@ -131,7 +131,7 @@ func (h *Handle) WaitForFuture(f raft.Future) error {
 	}
 }
 
-// TakeSnapshot takes a snapshot of this node's state, which must have entry reach, and opens it.
+// TakeSnapshot takes and opens a snapshot that includes the entry at index reach.
 func (h *Handle) TakeSnapshot(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	r := h.Get()
 	if r == nil || r.AppliedIndex() < reach {

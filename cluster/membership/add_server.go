@@ -17,14 +17,15 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// ServeJoin adds a node as a non-voter, or notes its new address.
+// ServeJoin adds a node as a non-voter, or updates a member's address. It returns the leader's last
+// index.
 func (mm *Manager) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
 	var in nodeinfo.Info
 	if err := json.Unmarshal(arg, &in); err != nil || in.Member.ID == "" || in.Member.ClusterAddr == "" {
 		return nil, rpc.RefusedError("malformed join request")
 	}
 	if from := rpc.CallerOf(ctx); from != "" && from != in.Member.ID {
-		return nil, rpc.RefusedError(fmt.Sprintf("node %s speaks for node %s", from, in.Member.ID))
+		return nil, rpc.RefusedError(fmt.Sprintf("node %s sent a join request for node %s", from, in.Member.ID))
 	}
 	if own := mm.cfg.ClusterID(); in.Cluster != own {
 		return nil, rpc.RefusedError(fmt.Sprintf("this is cluster %s, not %s", own, in.Cluster))
@@ -46,7 +47,7 @@ func (mm *Manager) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, r.LastIndex()), nil
 }
 
-// addServer gives a node the place in the configuration that it asks for. n.changing is held.
+// addServer adds the node to the configuration or updates its address. The caller holds changeMu.
 func (mm *Manager) addServer(ctx context.Context, r *raft.Raft, in nodeinfo.Info) error {
 	if err := mm.refuseOldBuild(in); err != nil {
 		return err
@@ -90,7 +91,7 @@ func (mm *Manager) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error 
 	case in.Returning && !known:
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster (any more)", id))
 	case !known && in.Trust.Version < trust.Version:
-		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s are of before a rotation of the cluster's authority: join with a new join token", id))
+		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s predate a rotation of the cluster's CA: join with a new join token", id))
 	}
 	if known && s.Address != addr && id != raft.ServerID(mm.cfg.Raft.ID()) {
 		if conn, err := mm.cfg.Port.Dial(peertls.ProtoCalls, string(s.Address), peertls.DialTimeout); err == nil {
@@ -101,11 +102,14 @@ func (mm *Manager) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error 
 	return nil
 }
 
-// reclaimAddress frees an address for a node that is there now. A member that comes back there has
-// changed places with the one that had it: that one gets an address which nobody has, until it
-// announces another. A new node replaces it: without a configured ID, whoever has lost its data
-// comes back as another. While the old one may still be there, or is about to announce where it is
-// now, the answer is no refusal, so that the node asks again. n.changing is held.
+// reclaimAddress frees addr for claimant if the configuration assigns it to another server.
+//   - If claimant is a member, the two may have swapped addresses. The other server gets an
+//     unreachable address until it announces its new one.
+//   - If claimant is new, it replaces the other server. A node without a configured ID returns
+//     under a new ID after losing its data.
+//
+// While the other server may still be alive, the error is not a refusal, so claimant retries. The
+// caller holds changeMu.
 func (mm *Manager) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claimant raft.ServerID, member bool) error {
 	servers := r.GetConfiguration().Configuration().Servers
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Address == addr && s.ID != claimant })
@@ -119,25 +123,25 @@ func (mm *Manager) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claiman
 		conn.Close()
 		return fmt.Errorf("address %s belongs to node %s, which answers there", addr, old)
 	case !errors.Is(err, peertls.ErrOtherNode):
-		return fmt.Errorf("address %s belongs to node %s, and no other answers there: %v", addr, old, err)
+		return fmt.Errorf("address %s belongs to node %s, and no other node answers there: %v", addr, old, err)
 	case member:
-		mm.cfg.Logger.Info("a member has the address of another, which has to announce a new one", "id", claimant, "address", addr, "other", old)
-		// a voter keeps its vote
+		mm.cfg.Logger.Info("a member took over the address of another member, which must announce a new one", "id", claimant, "address", addr, "other", old)
+		// For an existing voter, AddNonvoter changes only the address.
 		return membershipError(mm.cfg.Raft.WaitForFuture(r.AddNonvoter(old, unreachableAddress(old), 0, ChangeTimeout)))
 	}
 	if mm.timeSinceContact(string(old)) < mm.cfg.AddressTakeoverDelay {
-		return fmt.Errorf("address %s belongs to node %s, which was there a moment ago and may have moved", addr, old)
+		return fmt.Errorf("address %s belongs to node %s, which was seen recently and may have moved", addr, old)
 	}
-	// of two voters, the one that is left would be a majority
+	// With two voters, the leader could otherwise commit the removal alone.
 	if err := mm.cfg.ConfirmLeadership(); err != nil {
 		return fmt.Errorf("no majority answers: %w", err)
 	}
-	mm.cfg.Logger.Warn("a new node has the address of a member, and takes its place", "id", claimant, "address", addr, "other", old)
+	mm.cfg.Logger.Warn("a new node replaces the member that had its address", "id", claimant, "address", addr, "other", old)
 	return membershipError(mm.cfg.Raft.WaitForFuture(r.RemoveServer(old, 0, ChangeTimeout)))
 }
 
-// unreachableAddress is an address that cannot be dialed, of one node alone: Raft wants them to
-// differ.
+// unreachableAddress returns an address that cannot be dialed. It contains id because Raft requires
+// unique addresses.
 func unreachableAddress(id raft.ServerID) raft.ServerAddress {
 	return raft.ServerAddress(fmt.Sprintf("unknown (%s)", id))
 }

@@ -14,16 +14,15 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// autopilotInterval is how often the autopilot judges the members, and how often it acts.
+// autopilotInterval is how often the autopilot evaluates the members and acts.
 const autopilotInterval = 500 * time.Millisecond
 
-// nodeNonVoter is the type of a server that has no vote, and maybe never gets one.
+// nodeNonVoter is the type of a server without a vote.
 const nodeNonVoter autopilot.NodeType = "non-voter"
 
-// Autopilot is raft-autopilot during one reign. It asks nobody: what the servers say of
-// themselves comes from the roster, which tend keeps. It implements
-// autopilot.ApplicationIntegration and, with the library's own rules for promotion,
-// autopilot.Promoter.
+// Autopilot runs raft-autopilot for one leadership term. It reads the reports that Monitor collects
+// instead of polling the servers. It implements autopilot.ApplicationIntegration and, using the
+// library's promotion rules, autopilot.Promoter.
 type Autopilot struct {
 	*autopilot.StablePromoter
 	*autopilot.Autopilot
@@ -62,8 +61,8 @@ func (p *Autopilot) config() fsm.Autopilot {
 // NotifyState implements autopilot.ApplicationIntegration.
 func (p *Autopilot) NotifyState(*autopilot.State) {}
 
-// KnownServers implements autopilot.ApplicationIntegration. Only who has a vote now counts for the
-// minimum of voters that a clean-up leaves: nobody knows whether the others will ever get one.
+// KnownServers implements autopilot.ApplicationIntegration. Only current voters count towards the
+// minimum that a cleanup must leave, because the others may never be promoted.
 func (p *Autopilot) KnownServers() map[raft.ServerID]*autopilot.Server {
 	dead := p.config().DeadServerLastContactThreshold
 	known := map[raft.ServerID]*autopilot.Server{}
@@ -84,7 +83,7 @@ func (p *Autopilot) KnownServers() map[raft.ServerID]*autopilot.Server {
 	return known
 }
 
-// timeSinceContact is how long a server has said nothing to this leader.
+// timeSinceContact returns the time since a server last answered this leader.
 func (p *Autopilot) timeSinceContact(id string) time.Duration {
 	last := p.manager.reports.LastSeen(id)
 	if last.Before(p.started) {
@@ -93,9 +92,9 @@ func (p *Autopilot) timeSinceContact(id string) time.Duration {
 	return time.Since(last)
 }
 
-// FetchServerStats implements autopilot.ApplicationIntegration. A server is as far behind as it was
-// when it said so: while the leader writes thousands of entries a second, an index of a moment
-// ago would look like a server that does not follow.
+// FetchServerStats implements autopilot.ApplicationIntegration. It uses each server's lag at the
+// time of its report. At thousands of entries per second, a slightly old index would make a healthy
+// server appear far behind.
 func (p *Autopilot) FetchServerStats(_ context.Context, servers map[raft.ServerID]*autopilot.Server) map[raft.ServerID]*autopilot.ServerStats {
 	stats := map[raft.ServerID]*autopilot.ServerStats{}
 	last := p.raft.LastIndex()
@@ -118,7 +117,7 @@ func (p *Autopilot) FetchServerStats(_ context.Context, servers map[raft.ServerI
 func (p *Autopilot) RemoveFailedServer(s *autopilot.Server) {
 	p.manager.cfg.Tasks.Go(func() {
 		if err := p.manager.RemoveDeadServer(p, s.ID); err != nil {
-			p.manager.cfg.Logger.Warn("taking out a dead node", "id", s.ID, "error", err)
+			p.manager.cfg.Logger.Warn("failed to remove a dead node", "id", s.ID, "error", err)
 		}
 	})
 }
@@ -136,8 +135,8 @@ func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[ra
 	return types
 }
 
-// CalculatePromotionsAndDemotions implements autopilot.Promoter: a stable server gets a vote,
-// unless it wants none, or nobody knows what it wants.
+// CalculatePromotionsAndDemotions implements autopilot.Promoter. A stable server is promoted unless
+// it is a permanent non-voter, may not vote yet, or has not reported.
 func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	changes := p.StablePromoter.CalculatePromotionsAndDemotions(c, s)
 	changes.Promotions = slices.DeleteFunc(changes.Promotions, func(id raft.ServerID) bool {
@@ -147,7 +146,7 @@ func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *auto
 	return changes
 }
 
-// ServeAutopilot answers with the leader's view.
+// ServeAutopilot returns the autopilot's state on the leader.
 func (mm *Manager) ServeAutopilot(ctx context.Context, _ []byte) ([]byte, error) {
 	if _, err := mm.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
@@ -159,7 +158,7 @@ func (mm *Manager) ServeAutopilot(ctx context.Context, _ []byte) ([]byte, error)
 	return json.Marshal(p.status(p.GetState()))
 }
 
-// status puts a state of the library in the order of its servers' IDs.
+// status converts the library's state, with the servers sorted by ID.
 func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
 	st := fsm.AutopilotStatus{Healthy: s.Healthy, FailureTolerance: s.FailureTolerance, Leader: string(s.Leader)}
 	for id, sv := range s.Servers { // order: sorted below

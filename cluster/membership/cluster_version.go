@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// maxReportAge is how long the leader relies on what a server has reported about its build.
+// maxReportAge is how long the leader trusts the version that a server has reported.
 const maxReportAge = 10 * time.Second
 
 // RaiseClusterVersion raises the cluster version while this node leads, as soon as every server of
@@ -21,7 +21,7 @@ const maxReportAge = 10 * time.Second
 func (mm *Manager) RaiseClusterVersion(ctx context.Context, r *raft.Raft) {
 	for ctx.Err() == nil && mm.clusterVersion() < fsm.ClusterVersion {
 		if err := mm.tryRaiseClusterVersion(ctx, r); err != nil {
-			mm.cfg.Logger.Debug("raising the cluster version", "error", err)
+			mm.cfg.Logger.Debug("failed to raise the cluster version", "error", err)
 		}
 		task.Sleep(ctx, memberPollInterval)
 	}

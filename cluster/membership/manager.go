@@ -69,7 +69,7 @@ func (mm *Manager) JoinLock() *sync.RWMutex { return &mm.joinMu }
 // ChangeLock returns the lock that blocks all changes of the configuration. A restore holds it.
 func (mm *Manager) ChangeLock() sync.Locker { return &mm.changeMu }
 
-// membershipError turns Raft's answer to a configuration change into an outcome.
+// membershipError maps Raft's errors that guarantee no effect to rpc.ErrNotLeader.
 func membershipError(err error) error {
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return rpc.ErrNotLeader

@@ -10,11 +10,11 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// memberPollInterval is how often the leader looks after its members.
+// memberPollInterval is how often the leader polls the members.
 const memberPollInterval = 500 * time.Millisecond
 
-// Monitor asks the members about themselves, and keeps the replicated list of them true,
-// while this node leads. Who gets a vote, and who loses it, is up to the autopilot.
+// Monitor polls the members and keeps the replicated member list current until ctx ends. It calls
+// afterPoll with the reports of each round, and starts the autopilot after the first.
 func (mm *Manager) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info)) {
 	mm.reports.reset()
 	tick := time.NewTicker(memberPollInterval)
@@ -43,8 +43,8 @@ func (mm *Manager) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(con
 	}
 }
 
-// pollMember looks after one server of the configuration, and returns what it says of itself, if it
-// answers.
+// pollMember fetches and records the report of one server. It returns false if the server does not
+// answer.
 func (mm *Manager) pollMember(ctx context.Context, r *raft.Raft, s raft.Server) (nodeinfo.Info, bool) {
 	in, err := mm.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
 	if err != nil || in.Member.ID != string(s.ID) { // another node may have its address now
@@ -56,14 +56,14 @@ func (mm *Manager) pollMember(ctx context.Context, r *raft.Raft, s raft.Server) 
 	mm.cfg.Replica.View(func(m *fsm.Machine) { known, _ = m.Member(in.Member.ID) })
 	if known != in.Member {
 		if _, err := mm.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: in.Member}); err != nil {
-			mm.cfg.Logger.Debug("announcing a member", "id", s.ID, "error", err)
+			mm.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)
 		}
 	}
 	if mm.IncarnationOf(in.Member.ID) != "" {
 		return in, true
 	}
 	if err := mm.recordIncarnation(ctx, in.Member.ID, in.Incarnation); err != nil {
-		mm.cfg.Logger.Debug("noting the birth of a member", "id", s.ID, "error", err)
+		mm.cfg.Logger.Debug("failed to record a member's incarnation", "id", s.ID, "error", err)
 	}
 	return in, true
 }
@@ -90,7 +90,7 @@ func (mm *Manager) forgetRemoved(ctx context.Context, servers []raft.Server) {
 	})
 	for _, mb := range gone {
 		if _, err := mm.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: mb, Removed: true}); err != nil {
-			mm.cfg.Logger.Debug("forgetting a member", "id", mb.ID, "error", err)
+			mm.cfg.Logger.Debug("failed to remove a node from the member list", "id", mb.ID, "error", err)
 		}
 	}
 }

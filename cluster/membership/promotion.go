@@ -11,21 +11,21 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// guardedRaft is Raft as the autopilot sees it: changes of the configuration look at everything
-// once more, one at a time, and their waits end with the node.
+// guardedRaft is the autopilot's view of Raft. It serializes promotions with other configuration
+// changes, rechecks their conditions, and stops waiting when the node closes.
 type guardedRaft struct {
 	*raft.Raft
 	manager *Manager
 	ctx     context.Context
 }
 
-// resolvedFuture is a future of which the outcome is known.
+// resolvedFuture is a future that has already completed.
 type resolvedFuture struct{ err error }
 
 // Error implements raft.Future.
 func (d resolvedFuture) Error() error { return d.err }
 
-// Index implements raft.IndexFuture. The autopilot does not ask.
+// Index implements raft.IndexFuture. The autopilot does not use it.
 func (resolvedFuture) Index() uint64 { return 0 }
 
 // AddVoter implements autopilot.Raft.
@@ -33,38 +33,38 @@ func (s guardedRaft) AddVoter(id raft.ServerID, addr raft.ServerAddress, _ uint6
 	return resolvedFuture{s.manager.Promote(s.ctx, s.Raft, id, addr)}
 }
 
-// RemoveServer implements autopilot.Raft. All servers of the configuration are known to the
-// autopilot, so that none is stale.
+// RemoveServer implements autopilot.Raft. The autopilot calls it only for stale servers. There are
+// none, because KnownServers lists the whole configuration.
 func (s guardedRaft) RemoveServer(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
 	return resolvedFuture{fmt.Errorf("server %s is not stale", id)}
 }
 
-// DemoteVoter implements autopilot.Raft. No rule asks for it.
+// DemoteVoter implements autopilot.Raft. The promoter never demotes.
 func (s guardedRaft) DemoteVoter(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
-	return resolvedFuture{fmt.Errorf("server %s keeps its vote", id)}
+	return resolvedFuture{fmt.Errorf("the autopilot may not demote server %s", id)}
 }
 
-// LeadershipTransferToServer implements autopilot.Raft. No rule asks for it.
+// LeadershipTransferToServer implements autopilot.Raft. The promoter never requests a transfer.
 func (s guardedRaft) LeadershipTransferToServer(id raft.ServerID, _ raft.ServerAddress) raft.Future {
-	return resolvedFuture{fmt.Errorf("the leader stays, and does not hand over to %s", id)}
+	return resolvedFuture{fmt.Errorf("the autopilot may not transfer leadership to %s", id)}
 }
 
-// Promote gives a non-voter its vote, if it is what it was when that was decided: it may have been
-// removed since, or have lost its data.
+// Promote makes a non-voter a voter. It checks the server again, which may have been removed or
+// lost its data since the autopilot's decision.
 func (mm *Manager) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID, addr raft.ServerAddress) error {
 	mm.changeMu.Lock()
 	defer mm.changeMu.Unlock()
 	s, ok := localraft.FindServer(r, id)
 	if ok && s.Suffrage == raft.Voter && s.Address == addr {
-		return nil // since the autopilot looked
+		return nil // already promoted
 	}
 	if !ok || s.Suffrage != raft.Nonvoter || s.Address != addr {
-		return fmt.Errorf("the configuration has changed since: %+v", s)
+		return fmt.Errorf("the server's configuration has changed: %+v", s)
 	}
 	in, err := mm.cfg.Info.Fetch(ctx, string(id), string(addr))
 	switch {
 	case err != nil:
-		return fmt.Errorf("asking it once more: %w", err)
+		return fmt.Errorf("probing the server: %w", err)
 	case in.Member.ID != string(id):
 		return fmt.Errorf("node %s answers at its address", in.Member.ID)
 	case in.NonVoter || in.MayNotVote:

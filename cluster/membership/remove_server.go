@@ -29,19 +29,19 @@ func (mm *Manager) ServeRemove(ctx context.Context, arg []byte) ([]byte, error) 
 	}
 	mm.cfg.Logger.Info("a node was removed", "id", id)
 	if id == mm.cfg.Raft.ID() {
-		return nil, nil // the next leader forgets it
+		return nil, nil // the next leader updates the member list
 	}
 	if _, err := mm.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: fsm.Member{ID: id}, Removed: true}); err != nil {
-		mm.cfg.Logger.Debug("forgetting a member; the leader tries again", "id", id, "error", err)
+		mm.cfg.Logger.Debug("failed to remove a node from the member list, will retry", "id", id, "error", err)
 	}
 	return nil, nil
 }
 
-// ServeLeave takes out the node that asks for it.
+// ServeLeave removes the calling node if enough voters remain.
 func (mm *Manager) ServeLeave(ctx context.Context, arg []byte) ([]byte, error) {
 	id := string(arg)
 	if from := rpc.CallerOf(ctx); from != "" && from != id {
-		return nil, rpc.RefusedError(fmt.Sprintf("node %s asks to take out node %s", from, id))
+		return nil, rpc.RefusedError(fmt.Sprintf("node %s may not request the removal of node %s", from, id))
 	}
 	if _, err := mm.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (mm *Manager) ServeLeave(ctx context.Context, arg []byte) ([]byte, error) {
 	case !ok:
 		return nil, nil
 	case s.Suffrage == raft.Voter && voters <= least:
-		return nil, rpc.RefusedError(fmt.Sprintf("node %s stays a member: %d voters are there, and %d must stay", id, voters, least))
+		return nil, rpc.RefusedError(fmt.Sprintf("node %s stays a member: the cluster has %d voters, and %d must stay", id, voters, least))
 	}
 	if err := mm.cfg.Raft.WaitForFuture(r.RemoveServer(raft.ServerID(id), 0, ChangeTimeout)); err != nil {
 		return nil, membershipError(err)
@@ -68,9 +68,9 @@ func (mm *Manager) ServeLeave(ctx context.Context, arg []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// RemoveDeadServer takes a dead server out of the configuration, if that leaves enough voters, and
-// it still says nothing. A majority of the voters must answer now: to a leader that was cut off,
-// everybody else looks dead.
+// RemoveDeadServer removes a server that p considers dead, if enough voters remain and the server
+// still does not answer. A majority must confirm the leader first, because all servers look dead to
+// a partitioned leader.
 func (mm *Manager) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 	mm.changeMu.Lock()
 	defer mm.changeMu.Unlock()
@@ -85,10 +85,10 @@ func (mm *Manager) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 	case !a.CleanupDeadServers || p.timeSinceContact(string(id)) <= a.DeadServerLastContactThreshold:
 		return nil
 	case s.Suffrage == raft.Voter && localraft.CountVoters(p.raft) <= int(a.MinQuorum):
-		return fmt.Errorf("%d voters are there, and min_quorum is %d", localraft.CountVoters(p.raft), a.MinQuorum)
+		return fmt.Errorf("the cluster has %d voters, and min_quorum is %d", localraft.CountVoters(p.raft), a.MinQuorum)
 	}
 	if in, err := mm.cfg.Info.Fetch(mm.cfg.Tasks.Context(), string(id), string(s.Address)); err == nil && in.Member.ID == string(id) {
-		return nil // it was not heard for a while, because one of the two was busy
+		return nil // the server or the leader was only busy
 	}
 	if err := mm.cfg.Raft.WaitForFuture(p.raft.RemoveServer(id, 0, ChangeTimeout)); err != nil {
 		return err

@@ -8,23 +8,23 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
-// memberReport is what a server has said of itself last.
+// memberReport is the latest report of a server.
 type memberReport struct {
 	info       nodeinfo.Info
 	receivedAt time.Time
-	lag        uint64 // entries, when it said so
-	// logEnd is the furthest end of its log that it has reported. An older copy of its data
-	// directory reports an earlier one, and must still be recognised then.
+	lag        uint64 // entries behind the leader at receivedAt
+	// logEnd is the furthest log end that this incarnation has reported. It never moves back, so an
+	// old copy of the data directory is still detected after it has reported.
 	logEnd raftlog.Position
 }
 
-// Reports remembers the reports of the servers, on a node that leads.
+// Reports holds the latest report of each server on the leader.
 type Reports struct {
 	mu      sync.Mutex
 	reports map[string]memberReport // by ID
 }
 
-// reset forgets everything: what was said in an earlier reign is old.
+// reset drops the reports of an earlier term.
 func (ro *Reports) reset() {
 	ro.mu.Lock()
 	defer ro.mu.Unlock()
@@ -51,13 +51,13 @@ func (ro *Reports) get(id string) (memberReport, bool) {
 	return r, ok
 }
 
-// LastSeen is when a server said something, zero if it has not.
+// LastSeen returns the time of a server's last report, or zero.
 func (ro *Reports) LastSeen(id string) time.Time {
 	r, _ := ro.get(id)
 	return r.receivedAt
 }
 
-// Positions returns how far the logs of the servers went, by the birth of their data directories.
+// Positions returns the servers' furthest log ends, by incarnation.
 func (ro *Reports) Positions() map[string]raftlog.Position {
 	ro.mu.Lock()
 	defer ro.mu.Unlock()
@@ -70,7 +70,7 @@ func (ro *Reports) Positions() map[string]raftlog.Position {
 	return all
 }
 
-// retain forgets whoever is not in ids.
+// retain drops the reports of servers that are not in ids.
 func (ro *Reports) retain(ids map[string]bool) {
 	ro.mu.Lock()
 	defer ro.mu.Unlock()

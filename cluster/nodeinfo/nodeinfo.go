@@ -11,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// Info is what a node says about itself, whom it believes to lead and who its members are.
+// Info is a node's report about itself, its leader and its configuration.
 type Info struct {
 	Member   fsm.Member `json:"member"`
 	NonVoter bool       `json:"non_voter"`
@@ -20,29 +20,28 @@ type Info struct {
 	LastIndex        uint64   `json:"last"`   // of its log
 	Clock            int64    `json:"clock"`  // its wall clock, in nanoseconds since 1970
 	IneligibleReason string   `json:"unfit"`  // why it must not lead; "" if it may
-	Leader           string   `json:"leader"` // its cluster address
+	Leader           string   `json:"leader"` // the leader's cluster address
 	Servers          []string `json:"servers"`
 	Trust            Trust    `json:"trust"`
-	// ClusterVersion is the newest one that the node's build supports.
+	// ClusterVersion is the newest cluster version that the node's build supports.
 	ClusterVersion uint32 `json:"cluster_version"`
 	JoinInfo
 }
 
-// LogProgress is how far a node's log is, and when it last heard of a leader.
+// LogProgress describes a node's log and its last contact with a leader.
 type LogProgress struct {
-	Applied     uint64        `json:"applied"` // the last entry that Raft has given to the machine
+	Applied     uint64        `json:"applied"` // the last index passed to the state machine
 	LastTerm    uint64        `json:"last_term"`
 	LastContact time.Duration `json:"last_contact"`
-	// MayNotVote: the node has no log, or does not know yet what the leader knew when it let the
-	// node in. It must not vote.
+	// MayNotVote is true if the node has no log, or lacks entries that it needs before it may vote.
 	MayNotVote bool `json:"blank"`
-	// KnownPositions is how far the logs of other members went when this node led last, by the
-	// birth of their data directories.
+	// KnownPositions holds the log ends that members reported when this node last led, by
+	// incarnation.
 	KnownPositions map[string]raftlog.Position `json:"known,omitempty"`
 }
 
-// JoinInfo is what a join adds: the cluster that the node means, that it only announces an address
-// because it was a member before, that it has no log, and the birth of its data directory.
+// JoinInfo holds the fields of a join request. Cluster is the ID of the cluster to join. Returning
+// means that a member only announces its address. Empty means that the node has no log.
 type JoinInfo struct {
 	Cluster     string `json:"cluster"`
 	Returning   bool   `json:"returning"`
@@ -50,10 +49,10 @@ type JoinInfo struct {
 	Incarnation string `json:"birth"`
 }
 
-// Trust is what a node says of its own trust.
+// Trust is a node's progress in a CA rotation.
 type Trust struct {
 	Version   uint64 `json:"version"`
-	Authority string `json:"authority"` // fingerprint of the one that has signed its certificate
+	Authority string `json:"authority"` // fingerprint of the CA that signed its certificate
 }
 
 // Config holds the dependencies of a Client. All fields are required.
@@ -75,7 +74,8 @@ func New(cfg Config) *Client {
 	return &Client{cfg: cfg}
 }
 
-// Fetch asks a server about itself, at most for a moment.
+// Fetch returns the Info of the server at addr, waiting at most ProbeTimeout. If id is this node's,
+// it answers locally.
 func (c *Client) Fetch(ctx context.Context, id, addr string) (Info, error) {
 	if id == c.cfg.Raft.ID() {
 		return c.cfg.Local(), nil

@@ -6,18 +6,18 @@ import (
 )
 
 const (
-	// maxHandshakes is how many connections to the cluster port may be about to say who they are,
-	// and MaxHandshakesPerHost how many of them from one host. More are closed at once: who does
-	// not get in for a stranger's flood is the stranger, and no file is missing for the log.
+	// maxHandshakes limits concurrent TLS handshakes, and MaxHandshakesPerHost limits those from
+	// one host. Excess connections are closed immediately. A flood from one host therefore neither
+	// locks out other hosts nor exhausts the file descriptors that the log needs.
 	maxHandshakes        = 1024
 	MaxHandshakesPerHost = 64
 )
 
-// handshakeLimit counts the connections that have not shown a certificate yet.
+// handshakeLimit counts the connections that have not completed their handshake.
 type handshakeLimit struct {
 	mu     sync.Mutex
 	total  int
-	byHost map[string]int // none is 0
+	byHost map[string]int // has no zero entries
 }
 
 // tryAcquire counts a connection from host, and reports false if there are too many.
@@ -35,7 +35,7 @@ func (s *handshakeLimit) tryAcquire(host string) bool {
 	return true
 }
 
-// release ends what take began.
+// release undoes a successful tryAcquire.
 func (s *handshakeLimit) release(host string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,7 +45,7 @@ func (s *handshakeLimit) release(host string) {
 	}
 }
 
-// remoteHost is the host that a connection comes from.
+// remoteHost returns the host of the connection's remote address.
 func remoteHost(c net.Conn) string {
 	host, _, err := net.SplitHostPort(c.RemoteAddr().String())
 	if err != nil {

@@ -13,9 +13,8 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-// One TCP port serves everything between nodes. Each connection is TLS 1.3; ALPN says what it is
-// for (the protocols are in trust.go). After the handshake the accepting side writes one byte:
-// only then does the dialer know that its own certificate was taken.
+// linkOK is the byte that the server writes after the handshake. In TLS 1.3 the client cannot tell
+// earlier that its certificate was accepted.
 const linkOK byte = 0
 
 // DialTimeout bounds a TCP connect and a TLS handshake.
@@ -34,7 +33,7 @@ type PortConfig struct {
 	ExpectedNode func(addr string) string
 }
 
-// links accepts and dials the connections between members. It knows every open one, so that
+// Port accepts and dials the connections between members. It tracks all open connections, so that
 // none outlives the node.
 type Port struct {
 	listener   net.Listener
@@ -45,15 +44,15 @@ type Port struct {
 
 	mu        sync.Mutex
 	open      map[*link]bool
-	addresses map[string]string // where the other nodes say that they are, by ID
+	addresses map[string]string // self-reported addresses of other nodes, by ID
 	isClosed  bool
 }
 
-// link is a connection that is forgotten when it is closed.
+// link is a connection that its Port tracks until it is closed.
 type link struct {
 	net.Conn
 	port    *Port
-	version uint64 // of the node's trust when it was made
+	version uint64 // the version of the CA bundle when the connection was opened
 }
 
 // Close implements net.Conn.
@@ -69,7 +68,7 @@ func NewPort(cfg PortConfig, l net.Listener) *Port {
 	return &Port{listener: l, cfg: cfg, raft: make(chan net.Conn, 16), closed: make(chan struct{}), open: map[*link]bool{}, addresses: map[string]string{}}
 }
 
-// track notes an open connection. After close it closes it at once.
+// track registers a connection, or closes it if the port is closed.
 func (l *Port) track(conn net.Conn) net.Conn {
 	c := &link{Conn: conn, port: l, version: l.cfg.TLS.version()}
 	l.mu.Lock()
@@ -82,7 +81,7 @@ func (l *Port) track(conn net.Conn) net.Conn {
 	return c
 }
 
-// Close ends the listener and all connections, as the end of the process would.
+// Close closes the listener and all connections abruptly, as a process exit would.
 func (l *Port) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,8 +96,8 @@ func (l *Port) Close() {
 	}
 }
 
-// CloseOlderThan ends the connections that were made under an older version of the node's trust.
-// What was under way on them is sent again on new ones.
+// CloseOlderThan closes the connections that were opened under an older CA bundle. Their users
+// retry on new connections.
 func (l *Port) CloseOlderThan(version uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +108,8 @@ func (l *Port) CloseOlderThan(version uint64) {
 	}
 }
 
-// Serve accepts until close.
+// Serve accepts connections until Close. It passes Raft connections to the StreamLayer, and calls
+// handle on a new goroutine for all others. handle must close the connection.
 func (l *Port) Serve(handle func(*tls.Conn)) {
 	for {
 		conn, err := l.listener.Accept()
@@ -133,7 +133,7 @@ func (l *Port) Serve(handle func(*tls.Conn)) {
 	}
 }
 
-// accept makes a new connection secure and hands it on.
+// accept performs the TLS handshake and dispatches the connection.
 func (l *Port) accept(conn net.Conn, from string, handle func(*tls.Conn)) {
 	conn.SetDeadline(time.Now().Add(DialTimeout))
 	sec := tls.Server(conn, l.cfg.TLS.serverConfig())
@@ -155,8 +155,8 @@ func (l *Port) accept(conn net.Conn, from string, handle func(*tls.Conn)) {
 	handle(sec)
 }
 
-// Dial connects to the member at addr: to the node that the Raft configuration has there, if it
-// has one.
+// Dial connects to the member at addr. If the Raft configuration has a node at that address, only
+// that node is accepted.
 func (l *Port) Dial(proto, addr string, timeout time.Duration) (net.Conn, error) {
 	cfg, err := l.cfg.TLS.ClientConfig(proto, l.cfg.ExpectedNode(addr))
 	if err != nil {
@@ -165,7 +165,7 @@ func (l *Port) Dial(proto, addr string, timeout time.Duration) (net.Conn, error)
 	return l.DialTLS(addr, timeout, cfg)
 }
 
-// DialTLS connects to addr, and returns when both sides have taken each other.
+// DialTLS connects to addr and returns when both sides have accepted each other.
 func (l *Port) DialTLS(addr string, timeout time.Duration, cfg *tls.Config) (net.Conn, error) {
 	conn, err := l.cfg.Dial(addr, timeout)
 	if err != nil {
@@ -176,12 +176,12 @@ func (l *Port) DialTLS(addr string, timeout time.Duration, cfg *tls.Config) (net
 	sec := tls.Client(conn, cfg)
 	if err = sec.Handshake(); err == nil {
 		if _, err = io.ReadFull(sec, make([]byte, 1)); err != nil {
-			err = fmt.Errorf("the peer refused the link: %w", err)
+			err = fmt.Errorf("the peer refused the connection: %w", err)
 		}
 	}
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("secure link to %s: %w", addr, err)
+		return nil, fmt.Errorf("TLS connection to %s: %w", addr, err)
 	}
 	conn.SetDeadline(time.Time{})
 	return sec, nil

@@ -10,7 +10,7 @@ import (
 // StreamLayer returns the Raft connections of the port.
 func (l *Port) StreamLayer() raft.StreamLayer { return streamLayer{l} }
 
-// streamLayer gives Raft its share of the port.
+// streamLayer implements raft.StreamLayer on a Port.
 type streamLayer struct{ *Port }
 
 // Accept implements net.Listener.
@@ -23,15 +23,15 @@ func (s streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. The port is the node's and stays open.
+// Close implements net.Listener. It leaves the shared port open.
 func (s streamLayer) Close() error { return nil }
 
 // Addr implements net.Listener.
 func (s streamLayer) Addr() net.Addr { return advertisedAddr(s.cfg.Advertised) }
 
-// Dial implements raft.StreamLayer. A node that is not at its address in the configuration may have
-// moved. Only a leader can change the configuration, and the vote of that node may be needed to
-// elect one, so that its own word counts until then.
+// Dial implements raft.StreamLayer. If a node is not at its configured address, Dial tries the
+// address that the node has reported. Only a leader can update the configuration, and electing one
+// may need the vote of the node that moved.
 func (s streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 || timeout > DialTimeout {
 		timeout = DialTimeout
@@ -52,8 +52,8 @@ func (s streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.C
 	return s.DialTLS(to, timeout, cfg)
 }
 
-// handToRaft hands a connection to Raft. A node that is about to be a member gets some before its
-// Raft runs: the leader replicates to it before it has heard that it was taken in.
+// handToRaft queues a connection for Raft. A joining node receives connections before its Raft
+// runs, because the leader starts replicating before the join call returns.
 func (l *Port) handToRaft(conn net.Conn) {
 	t := time.NewTimer(DialTimeout)
 	defer t.Stop()
@@ -66,21 +66,21 @@ func (l *Port) handToRaft(conn net.Conn) {
 	}
 }
 
-// SetAddress takes the address that another node says it has.
+// SetAddress records the address that another node reports for itself.
 func (l *Port) SetAddress(id, addr string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.addresses[id] = addr
 }
 
-// addressOf is the last address that a node has said it has, "" if it has said none.
+// addressOf returns the last address that a node reported, or "".
 func (l *Port) addressOf(id string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.addresses[id]
 }
 
-// advertisedAddr is an address that is only a name.
+// advertisedAddr is an unresolved net.Addr.
 type advertisedAddr string
 
 // Network implements net.Addr.

@@ -9,10 +9,10 @@ import (
 	"github.com/tokengrove/grove/cluster/pki"
 )
 
-// The protocols of the cluster port, chosen by ALPN. Both sides of raft and calls are members, and
-// show certificates that the cluster's authority signed. On the other two a new node asks
-// for one: there both sides prove a key that they derive from the cluster key, or the new node one
-// that it derives from its join token, and the member its membership.
+// The ALPN protocols of the cluster port. On the first three, both sides present certificates
+// signed by the cluster's CA. The other two are for enrollment. With ProtoKey, both sides prove a
+// key derived from the cluster key. With ProtoToken, the new node proves a key derived from its
+// join token, and the member presents its certificate.
 const (
 	ProtoRaft  = "grove-raft/2"
 	ProtoCalls = "grove-calls/2"
@@ -21,26 +21,25 @@ const (
 	ProtoToken = "grove-join-token/1"
 )
 
-// sessionCache is how many peers' TLS sessions a node keeps, to resume them.
+// sessionCache is the number of TLS sessions that are kept for resumption.
 const sessionCache = 64
 
 var (
-	// ErrOtherNode is returned by a dial that reached another member than the one which the
-	// address belongs to.
+	// ErrOtherNode means that a dial reached a member other than the expected one.
 	ErrOtherNode = errors.New("another node answers")
-	// errWrongKey is returned by a dial to a member that does not prove the cluster key.
+	// errWrongKey means that the peer did not prove the cluster key.
 	errWrongKey = errors.New("the peer does not prove the cluster key: it has another one, or none")
 )
 
-// activate makes the configurations for new links. Sessions of the former ones are not resumed, so
-// that nothing outlives the credentials that it was agreed under by more than its link.
+// activate builds the TLS configurations for new connections. Sessions of the previous
+// configurations are not resumed, so old credentials last only as long as their open connections.
 func (t *Store) activate(c *pki.Credentials) error {
 	s := &State{Credentials: c, SignedBy: c.Signer().String()}
 	s.client = &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now, DynamicRecordSizingDisabled: true,
 		ClientSessionCache: tls.NewLRUClientSessionCache(sessionCache),
-		// A peer is known by its node, not by its host: VerifyConnection looks at the chain and the
-		// name.
+		// Peers are identified by node ID, not by host name. ClientConfig adds a VerifyConnection
+		// that checks the chain and the ID.
 		InsecureSkipVerify: true,
 	}
 	s.server = &tls.Config{
@@ -71,14 +70,14 @@ func (t *Store) activate(c *pki.Credentials) error {
 		case h.SupportedProtos[0] == ProtoToken:
 			return byToken, nil
 		}
-		return nil, nil // a member, or refused for want of a protocol
+		return nil, nil // s.server serves members and refuses unknown protocols
 	}
 	t.current.Store(s)
 	return nil
 }
 
-// clusterKeyConfig is how a member serves those that have the cluster key. Without one it shows its
-// own certificate, which nobody takes for the key.
+// clusterKeyConfig returns the server configuration for ProtoKey. A member without a cluster key
+// presents its node certificate, which clients reject.
 func (t *Store) clusterKeyConfig(c *pki.Credentials) (*tls.Config, error) {
 	cfg := &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now,
@@ -95,7 +94,7 @@ func (t *Store) clusterKeyConfig(c *pki.Credentials) (*tls.Config, error) {
 	return cfg, nil
 }
 
-// verifyClusterKey reports whether the peer holds the key that is derived from the cluster key.
+// verifyClusterKey checks that the peer holds the key derived from the cluster key.
 func (t *Store) verifyClusterKey(cs tls.ConnectionState) error {
 	key, err := pki.KeyOf(cs.PeerCertificates[0])
 	if err == nil && (t.clusterKey == nil || !key.Equal(t.clusterKey.Public())) {
@@ -104,7 +103,7 @@ func (t *Store) verifyClusterKey(cs tls.ConnectionState) error {
 	return err
 }
 
-// noClusterTLS serves while the node is in no cluster.
+// noClusterTLS refuses all connections while the node has no credentials.
 var noClusterTLS = &tls.Config{
 	MinVersion: tls.VersionTLS13,
 	GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -112,7 +111,7 @@ var noClusterTLS = &tls.Config{
 	},
 }
 
-// serverConfig is how the node takes links now.
+// serverConfig returns the current configuration for accepting connections.
 func (t *Store) serverConfig() *tls.Config {
 	if s := t.current.Load(); s != nil {
 		return s.server
@@ -120,7 +119,8 @@ func (t *Store) serverConfig() *tls.Config {
 	return noClusterTLS
 }
 
-// ClientConfig is how the node dials a member: any, or the one with ID expect.
+// ClientConfig returns the configuration for dialing the member with ID expect, or any member if
+// expect is empty.
 func (t *Store) ClientConfig(proto, expect string) (*tls.Config, error) {
 	s := t.current.Load()
 	if s == nil {
@@ -141,11 +141,12 @@ func (t *Store) ClientConfig(proto, expect string) (*tls.Config, error) {
 	return c, nil
 }
 
-// EnrollConfig is how a node without credentials dials a member that is to let it in.
+// EnrollConfig returns the configuration for enrolling with token, or with the cluster key if token
+// is nil.
 func (t *Store) EnrollConfig(token *pki.JoinToken) (*tls.Config, error) {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{ProtoKey}, Time: t.cfg.Now,
-		// The peer is known by what it proves, not by its host: VerifyConnection looks at that.
+		// VerifyConnection authenticates the peer by its key instead of its host name.
 		InsecureSkipVerify: true, VerifyConnection: t.verifyClusterKey,
 	}
 	key := t.clusterKey

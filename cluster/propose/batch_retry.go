@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// sendBatch delivers a batch, however often that takes. numbered is the session in which its
-// proposals have numbers, zero if they have none yet.
+// sendBatch sends a batch until every proposal has a result or has failed. numbered is the session
+// that assigned their sequence numbers, or zero if they have none yet.
 func (e *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 	for len(batch) > 0 {
 		t, leaderCtx, err := e.cfg.Leader.Wait(e.cfg.Tasks.Context(), batch[0].start)
@@ -27,7 +27,7 @@ func (e *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 		case err == nil:
 		case !errors.As(err, &refused):
 			e.cfg.Leader.WaitForChange(e.cfg.Tasks.Context(), leaderCtx)
-		case len(batch) > 1: // one bad command must not take the others along
+		case len(batch) > 1: // bisect, so that one bad command does not fail the others
 			mid := len(batch) / 2
 			e.sendBatch(batch[:mid:mid], numbered)
 			batch = batch[mid:]
@@ -38,8 +38,8 @@ func (e *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 	}
 }
 
-// trySendBatch sends the batch once, and returns what must be sent again. It stops waiting when
-// ctx ends, with the leader: the answer of a lost one may never come.
+// trySendBatch sends the batch once and returns the proposals to resend. ctx ends when the leader
+// changes, because a lost leader may never answer.
 func (e *Forwarder) trySendBatch(ctx context.Context, t leadership.Target, batch []*proposal, numbered fsm.SessionID) ([]*proposal, fsm.SessionID, error) {
 	toLeader := func(ctx context.Context, g fsm.Group) ([]fsm.Result, error) { return e.submitToLeader(ctx, t, g) }
 	if err := e.session.open(ctx, e.cfg.Raft.ID(), toLeader); err != nil {
@@ -60,7 +60,7 @@ func (e *Forwarder) trySendBatch(ctx context.Context, t leadership.Target, batch
 	return nil, g.Session, nil
 }
 
-// submitToLeader has a group applied by the leader t.
+// submitToLeader submits a group to the leader t and returns its results.
 func (e *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g fsm.Group) ([]fsm.Result, error) {
 	if t.Local {
 		return e.cfg.Proposer.submit(ctx, g)
@@ -81,8 +81,8 @@ func (e *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g f
 	return rs, err
 }
 
-// deliverResults ends the proposals that have a result, and returns those that must be sent
-// again under a new session.
+// deliverResults completes the proposals that have a result, and returns those to resend under a
+// new session.
 func (e *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session fsm.SessionID) []*proposal {
 	var again []*proposal
 	for i, p := range batch {
@@ -92,19 +92,18 @@ func (e *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session f
 		case e.session.clearNumber(p):
 			again = append(again, p)
 		default:
-			e.session.fail(p, errors.New("the edge session was lost"))
+			e.session.fail(p, errors.New("the proposal session was evicted"))
 		}
 	}
 	if len(again) > 0 {
 		if err := e.session.replaceID(session); err != nil {
-			e.cfg.Logger.Error("edge session", "error", err)
+			e.cfg.Logger.Error("failed to replace the proposal session", "error", err)
 		}
 	}
 	return again
 }
 
-// failOverdue gives up what has waited for a leader as long as the node's patience, and
-// returns the rest, which came later.
+// failOverdue fails the proposals that have waited too long for a leader, and returns the others.
 func (e *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
 	var keep []*proposal
 	stopped := e.cfg.Tasks.Context().Err() != nil || e.cfg.Replica.Err() != nil || e.cfg.Leader.IsRemoved()
@@ -118,9 +117,9 @@ func (e *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
 	return keep
 }
 
-// ServeBatch takes a batch of another node's edge: term u64 | group. A batch for another
-// term than this node leads in certainly did nothing. So does one with a command that this
-// build cannot decode: in the log it would stop every replica.
+// ServeBatch is the leader's handler for submitToLeader. arg is term u64 | group. It refuses a
+// batch for another term. It also refuses a command that this build cannot decode, because in the
+// log that command would stop every replica.
 func (e *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) {
 	if len(arg) < 8 {
 		return nil, rpc.RefusedError("malformed batch")
@@ -131,7 +130,7 @@ func (e *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) 
 	}
 	for _, it := range g.Items {
 		if _, err := fsm.DecodeCommand(it.Kind, it.Body); err != nil {
-			return nil, rpc.RefusedError(fmt.Sprintf("the leader does not take the command: %v", err))
+			return nil, rpc.RefusedError(fmt.Sprintf("the leader cannot decode the command: %v", err))
 		}
 	}
 	term, err := e.cfg.Leader.WaitUntilReady(ctx)

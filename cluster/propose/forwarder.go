@@ -18,33 +18,33 @@ import (
 )
 
 const (
-	// batchesInFlight is how many batches an edge has under way; meanwhile the next gathers. They
-	// gather once more at the leader, where a batch costs a disk sync, so that many small ones here
-	// do no harm, while a command that waits here, too, would wait twice.
+	// batchesInFlight limits the unanswered batches of a forwarder. The limit is high because the
+	// leader merges batches again before the disk sync. Small batches are therefore cheap, and a
+	// command that waited here would wait twice.
 	batchesInFlight = 16
 	// batchItems and batchBytes bound one batch.
 	batchItems = 512
 	batchBytes = 1 << 20
-	// queueItems and queueBytes bound what waits; beyond that the node refuses instead of growing.
+	// queueItems and queueBytes bound the queue. Further commands are refused.
 	queueItems = 16384
 	queueBytes = 128 << 20
-	// maxCommand bounds one command: the API's largest body, and room for the rest.
+	// maxCommand is the API's largest request body plus room for the rest of a command.
 	maxCommand = 33 << 20
 )
 
-// proposal is one command on its way. done has room for one answer.
+// proposal is one command that waits for its result. done has capacity 1.
 type proposal struct {
 	item  fsm.Item
 	start time.Time
 	done  chan proposalResult
 
 	// The rest is guarded by the session's mutex.
-	inflight     bool // handed to a leader, no answer yet
-	maybeApplied bool // was handed to a leader without an answer, so that it may have been applied
-	abandoned    bool // nobody waits for it any more
+	inflight     bool // sent to a leader and not answered yet
+	maybeApplied bool // an earlier attempt had an unknown outcome
+	abandoned    bool // the caller has stopped waiting
 }
 
-// proposalResult ends a proposal.
+// proposalResult is the outcome of a proposal.
 type proposalResult struct {
 	result fsm.Result
 	err    error
@@ -63,15 +63,14 @@ type ForwarderConfig struct {
 	Rand io.Reader
 }
 
-// forwarder is this node's side of group commit. Commands gather into batches, and are sent to
-// whoever leads, again and again under the same number, until there is an answer or no
-// more patience.
+// Forwarder collects this node's commands into batches and sends them to the leader. It resends a
+// command under the same sequence number until it has a result or times out.
 type Forwarder struct {
 	cfg         ForwarderConfig
 	queue       chan *proposal
 	queuedBytes atomic.Int64 // bytes in queue
 	batchSlots  chan struct{}
-	idleSenders chan []*proposal // taken by a goroutine that has sent a batch before
+	idleSenders chan []*proposal // hands a batch to an idle sendBatches goroutine
 	session     *session
 }
 
@@ -103,8 +102,8 @@ func (e *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, err
 	return e.waitForResult(ctx, p)
 }
 
-// waitForResult waits for the outcome of p. It looks after the patience itself, too: without a
-// leader, p can be stuck in the queue behind batches that wait longer, because they are younger.
+// waitForResult waits for the outcome of p. It checks the leader timeout itself, because p can be
+// stuck in the queue behind batches with later deadlines.
 func (e *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result, error) {
 	t := time.NewTimer(e.cfg.Raft.Scale(leadership.WaitTimeout + leadership.DefaultProbeTimeout))
 	defer t.Stop()
@@ -143,12 +142,12 @@ func (e *Forwarder) enqueue(p *proposal) bool {
 	}
 }
 
-// abandon is what a caller does that waits no longer: its proposal is certainly not applied if no
-// leader was ever given it, and never will be.
+// abandon stops waiting for p. The error is Unavailable if no leader can have accepted p, and
+// OutcomeUnknown otherwise.
 func (e *Forwarder) abandon(p *proposal, why string) (fsm.Result, error) {
 	if uncertain := e.session.abandon(p); uncertain {
 		select {
-		case a := <-p.done: // the answer came at the same moment
+		case a := <-p.done: // the result has just arrived
 			return a.result, a.err
 		default:
 		}
@@ -161,7 +160,7 @@ func outcomeUnknown(why string) error {
 	return fsm.Errorf(fsm.OutcomeUnknown, "%s; whether the write was applied is unknown", why)
 }
 
-// Run gathers and sends until the node closes.
+// Run collects and sends batches until the node closes.
 func (e *Forwarder) Run() {
 	for {
 		var first *proposal
@@ -175,7 +174,7 @@ func (e *Forwarder) Run() {
 		case <-e.cfg.Tasks.Done():
 			return
 		}
-		runtime.Gosched() // who is about to propose may join
+		runtime.Gosched() // let runnable callers join this batch
 		batch := e.collectBatch(first)
 		select {
 		case e.idleSenders <- batch:
@@ -185,8 +184,8 @@ func (e *Forwarder) Run() {
 	}
 }
 
-// sendBatches sends batches, one after the other, until the node closes. There are as many of
-// it as batches were ever under way at once: a new goroutine for each would grow its stack anew.
+// sendBatches sends one batch after another until the node closes. These goroutines are reused,
+// because a new one would have to grow its stack for every batch.
 func (e *Forwarder) sendBatches(batch []*proposal) {
 	for {
 		e.sendBatch(batch, fsm.SessionID{})
@@ -199,7 +198,7 @@ func (e *Forwarder) sendBatches(batch []*proposal) {
 	}
 }
 
-// collectBatch takes what has queued up, within the bounds of a batch.
+// collectBatch takes queued proposals up to the limits of a batch.
 func (e *Forwarder) collectBatch(first *proposal) []*proposal {
 	batch, size := []*proposal{first}, len(first.item.Body)
 	for more := true; more && len(batch) < batchItems && size < batchBytes; {

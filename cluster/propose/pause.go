@@ -4,14 +4,14 @@ import (
 	"context"
 )
 
-// pauseRequest keeps the proposer from proposing. Groups gather meanwhile.
+// pauseRequest suspends the proposer. Submissions queue up meanwhile.
 type pauseRequest struct {
-	idle  chan struct{}   // closed when nothing is under way any more
+	idle  chan struct{}   // closed when no entry is in flight
 	until context.Context // ends the pause
 }
 
-// Pause waits, no longer than ctx, until nothing is under way, and keeps it so until the function
-// that it returns is called.
+// Pause stops proposing and waits until no entry is in flight. The pause lasts until the returned
+// function is called or ctx ends.
 func (p *Proposer) Pause(ctx context.Context) context.CancelFunc {
 	until, resume := context.WithCancel(ctx)
 	w := pauseRequest{make(chan struct{}), until}
@@ -28,8 +28,8 @@ func (p *Proposer) Pause(ctx context.Context) context.CancelFunc {
 	return resume
 }
 
-// servePause is a pause on the proposer's side. It returns how many entries are under way at its
-// end.
+// servePause blocks proposeEntries during a pause. It returns the number of entries still in
+// flight.
 func (p *Proposer) servePause(w pauseRequest, inflight int) int {
 	for ; inflight > 0; inflight-- {
 		select {

@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// entriesInFlight is how many log entries the leader has under way at most; meanwhile the next
-	// gathers. While it holds fewer than minPipelinedItems commands it waits for the one before:
-	// two small entries cost two disk syncs on every node, where one larger costs one.
+	// entriesInFlight limits the leader's unfinished log entries. An entry with fewer than
+	// minPipelinedItems commands waits for the previous one, because two small entries cost every
+	// node two disk syncs instead of one.
 	entriesInFlight   = 4
 	minPipelinedItems = 256
 	// entryItems and entryBytes bound one log entry.
 	entryItems = 1024
 	entryBytes = 1 << 20
-	// groupOverhead and itemOverhead are what a group and an item take besides bodies, about.
+	// groupOverhead and itemOverhead estimate the encoded size without the command bodies.
 	groupOverhead, itemOverhead = 40, 16
 	// maxSubmissions bounds the leader's queue, in groups.
 	maxSubmissions = 1024
@@ -44,24 +44,24 @@ type ProposerConfig struct {
 	Now     func() time.Time
 }
 
-// proposer is the leader's side of group commit: groups of all edges become one log
-// entry. It runs on every node; Raft refuses where the node does not lead.
+// Proposer merges the groups of all forwarders into log entries. It runs on every node, and refuses
+// submissions unless the node leads.
 type Proposer struct {
 	cfg                ProposerConfig
 	queue              chan *submission
 	inflight           chan inflightEntry // proposed, in order
-	entryDone          chan struct{}      // one of them has ended
+	entryDone          chan struct{}      // signals that an entry has finished
 	pauseRequests      chan pauseRequest
 	transferRejections rejectionPeriod // used only by waitForEntries
 }
 
-// inflightEntry is one log entry under way.
+// inflightEntry is a log entry that Raft has not finished yet.
 type inflightEntry struct {
 	batch  []*submission
 	future raft.ApplyFuture
 }
 
-// submission is one group and where its results go. done has room for one answer.
+// submission is one group that waits for its results. done has capacity 1.
 type submission struct {
 	group fsm.Group
 	size  int
@@ -82,8 +82,8 @@ func (p *Proposer) Start() {
 	go p.waitForEntries()
 }
 
-// submit has g applied and returns its results. rpc.ErrNotLeader and rpc.ErrBusy mean that
-// certainly nothing happened; any other error leaves the outcome unknown.
+// submit replicates g and returns its results. After rpc.ErrNotLeader or rpc.ErrBusy, g was not
+// applied. After any other error the outcome is unknown.
 func (p *Proposer) submit(ctx context.Context, g fsm.Group) ([]fsm.Result, error) {
 	s := &submission{group: g, done: make(chan replica.ApplyResult, 1)}
 	s.size = groupOverhead
@@ -105,7 +105,7 @@ func (p *Proposer) submit(ctx context.Context, g fsm.Group) ([]fsm.Result, error
 	}
 }
 
-// proposeEntries gathers and proposes until the node closes.
+// proposeEntries collects submissions and proposes them until the node closes.
 func (p *Proposer) proposeEntries() {
 	var next entryBatch
 	for inflight := 0; ; {
@@ -114,7 +114,7 @@ func (p *Proposer) proposeEntries() {
 			in = nil
 		}
 		if inflight == 0 && len(next.batch) > 0 || inflight < entriesInFlight && next.items >= minPipelinedItems {
-			runtime.Gosched() // who is about to submit may join
+			runtime.Gosched() // let runnable submitters join this entry
 			next.addQueued(in)
 			if p.propose(next.batch) {
 				inflight++
@@ -135,7 +135,7 @@ func (p *Proposer) proposeEntries() {
 	}
 }
 
-// entryBatch is what will be the next entry.
+// entryBatch collects the submissions for the next entry.
 type entryBatch struct {
 	batch       []*submission
 	items, size int
@@ -149,7 +149,7 @@ func (g *entryBatch) add(s *submission) {
 	g.size += s.size
 }
 
-// addQueued adds what has queued up, within the bounds of an entry.
+// addQueued adds queued submissions up to the limits of an entry.
 func (g *entryBatch) addQueued(in <-chan *submission) {
 	for !g.full() {
 		select {
@@ -161,15 +161,14 @@ func (g *entryBatch) addQueued(in <-chan *submission) {
 	}
 }
 
-// waitForEntries waits for the entries under way, in order, until the node closes. A future that
-// Raft leaves unanswered when it shuts down keeps it for ever, so that the node does not wait for
-// it.
+// waitForEntries delivers the results of in-flight entries in order, until the node closes. Raft
+// can leave a future unanswered at shutdown, so this goroutine is not part of the task group.
 func (p *Proposer) waitForEntries() {
 	for {
 		select {
 		case f := <-p.inflight:
 			err := f.future.Error()
-			p.entryDone <- struct{}{} // has room for all
+			p.entryDone <- struct{}{} // never blocks: the capacity is entriesInFlight
 			p.deliverResults(f.batch, f.future, err)
 		case <-p.cfg.Tasks.Done():
 			return
@@ -177,7 +176,7 @@ func (p *Proposer) waitForEntries() {
 	}
 }
 
-// propose hands an entry to Raft, and reports whether it is under way.
+// propose stamps an entry and passes it to Raft. It reports whether the entry is in flight.
 func (p *Proposer) propose(batch []*submission) bool {
 	r := p.cfg.Raft.Get()
 	if r == nil || r.State() != raft.Leader {
@@ -195,7 +194,7 @@ func (p *Proposer) propose(batch []*submission) bool {
 		e.Groups[i] = s.group
 		size += s.size
 	}
-	// has room for all
+	// The send never blocks: the capacity is entriesInFlight.
 	p.inflight <- inflightEntry{batch, r.Apply(fsm.AppendEntry(make([]byte, 0, size), e), enqueueTimeout)}
 	return true
 }
@@ -232,7 +231,7 @@ func respondAll(batch []*submission, o replica.ApplyResult) {
 	}
 }
 
-// Apply proposes a command of the system itself on the leader that this node is.
+// Apply proposes an internal command without a session or retries. This node must be the leader.
 func (p *Proposer) Apply(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	k, body, err := fsm.EncodeCommand(c)
 	if err != nil {
@@ -245,22 +244,23 @@ func (p *Proposer) Apply(ctx context.Context, c fsm.Command) (fsm.Result, error)
 	return rs[0], rs[0].Err()
 }
 
-// rejectionPeriod is since when, and when last, Raft has refused entries because of a transfer.
+// rejectionPeriod is the time span in which Raft has refused entries because of a leadership
+// transfer.
 type rejectionPeriod struct{ since, last time.Time }
 
-// detectStuckTransfer takes what Raft said to an entry. A leader that refuses them for longer than
-// a transfer may take will do so for ever (#696), and nothing but a new Raft helps. So the node
-// stops: the others elect a leader, and whoever has started the process starts it again.
+// detectStuckTransfer stops the node if Raft refuses entries for longer than a transfer can take.
+// Such a leader refuses them forever (hashicorp/raft #696), and only a restart helps. The other
+// nodes elect a new leader, and the supervisor restarts the process.
 func (p *Proposer) detectStuckTransfer(refused bool, now time.Time) {
 	q := &p.transferRejections
 	switch timeout := p.cfg.Raft.Scale(localraft.ElectionTimeout); {
 	case !refused:
 		*q = rejectionPeriod{}
-	case q.since.IsZero() || now.Sub(q.last) > timeout: // those before were of another reign
+	case q.since.IsZero() || now.Sub(q.last) > timeout: // older refusals belong to another transfer
 		*q = rejectionPeriod{now, now}
 	case now.Sub(q.since) <= 2*timeout:
 		q.last = now
 	default:
-		p.cfg.Replica.Stop(errors.New("raft has not ended a transfer of leadership that failed, and refuses writes: the process has to start again"))
+		p.cfg.Replica.Stop(errors.New("raft is stuck in a failed transfer of leadership and refuses writes: restart the process"))
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// TestOverload: what waits is bounded, and what is refused was certainly not applied.
+// TestOverload: the queue is bounded, and a refused command is reported as not applied.
 func TestOverload(t *testing.T) {
 	t.Parallel()
 	cfg := ForwarderConfig{Tasks: task.NewGroup(), Raft: localraft.New(localraft.Config{Multiplier: 1})}
@@ -40,8 +40,8 @@ func TestOverload(t *testing.T) {
 	}
 }
 
-// TestStuckTransferIsDetected: only a row of refusals without a gap, longer than two election
-// time-outs, is a transfer that does not end.
+// TestStuckTransferIsDetected: only uninterrupted refusals for more than two election timeouts stop
+// the node.
 func TestStuckTransferIsDetected(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond

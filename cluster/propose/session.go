@@ -9,16 +9,14 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// session numbers the proposals of this process, so that the machine applies each at most
-// once. It is opened in the machine before its first use, and replaced when the machine
-// has forgotten it.
+// session numbers the proposals of this process, so that the state machine applies each at most
+// once. It is opened before its first use, and replaced if the state machine has evicted it.
 //
-// The low mark is the smallest number that is not finished: the machine forgets the results
-// below it. A proposal that was given up counts as finished. That is safe although a copy
-// of it may still be under way: the machine refuses numbers below the mark, so the copy
-// is applied before the mark passes it, once, or never; its caller was told "unknown", which
-// covers both. A proposal of which the caller was told that it is certainly not applied
-// was never handed to a leader that took it, so no copy exists.
+// The low mark is the smallest unfinished number. The state machine drops the results below it. An
+// abandoned proposal counts as finished although a copy may still be in flight. That is safe
+// because the state machine refuses numbers below the mark: the copy is applied once or never, and
+// its caller was told that the outcome is unknown. A proposal reported as not applied was never
+// accepted by a leader, so no copy exists.
 type session struct {
 	random io.Reader
 
@@ -29,7 +27,7 @@ type session struct {
 	lowMark uint64
 	pending map[uint64]bool
 
-	openMu sync.Mutex // one opens, the others wait
+	openMu sync.Mutex // serializes open
 }
 
 func newSession(random io.Reader) (*session, error) {
@@ -37,16 +35,16 @@ func newSession(random io.Reader) (*session, error) {
 	return s, s.newID()
 }
 
-// newID draws a new session ID. s.mu is held.
+// newID generates a new session ID. The caller holds s.mu.
 func (s *session) newID() error {
 	s.opened = false
 	if _, err := io.ReadFull(s.random, s.id[:]); err != nil {
-		return fmt.Errorf("minting a session: %w", err)
+		return fmt.Errorf("generating a session ID: %w", err)
 	}
 	return nil
 }
 
-// replaceID mints a new ID if the machine has forgotten old.
+// replaceID replaces the evicted session old, unless that has already happened.
 func (s *session) replaceID(old fsm.SessionID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,9 +54,8 @@ func (s *session) replaceID(old fsm.SessionID) error {
 	return s.newID()
 }
 
-// prepareBatch makes a batch ready to be sent: it drops what nobody waits for, gives numbers when
-// numbered is zero, and notes that the rest may be applied from now on. It returns the group
-// and what is in it.
+// prepareBatch drops abandoned proposals and marks the others as in flight. If numbered is zero, it
+// assigns sequence numbers. It returns the remaining proposals and their group.
 func (s *session) prepareBatch(batch []*proposal, numbered fsm.SessionID) ([]*proposal, fsm.Group) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +83,7 @@ func (s *session) prepareBatch(batch []*proposal, numbered fsm.SessionID) ([]*pr
 	return keep, g
 }
 
-// endAttempt notes that a sending of batch has ended without an answer.
+// endAttempt records a failed attempt to send batch. certain is true if the attempt had no effect.
 func (s *session) endAttempt(batch []*proposal, certain bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +93,7 @@ func (s *session) endAttempt(batch []*proposal, certain bool) {
 	}
 }
 
-// abandon notes that nobody waits for p, and reports whether it may be applied.
+// abandon records that the caller has stopped waiting, and reports whether p may be applied.
 func (s *session) abandon(p *proposal) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +101,7 @@ func (s *session) abandon(p *proposal) bool {
 	return p.inflight || p.maybeApplied
 }
 
-// finish ends p; answers to those who have left are dropped.
+// finish completes p with a result. It does not block if the caller has left.
 func (s *session) finish(p *proposal, a proposalResult) {
 	s.mu.Lock()
 	s.finishLocked(p)
@@ -112,7 +109,7 @@ func (s *session) finish(p *proposal, a proposalResult) {
 	p.done <- a
 }
 
-// fail ends p without a result: certainly not applied, or unknown.
+// fail completes p with the error why, or with OutcomeUnknown if p may have been applied.
 func (s *session) fail(p *proposal, why error) {
 	s.mu.Lock()
 	uncertain := p.maybeApplied
@@ -124,8 +121,8 @@ func (s *session) fail(p *proposal, why error) {
 	p.done <- proposalResult{err: why}
 }
 
-// clearNumber takes p's number away, of a session that the machine has forgotten. It reports
-// false when p may have been applied under it.
+// clearNumber releases p's number in an evicted session. It returns false if p may have been
+// applied under that number.
 func (s *session) clearNumber(p *proposal) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +138,7 @@ func (s *session) finishLocked(p *proposal) {
 	}
 }
 
-// open makes sure that the machine knows the session. send has a group applied.
+// open registers the session in the state machine if necessary. send replicates a group.
 func (s *session) open(ctx context.Context, node string, send func(context.Context, fsm.Group) ([]fsm.Result, error)) error {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()

@@ -50,7 +50,7 @@ func TestGiveUpOutcomes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name    string
-		certain []bool // of each sending that ended without an answer
+		certain []bool // for each failed attempt: it had no effect
 		want    fsm.Code
 	}{
 		{"never sent", nil, fsm.Unavailable},

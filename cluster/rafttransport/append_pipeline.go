@@ -9,20 +9,19 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
-// maxQueuedResponses is how many answers of a follower may wait for Raft.
+// maxQueuedResponses limits the responses of one follower that wait for Raft.
 const maxQueuedResponses = 1024
 
-// appendPipeline is raft's pipeline with changes.
+// appendPipeline wraps the library's pipeline. It lets parallelSender send entries and the commit
+// index before Raft does, and it buffers responses.
 //
-// It has room for answers. When a follower refuses an append, because there is a newer term or its
-// log differs, Raft stops reading answers at once, and sends on until it notices. Without room the
-// sender then waits for the reader of answers, which waits for Raft, for ever: the follower gets
-// nothing more in this term, and Shutdown never returns.
-//
-// And entries, and how far they are committed, can be sent ahead of Raft.
+// The buffer prevents a deadlock. When a follower rejects an append, Raft stops reading responses
+// immediately but keeps sending for a while. Without a buffer the sender would wait for the
+// response reader, which waits for Raft. The follower would get nothing more in this term, and
+// Shutdown would never return.
 type appendPipeline struct {
 	raft.AppendPipeline
-	sender    *parallelSender // nil: nothing is sent ahead
+	sender    *parallelSender // nil disables parallel sends
 	responses chan raft.AppendFuture
 	closed    chan struct{}
 
@@ -30,26 +29,26 @@ type appendPipeline struct {
 	inflight inflightAppends
 }
 
-// sentLog is how far the log was sent.
+// sentLog records how much of the log was sent to the follower.
 type sentLog struct {
-	mu              sync.Mutex     // held while something is written
-	header          raft.RPCHeader // of all requests
-	term            uint64         // likewise; 0 before the first
+	mu              sync.Mutex     // held while a request is written
+	header          raft.RPCHeader // the same for all requests
+	term            uint64         // 0 before the first request
 	last            raftlog.Position
 	lastCommitIndex uint64 // the greatest commit index that was sent
 }
 
-// inflightAppends is what was sent and not answered, or answered and not asked for.
+// inflightAppends tracks unanswered requests, and acknowledgements that Raft has not asked for yet.
 type inflightAppends struct {
 	mu         sync.Mutex
-	requests   []appendRequest // in the order of their answers
-	bytes      int             // of their entries
+	requests   []appendRequest // in the order of sending
+	bytes      int             // total size of requests
 	matchIndex uint64          // the last entry that the follower has
 	rejection  *raft.AppendEntriesResponse
-	pending    []*pendingAppend // by Raft, of what was sent ahead and has no answer yet
+	pending    []*pendingAppend // Raft's appends that wait for the response to a parallel send
 }
 
-// rejected reports whether the follower takes nothing more from this pipeline.
+// rejected reports whether the follower has rejected a request of this pipeline.
 func (in *inflightAppends) rejected() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -62,21 +61,21 @@ func (in *inflightAppends) hasRoom(size int) bool {
 	return in.rejection == nil && len(in.requests) < maxParallelRequests && in.bytes+size <= maxParallelBytes
 }
 
-// appendRequest is a request under way.
+// appendRequest is a request in flight.
 type appendRequest struct {
 	parallel bool
 	size     int
 }
 
-// pendingAppend is an append of Raft's whose entries were sent ahead. It implements
-// raft.AppendFuture.
+// pendingAppend is the raft.AppendFuture for entries that were already sent in parallel.
 type pendingAppend struct {
 	start time.Time
 	args  *raft.AppendEntriesRequest
 	resp  *raft.AppendEntriesResponse
 }
 
-// Error implements raft.AppendFuture. Raft has it from the consumer, where it is ready.
+// Error implements raft.AppendFuture. It need not wait, because Consumer delivers only completed
+// futures.
 func (*pendingAppend) Error() error { return nil }
 
 // Start implements raft.AppendFuture.
@@ -97,10 +96,9 @@ func newAppendPipeline(p raft.AppendPipeline, a *parallelSender) *appendPipeline
 	return w
 }
 
-// AppendEntries implements raft.AppendPipeline. It never returns an error. The library would log it
-// with the follower's address, which it may be changing at that moment, without a lock. Raft hears
-// of the failure as of a connection that breaks later: as a refusal, at which it gives the pipeline
-// up.
+// AppendEntries implements raft.AppendPipeline. It never returns an error, because the library
+// would log it with the follower's address, which is a data race with address changes. A failure is
+// delivered as a rejection instead, which makes Raft abandon the pipeline.
 func (p *appendPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	f, err := p.appendEntries(args, resp)
 	if err == nil {
@@ -109,7 +107,7 @@ func (p *appendPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *ra
 	failed := &pendingAppend{time.Now(), args, new(raft.AppendEntriesResponse)}
 	select {
 	case p.responses <- failed:
-	default: // Raft reads no answers any more
+	default: // Raft has stopped reading responses
 	}
 	return failed, nil
 }
@@ -132,8 +130,7 @@ func (p *appendPipeline) appendEntries(args *raft.AppendEntriesRequest, resp *ra
 	return p.sendRequest(args, resp, appendRequest{false, entriesSize(args.Entries)})
 }
 
-// sendParallel sends logs if the follower has been sent everything before them, and little is under
-// way.
+// sendParallel sends logs if they directly follow the last sent entry and little is in flight.
 func (p *appendPipeline) sendParallel(logs []*raft.Log, size int, committed uint64) {
 	if !p.sent.mu.TryLock() {
 		return
@@ -151,8 +148,8 @@ func (p *appendPipeline) sendParallel(logs []*raft.Log, size int, committed uint
 	}
 }
 
-// sendCommitIndex sends a commit index, unless the follower has heard it. It reports whether there
-// is nothing left to do.
+// sendCommitIndex sends the commit index unless the follower has it. It returns false if the caller
+// should try again later.
 func (p *appendPipeline) sendCommitIndex(committed uint64) bool {
 	if !p.sent.mu.TryLock() {
 		return false
@@ -169,7 +166,7 @@ func (p *appendPipeline) sendCommitIndex(committed uint64) bool {
 	return err != nil || p.sent.lastCommitIndex >= committed
 }
 
-// sendRequest hands a request to the library. After an error Raft gives the pipeline up.
+// sendRequest passes a request to the library. After an error Raft abandons the pipeline.
 func (p *appendPipeline) sendRequest(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, f appendRequest) (raft.AppendFuture, error) {
 	limitCommitIndex(args)
 	p.sent.lastCommitIndex = max(p.sent.lastCommitIndex, args.LeaderCommitIndex)
@@ -180,7 +177,8 @@ func (p *appendPipeline) sendRequest(args *raft.AppendEntriesRequest, resp *raft
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
-// respondWhenAcked answers f as soon as the follower has its last entry, or has refused one.
+// respondWhenAcked completes f once the follower has acknowledged its last entry or rejected a
+// request.
 func (p *appendPipeline) respondWhenAcked(f *pendingAppend) error {
 	p.inflight.mu.Lock()
 	defer p.inflight.mu.Unlock()
@@ -188,7 +186,7 @@ func (p *appendPipeline) respondWhenAcked(f *pendingAppend) error {
 	return p.deliverReady()
 }
 
-// deliverReady hands on the answers that there are. p.mu is held.
+// deliverReady passes the completed pending appends to Raft. The caller holds p.inflight.mu.
 func (p *appendPipeline) deliverReady() error {
 	for len(p.inflight.pending) > 0 {
 		f := p.inflight.pending[0]
@@ -203,14 +201,14 @@ func (p *appendPipeline) deliverReady() error {
 		select {
 		case p.responses <- f:
 			p.inflight.pending = p.inflight.pending[1:]
-		default: // Raft reads no answers any more
+		default: // Raft has stopped reading responses
 			return raft.ErrPipelineShutdown
 		}
 	}
 	return nil
 }
 
-// forwardResponses hands answers on until Close.
+// forwardResponses passes the follower's responses to Raft until Close.
 func (p *appendPipeline) forwardResponses() {
 	for {
 		select {
@@ -229,8 +227,8 @@ func (p *appendPipeline) forwardResponses() {
 	}
 }
 
-// onResponse takes note of an answer, and reports whether that is all there is to do: whether Raft
-// did not send the request.
+// onResponse records a response. It returns true if the request was a parallel send, so Raft must
+// not see the response.
 func (p *appendPipeline) onResponse(f raft.AppendFuture) bool {
 	p.inflight.mu.Lock()
 	defer p.inflight.mu.Unlock()
@@ -240,13 +238,14 @@ func (p *appendPipeline) onResponse(f raft.AppendFuture) bool {
 	switch resp, entries := f.Response(), f.Request().Entries; {
 	case p.inflight.rejection != nil:
 	case f.Error() != nil:
-		p.inflight.rejection = new(raft.AppendEntriesResponse) // as Raft sees it
+		// Raft treats an error as a rejection
+		p.inflight.rejection = new(raft.AppendEntriesResponse)
 	case !resp.Success || resp.Term > f.Request().Term:
 		p.inflight.rejection = resp
 	case len(entries) > 0:
 		p.inflight.matchIndex = entries[len(entries)-1].Index
 	}
-	p.deliverReady() // an error is AppendEntries' to return
+	p.deliverReady() // the next AppendEntries reports a failure
 	return flight.parallel
 }
 

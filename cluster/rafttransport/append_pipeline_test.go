@@ -28,7 +28,7 @@ func (w *fakePipeline) Consumer() <-chan raft.AppendFuture { return w.answers }
 // Close implements raft.AppendPipeline.
 func (*fakePipeline) Close() error { return nil }
 
-// fakeAppend is one request of a wire.
+// fakeAppend is one request of a fakePipeline.
 type fakeAppend struct {
 	pendingAppend
 	err error
@@ -37,7 +37,7 @@ type fakeAppend struct {
 // Error implements raft.AppendFuture.
 func (s *fakeAppend) Error() error { return s.err }
 
-// respond is the follower's to request i.
+// respond delivers the follower's response to request i.
 func (w *fakePipeline) respond(i int, resp raft.AppendEntriesResponse, err error) {
 	w.answers <- &fakeAppend{pendingAppend{time.Now(), w.sent[i], &resp}, err}
 }
@@ -65,7 +65,7 @@ func newTestPipeline(t *testing.T) (*parallelSender, *fakePipeline, *appendPipel
 	return a, w, p
 }
 
-// appendAsRaft appends in Raft's name.
+// appendAsRaft calls AppendEntries as Raft would.
 func appendAsRaft(t *testing.T, p *appendPipeline, prev, prevTerm uint64, logs ...*raft.Log) {
 	t.Helper()
 	args := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("l")}, Term: 3, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
@@ -74,8 +74,8 @@ func appendAsRaft(t *testing.T, p *appendPipeline, prev, prevTerm uint64, logs .
 	}
 }
 
-// nextResponse is what Raft is told next, nil if nothing yet: the time of these tests goes on only
-// when nobody has anything to do.
+// nextResponse returns the next response for Raft, or nil. Under synctest the timeout fires only
+// when all goroutines are blocked.
 func nextResponse(p *appendPipeline) raft.AppendFuture {
 	select {
 	case f := <-p.Consumer():
@@ -111,7 +111,7 @@ func testParallelSend(t *testing.T) {
 	if f := nextResponse(p); f != nil {
 		t.Errorf("Raft was told of what it had not asked for: %+v", f.Request())
 	}
-	appendAsRaft(t, p, 10, 2, first[0]) // in other pieces than they were sent
+	appendAsRaft(t, p, 10, 2, first[0]) // split differently than they were sent
 	appendAsRaft(t, p, 11, 3, first[1], second[0])
 	if f := nextResponse(p); f == nil || len(f.Request().Entries) != 1 || !f.Response().Success || f.Response().Term != 3 {
 		t.Errorf("the answer that was there: %+v", f)
@@ -128,8 +128,7 @@ func testParallelSend(t *testing.T) {
 	}
 }
 
-// TestParallelSendRejected: Raft hears of the refusal, whatever it is, as the answer to its own
-// request.
+// TestParallelSendRejected: Raft receives any rejection as the response to its own request.
 func TestParallelSendRejected(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -159,8 +158,8 @@ func TestParallelSendRejected(t *testing.T) {
 	}
 }
 
-// TestCommitIndexIsSent: a follower hears of a commit index once, without waiting for the next
-// entry, and Raft does not hear of the answer.
+// TestCommitIndexIsSent: a new commit index is sent once without waiting for an entry, and Raft
+// does not see the response.
 func TestCommitIndexIsSent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -183,8 +182,8 @@ func TestCommitIndexIsSent(t *testing.T) {
 	})
 }
 
-// TestNotSentInParallel: whatever does not follow from what the follower was sent, or could make
-// Raft's main loop wait, takes the usual way.
+// TestNotSentInParallel: entries that do not follow the last sent one, or could block Raft's main
+// loop, are sent only when Raft requests it.
 func TestNotSentInParallel(t *testing.T) {
 	t.Parallel()
 	large := commandLogs(3, 11)
@@ -219,7 +218,7 @@ func TestNotSentInParallel(t *testing.T) {
 			t.Error("what was left was not sent when Raft asked for it")
 		}
 	})
-	// of which the buffers of the system may be full
+	// The large append may have filled the socket buffer.
 	t.Run("behind a large append", func(t *testing.T) {
 		t.Parallel()
 		a, w, p := newTestPipeline(t)
@@ -264,7 +263,7 @@ func TestBrokenPipeline(t *testing.T) {
 	}
 }
 
-// withFakeTime runs a test whose time stands still while it has something to do.
+// withFakeTime runs a test in a synctest bubble.
 func withFakeTime(test func(t *testing.T)) func(t *testing.T) {
 	return func(t *testing.T) { synctest.Test(t, test) }
 }

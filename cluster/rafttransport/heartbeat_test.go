@@ -13,12 +13,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestHeartbeatsAndTheLog is the schedule of hashicorp/raft #695. A leader has taken a change of
-// the configuration, and is about to write it, when a heartbeat of the leader of the next term
-// arrives. Handled beside the main thread, it moves the term under the writer, which then writes an
-// entry of its own into a term that it does not lead: two entries with the same index and term.
-// Through our transport the heartbeat waits for the main thread, and the entry gets the old term
-// and is replaced.
+// TestHeartbeatsAndTheLog reproduces hashicorp/raft #695. A leader is about to write a
+// configuration change when a heartbeat of the next term arrives. On the fast path the heartbeat
+// changes the term, and the old leader writes its entry in a term that it does not lead. Two
+// different entries then have the same index and term. With Transport the heartbeat waits for the
+// main loop, so the entry keeps the old term and is replaced.
 func TestHeartbeatsAndTheLog(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -41,9 +40,9 @@ func TestHeartbeatsAndTheLog(t *testing.T) {
 	}
 }
 
-// configurationAfterElection goes through the schedule, and returns the entry on the old leader and
-// on the new one. overtaken says that a heartbeat overtakes the old leader's main thread. ok is
-// false if another election than that of the schedule came between.
+// configurationAfterElection runs that scenario and returns the entry on the old and the new
+// leader. overtaken means that the heartbeat takes the fast path. ok is false if an unplanned
+// election interfered.
 func configurationAfterElection(t *testing.T, nodes []*libraryNode, overtaken bool) (at uint64, got, want raft.Log, ok bool) {
 	t.Helper()
 	old := waitForLibraryLeader(t, nodes)
@@ -85,8 +84,7 @@ func configurationAfterElection(t *testing.T, nodes []*libraryNode, overtaken bo
 	return at, got, want, want.Term == next.raft.CurrentTerm()
 }
 
-// retryUndisturbed runs a schedule, each time on other nodes, until no election comes between that
-// is not in it.
+// retryUndisturbed repeats a scenario on new nodes until no unplanned election interferes.
 func retryUndisturbed(t *testing.T, schedule func() (ok bool)) {
 	t.Helper()
 	for range 10 {
@@ -98,7 +96,7 @@ func retryUndisturbed(t *testing.T, schedule func() (ok bool)) {
 	t.Fatal("an election came between, ten times")
 }
 
-// libraryNode is a node of the library alone, over TCP, with a log in memory.
+// libraryNode is a plain hashicorp/raft node over TCP with an in-memory log.
 type libraryNode struct {
 	raft.Transport
 	raft  *raft.Raft
@@ -146,7 +144,7 @@ func (n *libraryNode) RequestVote(id raft.ServerID, to raft.ServerAddress, a *ra
 	return n.Transport.RequestVote(id, to, a, r)
 }
 
-// leadsSameTerm returns what reports whether the node still leads in the term that it is in now.
+// leadsSameTerm returns a function that reports whether the node still leads in its current term.
 func (n *libraryNode) leadsSameTerm() func() bool {
 	term := n.raft.CurrentTerm()
 	return func() bool { return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term }
@@ -247,8 +245,8 @@ func waitForCondition(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// TestFailedTransfers is the fault of hashicorp/raft #696, with the library alone: two transfers to
-// a follower that does not answer have come back, and still the leader refuses entries.
+// TestFailedTransfers reproduces hashicorp/raft #696: after two failed transfers to an unresponsive
+// follower, the leader keeps refusing entries.
 func TestFailedTransfers(t *testing.T) {
 	t.Parallel()
 	retryUndisturbed(t, func() bool {
@@ -280,7 +278,7 @@ func TestFailedTransfers(t *testing.T) {
 				return false // the leader was lost
 			}
 		}
-		// The flag falls within moments of the future after an ordinary failure; here never.
+		// After an ordinary failure Raft clears its transfer flag promptly. Here it never does.
 		for range 50 {
 			if err := leader.raft.Apply([]byte("z"), time.Minute).Error(); stillLeads() && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 				t.Fatalf("an entry after two failed transfers: %v; the library has changed, is handOver still needed?", err)

@@ -35,9 +35,9 @@ func (f *faultyLog) DeleteRange(first, last uint64) error {
 	return f.LogStore.DeleteRange(first, last)
 }
 
-// TestLostEndOfTheLog: a follower deletes the end of its log, because its leader has other entries
-// there, and the disk fails before those are written. From then on the library counts on what it
-// has deleted, and refuses all that the leader sends: the node has to stop.
+// TestLostEndOfTheLog: a follower truncates conflicting entries, and the disk fails before their
+// replacements are written. The library still expects the deleted entries and rejects all appends,
+// so the node must stop.
 func TestLostEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

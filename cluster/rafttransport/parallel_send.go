@@ -10,42 +10,40 @@ import (
 )
 
 const (
-	// maxRequestsInFlight is how many appends to a follower may wait for their answers.
+	// maxRequestsInFlight limits the unanswered appends to one follower.
 	maxRequestsInFlight = 8
-	// maxParallelRequests and maxParallelBytes bound all that is under way to a follower when
-	// something is sent ahead: what the buffers of the system always have room for (tcp(7),
-	// tcp_wmem), so that a follower which has stopped never keeps Raft's main loop waiting.
+	// maxParallelRequests and maxParallelBytes limit the data in flight to a follower at a parallel
+	// send. This much always fits in the socket buffer (tcp(7), tcp_wmem), so a stalled follower
+	// never blocks Raft's main loop.
 	maxParallelRequests = 4
 	maxParallelBytes    = 16 << 10
-	// commitDelay is how long the next append may take to bring a new commit index to the
-	// followers, before it is sent alone.
+	// commitDelay is how long a new commit index waits for an append to carry it, before it is sent
+	// alone.
 	commitDelay = time.Millisecond
 	// entryOverhead estimates the encoded size of an entry without its data.
 	entryOverhead = 16
 )
 
-// parallelSender sends new entries to the followers before the leader writes them to its own disk,
-// so that all disks work at the same time (Ongaro's thesis, 10.2.1). The library writes first and
-// sends then, and an entry takes two disk syncs one after the other.
+// parallelSender sends new entries to the followers before the leader writes them, so all disks
+// work concurrently (Ongaro's thesis, 10.2.1). The library writes first and then sends, which costs
+// two sequential disk syncs per entry.
 //
-// For Raft nothing changes. It asks for the append when its own write is done, as always, and then
-// gets the answer that is there already, or is about to be; until then it knows nothing of it, and
-// so counts no entry as committed that the leader may lose. An entry that a leader sent and then
-// could not write is one that it may lose like any other that is not committed.
+// Raft does not notice. It requests the append after its own write, as usual, and only then
+// receives the follower's response. So it never counts an entry as committed that the leader could
+// still lose. An entry that was sent but not written locally is an ordinary uncommitted entry.
 //
-// It also tells the followers how far the log is committed, when that has changed. The library
-// repeats it every commitTimeout, which would have to be a few milliseconds, and keeps three idle
-// nodes busy.
+// parallelSender also sends the commit index when it changes. The library repeats it every
+// CommitTimeout, which would have to be a few milliseconds and would keep idle nodes busy.
 type parallelSender struct {
 	commitIndex     func() uint64
-	commitScheduled atomic.Bool // tell is about to run
+	commitScheduled atomic.Bool // a timer for sendCommitIndex is running
 
 	mu        sync.Mutex
 	pipelines map[*appendPipeline]struct{}
 }
 
-// sendParallel is called on Raft's main loop with what is about to be written: by a leader with
-// what is new, by a follower with what it was sent, which fits no pipeline. It never waits.
+// sendParallel is called on Raft's main loop before logs are written. On a follower they match no
+// pipeline. It never blocks.
 func (a *parallelSender) sendParallel(logs []*raft.Log) {
 	size := entriesSize(logs)
 	if size > maxParallelBytes || slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) {
@@ -58,15 +56,15 @@ func (a *parallelSender) sendParallel(logs []*raft.Log) {
 	}
 }
 
-// scheduleCommitIndex is called when something was applied.
+// scheduleCommitIndex runs sendCommitIndex after commitDelay.
 func (a *parallelSender) scheduleCommitIndex() {
 	if a.commitScheduled.CompareAndSwap(false, true) {
 		time.AfterFunc(commitDelay, a.sendCommitIndex)
 	}
 }
 
-// sendCommitIndex sends the commit index to the followers that have not heard it with an append. It
-// never waits: one that cannot be told now is told later.
+// sendCommitIndex sends the commit index to followers that have not received it with an append. It
+// never blocks, and retries busy pipelines later.
 func (a *parallelSender) sendCommitIndex() {
 	a.commitScheduled.Store(false)
 	committed, all := a.commitIndex(), true
@@ -96,7 +94,7 @@ func newParallelSender(committed func() uint64) *parallelSender {
 	return &parallelSender{commitIndex: committed, pipelines: map[*appendPipeline]struct{}{}}
 }
 
-// entriesSize is about what entries take on their way.
+// entriesSize estimates the size of logs on the wire.
 func entriesSize(logs []*raft.Log) int {
 	size := 0
 	for _, l := range logs {

@@ -21,41 +21,39 @@ type Replica interface {
 	Stop(error)
 }
 
-// raftReceiver passes the requests of other nodes to Raft, one at a time. On the way it adds rules
-// of the Raft paper that the library lacks. limitCommitIndex is one. The others concern the base of
-// the replica: the last entry of the snapshot that its state comes from.
+// raftReceiver passes incoming requests to Raft one at a time, and adds rules of the Raft paper
+// that the library lacks. One is limitCommitIndex. The others concern the replica's base, the last
+// entry of the snapshot from which its state was restored:
 //
-//   - The state has all entries up to the base, so that they are cut from an append. The library
-//     looks for them in its log, and refuses the append if they were deleted there.
-//   - An append that has another entry in place of the base proves that the snapshot was never
-//     committed, because a leader has every committed entry. It is of an operator's restore that
-//     did not reach a majority. The library would apply what follows to a state that the cluster
+//   - Entries up to the base are removed from an append, because the state contains them. The
+//     library would look for them in its log, and reject the append if they were deleted.
+//   - An append with a different entry at the base proves that the snapshot was never committed,
+//     because a leader has every committed entry. The snapshot came from an operator's restore that
+//     did not reach a majority. The library would apply later entries to a state that the cluster
 //     never had. The append is refused, and the leader sends its own snapshot (sendSnapshot).
-//   - A candidate whose log ends before the base gets no vote. The library compares it with the end
-//     of its own log, which can be an older entry than the base: one that no leader has replaced
-//     yet.
+//   - A candidate with a log that ends before the base gets no vote. The library compares only with
+//     the last log entry, which can be a stale one from an older term than the base.
 type raftReceiver struct {
 	transport   *raft.NetworkTransport
-	toRaft      chan raft.RPC // to Raft
+	toRaft      chan raft.RPC
 	replica     Replica
 	dataDir     string
-	firstIndex  func() (uint64, error) // the first entry of the log
+	firstIndex  func() (uint64, error) // of the log
 	currentTerm func() uint64
 	lastIndex   func() uint64
 	commitIndex func() uint64
-	// compared is closed when the node has compared its log with the other members; nil: it need
-	// not.
+	// compared is Config.Compared.
 	compared <-chan struct{}
 }
 
-// errBaseMismatch is what a leader gets whose log does not have the base of the follower's state.
-// Builds compare the text.
+// errBaseMismatch tells a leader that its log contradicts the follower's base. Nodes compare the
+// text, so it is part of the wire format.
 var errBaseMismatch = errors.New("the state of this node contradicts the leader's log: it needs a snapshot of the leader")
 
-// errInstalling is what a heartbeat of another term gets while a snapshot is installed.
+// errInstalling refuses a heartbeat of another term while a snapshot is being installed.
 var errInstalling = errors.New("a snapshot of another term is being installed")
 
-// forwardRequests works until ctx ends.
+// forwardRequests passes requests to Raft until ctx ends.
 func (r *raftReceiver) forwardRequests(ctx context.Context) {
 	if r.compared != nil {
 		select {
@@ -77,7 +75,7 @@ func (r *raftReceiver) forwardRequests(ctx context.Context) {
 func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		limitCommitIndex(q) // a leader of release 495c6f6 does not
+		limitCommitIndex(q) // leaders of release 495c6f6 do not limit it
 		if base := r.replica.Base(); base != nil && q.Term >= r.currentTerm() && !trimAppend(*base, q) {
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: q.Term, LastLog: base.Index}, errBaseMismatch)
 			return
@@ -104,12 +102,12 @@ func (r *raftReceiver) forwardToRaft(ctx context.Context, rpc raft.RPC) {
 	}
 }
 
-// installSnapshot passes a snapshot to Raft, and returns when Raft has restored or refused it: what
-// comes next is judged by the new base.
+// installSnapshot passes a snapshot to Raft and waits for the result, so later requests are checked
+// against the new base.
 //
-// Raft's main loop can be busy with a snapshot for seconds. Meanwhile the leader's heartbeats are
-// answered here. After an operator's restore all followers install the snapshot at the same time,
-// and the leader would lose its lease before the restore is committed.
+// A snapshot can block Raft's main loop for seconds, so heartbeats are answered here meanwhile.
+// After an operator's restore all followers install at the same time, and the leader would
+// otherwise lose its lease before the restore is committed.
 func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raft.InstallSnapshotRequest) {
 	end := raftlog.Position{Index: q.LastLogIndex, Term: q.LastLogTerm}
 	if err := r.replica.MarkUncommitted(end.Index); err != nil {
@@ -124,14 +122,14 @@ func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raf
 	select {
 	case a := <-answered:
 		r.transport.SetHeartbeatHandler(nil)
-		rpc.RespChan <- r.checkInstalled(end, before, a) // has room
+		rpc.RespChan <- r.checkInstalled(end, before, a) // buffered
 	case <-ctx.Done():
 	}
 }
 
-// checkInstalled checks what Raft says of a snapshot before the leader hears it. Raft says that it
-// has one also if the log could not make room for it. After a restart the node would take it for
-// one that was cut off (discardInterrupted), though the leader counts on it.
+// checkInstalled verifies Raft's response to a snapshot before the leader receives it. Raft reports
+// success even if it could not truncate the log. After a restart the node would discard that
+// snapshot as interrupted (DiscardInterrupted), although the leader relies on it.
 func (r *raftReceiver) checkInstalled(end raftlog.Position, before []string, a raft.RPCResponse) raft.RPCResponse {
 	if s, ok := a.Response.(*raft.InstallSnapshotResponse); a.Error != nil || !ok || !s.Success {
 		r.replica.OnRestoreRefused(end, before)
@@ -142,16 +140,15 @@ func (r *raftReceiver) checkInstalled(end raftlog.Position, before []string, a r
 		err = fmt.Errorf("the log still begins at entry %d, and the snapshot ends at %d", first, end.Index)
 	}
 	if err != nil {
-		err = fmt.Errorf("installing a snapshot: %w: the process has to start again", err)
+		err = fmt.Errorf("installing a snapshot: %w: restart the process", err)
 		r.replica.Stop(err)
 		return raft.RPCResponse{Error: err}
 	}
 	return a
 }
 
-// answerHeartbeat says only what holds: this node is in the leader's term. It changes nothing in
-// Raft, so that it is not the fast path of hashicorp/raft #695. A heartbeat of another term is
-// refused, as if the node did not answer.
+// answerHeartbeat confirms that this node is in the leader's term, and refuses heartbeats of other
+// terms. It changes nothing in Raft, so it avoids the race of hashicorp/raft #695.
 func (r *raftReceiver) answerHeartbeat(rpc raft.RPC) {
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok || q.Term != r.currentTerm() {
@@ -163,19 +160,18 @@ func (r *raftReceiver) answerHeartbeat(rpc raft.RPC) {
 
 func rpcHeader() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax} }
 
-// limitCommitIndex sets the commit index of an append to that of its last entry if it is beyond
-// (Raft paper, figure 2, AppendEntries, rule 5). The library limits it to the end of the follower's
-// log instead. A follower can have entries there that this append does not cover: a former leader
-// wrote them, and they were never committed. They must not be applied.
+// limitCommitIndex caps the commit index of an append at its last entry (Raft paper, figure 2,
+// AppendEntries, rule 5). The library caps it at the end of the follower's log instead. That log
+// can end with uncommitted entries of a former leader, which must not be applied.
 func limitCommitIndex(a *raft.AppendEntriesRequest) {
 	a.LeaderCommitIndex = min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries)))
 }
 
-// trimAppend removes the entries up to base from an append, because the state has them. It reports
-// whether the append agrees with base.
+// trimAppend removes the entries up to base from an append, and reports whether the append agrees
+// with base.
 //
-// Raft does not check what comes before the first entry then: it would compare e with the end of
-// its log, which can be a former leader's entry at the same index.
+// It also disables Raft's check of the previous entry. Raft would compare with its own log, which
+// can hold a former leader's entry at that index.
 func trimAppend(base raftlog.Position, a *raft.AppendEntriesRequest) (agrees bool) {
 	last := a.PrevLogEntry + uint64(len(a.Entries))
 	switch {

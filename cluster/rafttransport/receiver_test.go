@@ -13,8 +13,8 @@ import (
 	"github.com/tokengrove/grove/cluster/replica"
 )
 
-// TestHeartbeatsWhileInstalling: a node whose main loop takes no messages, because it installs a
-// snapshot, still says that it is in the leader's term, and nothing to another one.
+// TestHeartbeatsWhileInstalling: while a snapshot blocks the main loop, the node answers heartbeats
+// of the current term and refuses others.
 func TestHeartbeatsWhileInstalling(t *testing.T) {
 	t.Parallel()
 	stream := func(timeout time.Duration) *raft.NetworkTransport {
@@ -61,8 +61,8 @@ func TestHeartbeatsWhileInstalling(t *testing.T) {
 	}
 }
 
-// TestCutAppend: of an append, Raft gets what comes behind the snapshot that the state was restored
-// from, here entry 10 of term 2. An append with another entry 10 contradicts it.
+// TestCutAppend: Raft receives only the entries after the base, here entry 10 of term 2. An append
+// with a different entry 10 contradicts the base.
 func TestCutAppend(t *testing.T) {
 	t.Parallel()
 	base := raftlog.Position{Index: 10, Term: 2}

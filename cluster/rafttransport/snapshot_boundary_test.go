@@ -17,19 +17,19 @@ import (
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 )
 
-// TestSnapshotBeforeTheEndOfTheLog is hashicorp/raft #697: a follower gets a snapshot that ends
-// before its own log does. The test is the leader, with entries 1 to 10 of term 1, 11 to 20 of term
-// 2 and 21 to 25 of term 3. Whatever the follower had behind entry 10, it takes what comes after
-// the snapshot, and applies what the leader has, once.
+// TestSnapshotBeforeTheEndOfTheLog reproduces hashicorp/raft #697: a follower gets a snapshot that
+// ends before its log does. The test acts as a leader with entries 1-10 of term 1, 11-20 of term 2
+// and 21-25 of term 3. Regardless of its own tail, the follower must accept the entries after the
+// snapshot and apply each once.
 func TestSnapshotBeforeTheEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	const ends = 15 // the snapshot
 	for _, c := range []struct {
 		name   string
 		tail   uint64 // term of the follower's entries 11 to 20
-		commit uint64 // what the follower has applied before
-		from   uint64 // the leader goes on behind this entry
-		joined bool   // with seam, or as the library does it alone
+		commit uint64 // the follower's commit index before the snapshot
+		from   uint64 // the leader continues after this entry
+		joined bool   // use raftlog.BoundaryLog instead of the plain store
 		want   bool
 	}{
 		{"a tail that contradicts it", 1, 10, ends, true, true},
@@ -99,7 +99,7 @@ func leaderEntries(first, last, term uint64) (ls []*raft.Log) {
 	return ls
 }
 
-// stateText is what the state is after entries were applied.
+// stateText returns the state of a recordingFSM after applying ls.
 func stateText(ls []*raft.Log) string {
 	var b strings.Builder
 	for _, l := range ls {
@@ -108,7 +108,7 @@ func stateText(ls []*raft.Log) string {
 	return b.String()
 }
 
-// recordingFSM is a state machine that remembers what it was told.
+// recordingFSM records the entries that it applies.
 type recordingFSM struct {
 	raft.FSM // nil: the tests take no snapshots
 	mu       sync.Mutex
@@ -138,7 +138,7 @@ func (s *recordingFSM) await(t *testing.T, last uint64) {
 	t.Fatalf("the state is %q, want %q", got, want)
 }
 
-// boundaryFSM is a state machine that tells a seam where a snapshot ends, as the replica does.
+// boundaryFSM reports the end of each restored snapshot to a BoundaryLog, as the replica does.
 type boundaryFSM struct {
 	*recordingFSM
 	join func(raftlog.Position) error
@@ -202,7 +202,7 @@ func newTestFollower(t *testing.T, joined bool, hooks raftlog.Hooks) *testFollow
 	}
 	c := raft.DefaultConfig()
 	c.LocalID, c.Logger = "f", hclog.NewNullLogger()
-	c.HeartbeatTimeout, c.ElectionTimeout = time.Hour, time.Hour // it follows
+	c.HeartbeatTimeout, c.ElectionTimeout = time.Hour, time.Hour // never campaigns
 	none := func() uint64 { return 0 }
 	in := &raftReceiver{transport: net, toRaft: make(chan raft.RPC), replica: rep, firstIndex: store.FirstIndex, currentTerm: func() uint64 { return 3 }, lastIndex: none, commitIndex: none}
 	trans := Transport{NetworkTransport: net, receiver: in}

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// raftTimeout bounds one message of Raft, answer included.
+	// raftTimeout bounds one Raft request and its response.
 	raftTimeout = 10 * time.Second
-	// snapshotTimeoutScale is how much of a snapshot is sent and restored in that time at least.
+	// snapshotTimeoutScale is the number of snapshot bytes allowed per raftTimeout, about 5 GB/h.
+	// With the library's default, a stalled member could hold a 1 GB transfer for eleven hours.
 	snapshotTimeoutScale = 16 << 20
 )
 
@@ -34,21 +35,17 @@ type Config struct {
 	Compared <-chan struct{}
 }
 
-// transport is raft's TCP transport without the fast path for heartbeats: handled off the
-// main thread, heartbeats can keep a leader that has lost its followers' logs alive after a
-// partition heals (#695). Pre-vote and Close come from the embedded transport.
+// Transport is the library's network transport with the changes listed in the package comment.
 type Transport struct {
 	*raft.NetworkTransport
-	candidacyError func() error    // why the node asks for no votes now; nil: it always may
-	sender         *parallelSender // nil: nothing is sent ahead
-	receiver       *raftReceiver   // nil: Raft gets all requests directly
-	// snapshot takes a snapshot that ends at entry reach or later; nil: followers get none.
+	candidacyError func() error    // nil allows all vote requests
+	sender         *parallelSender // nil disables parallel sends
+	receiver       *raftReceiver   // nil passes requests to Raft unchecked
+	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
 }
 
-// newTransport is Raft's share of the port. Raft gives the transfer of a snapshot the time-out once
-// for every snapshotTimeoutScale bytes: 5 GB/h, where the library's scale would let a member that
-// has stopped hold a transfer of 1 GB for eleven hours.
+// New returns a Transport on stream. Raft receives no requests until Run is called.
 func New(stream raft.StreamLayer, cfg Config) Transport {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: stream, MaxPool: 4, MaxRPCsInFlight: maxRequestsInFlight, Timeout: raftTimeout, Logger: cfg.Logger.Named("raft-net"),
@@ -71,7 +68,9 @@ func (t Transport) BeforeAppend(logs []*raft.Log) { t.sender.sendParallel(logs) 
 // OnApplied schedules sending the new commit index to the followers.
 func (t Transport) OnApplied() { t.sender.scheduleCommitIndex() }
 
-// SetHeartbeatHandler implements raft.Transport and does nothing.
+// SetHeartbeatHandler implements raft.Transport and disables the heartbeat fast path. A heartbeat
+// handled outside the main loop can change the term while a deposed leader writes an entry, after
+// which the logs diverge (hashicorp/raft #695).
 func (Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // Consumer implements raft.Transport.
@@ -82,8 +81,8 @@ func (t Transport) Consumer() <-chan raft.RPC {
 	return t.receiver.toRaft
 }
 
-// AppendEntries implements raft.Transport. A follower whose state contradicts the log gets a
-// snapshot. Its answer says up to which entry that has to reach at least.
+// AppendEntries implements raft.Transport. If the follower's state contradicts the log, it sends a
+// snapshot that reaches at least the index in the follower's response.
 func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	limitCommitIndex(args)
 	err := t.NetworkTransport.AppendEntries(id, to, args, resp)
@@ -96,8 +95,8 @@ func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *
 	return nil // the append was refused, and Raft sends another one
 }
 
-// sendSnapshot sends a new snapshot of this node's state to a follower. Raft itself only sends one
-// when its log begins too late.
+// sendSnapshot sends a new snapshot to a follower. Raft itself sends one only if the entries that
+// the follower needs were compacted.
 func (t Transport) sendSnapshot(id raft.ServerID, to raft.ServerAddress, by *raft.AppendEntriesRequest, reach uint64) error {
 	meta, state, err := t.snapshot(reach)
 	if err != nil {
@@ -124,8 +123,7 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 	return newAppendPipeline(p, t.sender), nil
 }
 
-// RequestVote implements raft.Transport: a node that must not lead asks for no vote,
-// at first.
+// RequestVote implements raft.Transport. It sends nothing while the node must not campaign.
 func (t Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if err := t.checkCandidacy(); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
-// TestPipelineAfterRejection: a leader that does not read the answers of a follower any more,
-// because one was a refusal, can still send and close.
+// TestPipelineAfterRejection: a leader that has stopped reading responses after a rejection can
+// still send and close.
 func TestPipelineAfterRejection(t *testing.T) {
 	t.Parallel()
 	leader, follower := Transport{NetworkTransport: openTCP(t)}, openTCP(t)
@@ -127,7 +127,7 @@ func openTCP(t *testing.T) *raft.NetworkTransport {
 	return n
 }
 
-// TestIneligibleNodeRequestsNoVotes, in either way.
+// TestIneligibleNodeRequestsNoVotes covers votes and pre-votes.
 func TestIneligibleNodeRequestsNoVotes(t *testing.T) {
 	t.Parallel()
 	why := errors.New("a wrong clock")
@@ -167,8 +167,7 @@ func TestSnapshotTimeout(t *testing.T) {
 				rpc := <-follower.Consumer()
 				wait := 2 * short
 				if !c.ok {
-					// so that the answer cannot come first, however late the leader looks at its
-					// clock
+					// Long enough that the timeout fires first, even on a busy machine.
 					wait = time.Minute
 				}
 				select {

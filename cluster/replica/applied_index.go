@@ -12,14 +12,14 @@ type waiter struct {
 	done  chan struct{}
 }
 
-// indexWaiters is who waits for an index.
+// appliedIndex is the last applied index and the goroutines that wait for it to advance.
 type appliedIndex struct {
 	index  atomic.Uint64
 	signal chan struct{} // see Replica.AppliedSignal
 
 	mu      sync.Mutex
 	waiters []waiter
-	// onApplied is called when something was applied; nil: nobody wants to hear it.
+	// onApplied, if set, is called after entries were applied.
 	onApplied func()
 }
 

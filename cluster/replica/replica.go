@@ -24,8 +24,8 @@ type Config struct {
 	Spawn func(func()) bool
 }
 
-// replica is the machine with its lock, as Raft drives it. Raft calls ApplyBatch,
-// Snapshot and Restore on one goroutine, never at the same time; Persist runs beside them.
+// Replica is the local state machine with its lock. Raft calls ApplyBatch, Snapshot and Restore
+// from one goroutine. Persist runs concurrently with them.
 type Replica struct {
 	cfg Config
 
@@ -38,7 +38,7 @@ type Replica struct {
 
 	failed    chan error
 	stopError atomic.Pointer[error]
-	stopped   chan struct{} // closed when broken
+	stopped   chan struct{} // closed by Stop
 }
 
 // New returns a replica with an empty state machine.
@@ -53,7 +53,7 @@ func New(cfg Config) *Replica {
 	return r
 }
 
-// ApplyResult is what ApplyBatch returns for one log entry.
+// ApplyResult is the result of ApplyBatch for one log entry.
 type ApplyResult struct {
 	Results []fsm.Result
 	Err     error
@@ -64,7 +64,7 @@ func (r *Replica) Apply(l *raft.Log) any { return r.ApplyBatch([]*raft.Log{l})[0
 
 // ApplyBatch implements raft.BatchingFSM.
 func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
-	r.CommitRestore() // Raft applies only what is committed
+	r.CommitRestore() // Raft applies only committed entries
 	out := make([]any, len(logs))
 	for len(logs) > 0 {
 		n, index := r.applySome(logs, out[len(out)-len(logs):])
@@ -74,8 +74,8 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	return out
 }
 
-// applySome applies at least one entry, and all of them unless dead tokens wait to be reclaimed:
-// then every entry takes a few milliseconds, and readers must not wait for more than one of them.
+// applySome applies entries under one lock. While dead tokens wait to be reclaimed, it applies only
+// one: each entry then takes milliseconds, and readers must not wait for a whole batch.
 func (r *Replica) applySome(logs []*raft.Log, out []any) (n int, index uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -110,12 +110,13 @@ func (r *Replica) apply(l *raft.Log) ApplyResult {
 	return ApplyResult{Results: rs, Err: err}
 }
 
-// Fail stops this replica for ever: going on could diverge from the others in silence.
+// Fail stops the replica because of an error in the state machine. Continuing could silently
+// diverge from the other replicas.
 func (r *Replica) Fail(err error) {
 	r.Stop(fmt.Errorf("state machine: %w", err))
 }
 
-// Stop ends this replica, and with it the node.
+// Stop stops the replica permanently, which also stops the node. Only the first call has an effect.
 func (r *Replica) Stop(err error) {
 	if !r.stopError.CompareAndSwap(nil, &err) {
 		return
@@ -125,7 +126,7 @@ func (r *Replica) Stop(err error) {
 	close(r.stopped)
 }
 
-// Err returns why the replica has stopped, nil if it has not.
+// Err returns why the replica has stopped, or nil.
 func (r *Replica) Err() error {
 	if err := r.stopError.Load(); err != nil {
 		return *err
@@ -156,9 +157,9 @@ func (r *Replica) Freeze() (*fsm.Frozen, error) {
 	return r.visibleMachine().Freeze(), nil
 }
 
-// VerifyInvariants verifies every invariant of the machine, one after the other: writes wait for
-// the longest, not for all of them. Each holds at every index, so that they need not be looked at
-// at the same one.
+// VerifyInvariants checks the invariants of the state machine. It releases the lock between checks,
+// so writes wait for only one of them. Each invariant holds at every index, so the checks need not
+// see the same state.
 func (r *Replica) VerifyInvariants() error {
 	if err := r.Err(); err != nil {
 		return err

@@ -30,15 +30,15 @@ func entryLog(t *testing.T, index uint64, cs ...fsm.Command) *raft.Log {
 	return &raft.Log{Index: index, Type: raft.LogCommand, Data: fsm.AppendEntry(nil, fsm.Entry{At: 1, Groups: []fsm.Group{g}})}
 }
 
-// TestReadersComeBetweenReclaimingEntries: while dead tokens are reclaimed, which takes each entry
-// some milliseconds, the lock is let go after every one; otherwise a batch is one step.
+// TestReadersComeBetweenReclaimingEntries: while dead tokens are reclaimed, the lock is released
+// after every entry. Otherwise a batch is applied under one lock.
 func TestReadersComeBetweenReclaimingEntries(t *testing.T) {
 	t.Parallel()
 	r := New(Config{Logger: hclog.NewNullLogger()})
 	root := token.Record{Hash: token.Hash{1}, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root"}
 	r.ApplyBatch([]*raft.Log{entryLog(t, 1, &fsm.Initialize{ClusterID: "c", Root: root, Policies: []policy.Policy{{Name: policy.Default}}})})
 	var cs []fsm.Command
-	for i := range 10_000 { // more than two entries reclaim
+	for i := range 10_000 { // more tokens than two entries can reclaim
 		rec := token.Record{Accessor: token.Accessor(fmt.Sprint("a", i)), Type: token.Service, Path: "auth/token/create", TTL: 1e12, Policies: []string{policy.Default}}
 		binary.BigEndian.PutUint32(rec.Hash[4:], uint32(i+1))
 		c := &fsm.CreateToken{Token: rec}
@@ -80,8 +80,8 @@ func TestReadersComeBetweenReclaimingEntries(t *testing.T) {
 	}
 }
 
-// TestOldStateIsNoSuccess: of a snapshot that is older than its state a replica takes nothing, and
-// says so where an operator restores it.
+// TestOldStateIsNoSuccess: a replica ignores a snapshot older than its state, and returns an error
+// if that is an operator's restore.
 func TestOldStateIsNoSuccess(t *testing.T) {
 	t.Parallel()
 	r := New(Config{Logger: hclog.NewNullLogger()})

@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/snapshot"
 )
 
-// Snapshot implements raft.FSM: an image in O(pages), written later by Persist.
+// Snapshot implements raft.FSM. It freezes the state in O(pages), and Persist writes it later.
 func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -31,9 +31,9 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	return i, nil
 }
 
-// Restore implements raft.FSM. The state never goes back: of a snapshot that is older than what was
-// applied already, nothing is taken, and Raft's repetition of what came since has no effect. For an
-// operator's that would be no success: it is an error, at which Raft ends the process.
+// Restore implements raft.FSM. The state never moves backwards: a snapshot older than the applied
+// index is ignored, and so are the entries that Raft then replays. Ignoring an operator's restore
+// would be wrong, so that case is an error, on which Raft ends the process.
 func (r *Replica) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	begin := time.Now()
@@ -56,34 +56,36 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 		if r.replaceMachine(m, end) {
 			r.applied.advance(m.Index())
 		}
-	case r.ReadsBlocked() && !r.WasReplaced(): // restoreOnLeader sees to it that this cannot be: to stay silent would be to diverge
+	// Package backup prevents this case. Ignoring it would make the replica diverge.
+	case r.ReadsBlocked() && !r.WasReplaced():
 		return fmt.Errorf("the state to restore is of index %d, this replica is at %d", m.Index(), at)
 	default:
-		r.cfg.Logger.Warn("a snapshot is older than the state, which stays", "snapshot", m.Index(), "state", at)
+		r.cfg.Logger.Warn("ignoring a snapshot that is older than the state", "snapshot", m.Index(), "state", at)
 		if err := r.restore.uncommitted.Remove(end.Index); err != nil {
 			return err
 		}
 	}
 	r.cfg.Logger.Info("restored a snapshot", "index", m.Index(), "took", time.Since(begin))
-	// What it took to restore, and the state before, is garbage as large as the state itself, and
-	// nothing else that a node does would make the collector look for it soon.
+	// The old state and the decoding buffers are as large as the state itself, and nothing else
+	// would trigger a collection soon.
 	debug.FreeOSMemory()
 	return nil
 }
 
-// machineIndex is that of the machine. Only the goroutine that calls it changes the machine.
+// machineIndex returns the machine's index. It stays valid for the caller, because only the
+// caller's goroutine changes the machine.
 func (r *Replica) machineIndex() uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.machine.Index()
 }
 
-// fsmSnapshot is a frozen machine on its way to disk.
+// fsmSnapshot is a frozen state that Raft writes to disk.
 type fsmSnapshot struct {
 	*fsm.Frozen
 	log     hclog.Logger
 	closing <-chan struct{}
-	dir     string // of the node; "": the sink is no file
+	dir     string // the data directory, or "" if the sink is not a file
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -93,7 +95,7 @@ func (i fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if file, err := to.SyncFile(i.dir, sink); err == nil {
 		defer file.Close()
 	} else {
-		i.log.Debug("the snapshot reaches the disk at its end only", "error", err)
+		i.log.Debug("cannot sync the snapshot incrementally", "error", err)
 	}
 	if err := snapshot.Write(to, i.Frozen); err != nil {
 		sink.Cancel()

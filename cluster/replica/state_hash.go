@@ -20,19 +20,18 @@ type stateHasher struct {
 	fail         func(error)
 	spawn        func(func()) bool
 	closing      <-chan struct{}
-	lastDuration atomic.Int64 // by the last one
+	lastDuration atomic.Int64 // of the last hash, in nanoseconds
 
 	mu          sync.Mutex
 	lastVerdict uint64          // index of the last verdict
-	running     map[uint64]bool // indexes
-	hashes      []fsm.StateHash // the latest
-	verdicts    []fsm.StateHash // of the majority, the latest
-	hashDone    chan struct{}   // closed at the next own hash
+	running     map[uint64]bool // indexes being hashed
+	hashes      []fsm.StateHash // the latest local hashes
+	verdicts    []fsm.StateHash // the latest majority hashes
+	hashDone    chan struct{}   // closed and replaced when a hash finishes
 }
 
 const (
-	// maxConcurrentHashes is how many images a replica hashes at once; a checkpoint beyond that is
-	// passed over.
+	// maxConcurrentHashes limits concurrent hashing. Further checkpoints are skipped.
 	maxConcurrentHashes = 2
 	// keptHashes is how many hashes a replica remembers.
 	keptHashes = 16
@@ -94,7 +93,8 @@ func (h *stateHasher) addVerdict(v fsm.StateHash) {
 	h.checkDivergence()
 }
 
-// checkDivergence stops a replica that differs. h.mu is held.
+// checkDivergence stops the replica if one of its hashes differs from the majority's. The caller
+// holds h.mu.
 func (h *stateHasher) checkDivergence() {
 	for _, v := range h.verdicts {
 		for _, o := range h.hashes {
@@ -106,7 +106,7 @@ func (h *stateHasher) checkDivergence() {
 	}
 }
 
-// hashAt returns the own hash at an index that was applied; rpc.ErrBusy: not yet.
+// hashAt implements Replica.HashAt.
 func (h *stateHasher) hashAt(ctx context.Context, index uint64) ([]byte, error) {
 	for {
 		h.mu.Lock()

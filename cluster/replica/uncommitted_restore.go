@@ -11,23 +11,23 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// restoreView is the part of a replica that deals with snapshots of others.
+// restoreState hides a restored snapshot from reads until it is committed.
 //
-// Raft applies only committed entries, but it restores a snapshot before that is committed: an
-// operator's, first on the leader and then on each follower. It can vanish with its leader. So a
-// replica shows the state from before, and its applied index stays, until an entry at or behind the
-// end of the snapshot is committed. A read that got its index before the restore sees the state
-// from before; one that got it afterwards waits.
+// Raft applies only committed entries, but it restores an operator's snapshot before that is
+// committed, first on the leader and then on each follower. The snapshot can vanish with its
+// leader. So the replica keeps showing the previous state and applied index until an entry at or
+// after the end of the snapshot is committed. A read that got its index before the restore sees the
+// previous state. A later read waits.
 type restoreState struct {
-	// an operator's restore has begun here, and is not committed: no read gets an index
+	// blocked is true while an operator's restore that began on this node is uncommitted.
 	blocked atomic.Bool
-	// the end of the snapshot that the machine was restored from; nil: none
+	// base is the end of the snapshot from which the machine was restored, or nil.
 	base atomic.Pointer[raftlog.Position]
-	// the same index, until it is known to be committed; 0: it is
+	// pendingEnd is the index of base until that is known to be committed, and then 0.
 	pendingEnd atomic.Uint64
-	// what reads see meanwhile; nil: the machine. Guarded by the replica's lock
+	// pinned, if set, is the machine that reads see. Replica.mu guards it.
 	pinned *fsm.Machine
-	// the machine was replaced since hold. Guarded by the replica's lock
+	// replaced is true if the machine was replaced since PinView. Replica.mu guards it.
 	replaced    bool
 	uncommitted *snapshotstore.Uncommitted
 	onRestore   func(raftlog.Position) error
@@ -45,7 +45,8 @@ func (r *Replica) Base() *raftlog.Position { return r.restore.base.Load() }
 // MarkUncommitted records on disk that a snapshot ending at index may not be committed.
 func (r *Replica) MarkUncommitted(index uint64) error { return r.restore.uncommitted.Add(index) }
 
-// PinView keeps what is visible as it is, and gives no read an index.
+// PinView keeps the current state visible and blocks new read indexes, in preparation for a
+// restore.
 func (r *Replica) PinView() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +54,7 @@ func (r *Replica) PinView() {
 	r.restore.blocked.Store(true)
 }
 
-// UnpinView ends hold when nothing was restored.
+// UnpinView undoes PinView if nothing was restored.
 func (r *Replica) UnpinView() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,18 +62,18 @@ func (r *Replica) UnpinView() {
 	r.restore.blocked.Store(false)
 }
 
-// ReadsBlocked reports whether no read may begin.
+// ReadsBlocked reports whether the leader must refuse read indexes.
 func (r *Replica) ReadsBlocked() bool { return r.restore.blocked.Load() }
 
-// replaceMachine replaces the machine by one that was restored from a snapshot, and reports whether
-// the snapshot is known to be committed.
+// replaceMachine installs a restored machine and reports whether its snapshot is known to be
+// committed.
 func (r *Replica) replaceMachine(m *fsm.Machine, end raftlog.Position) (committed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	committed = !r.restore.uncommitted.Has(end.Index)
 	if !committed {
 		r.restore.pendingEnd.Store(end.Index)
-		// a node that starts has no other state to show
+		// A starting node has no previous state to show.
 		if r.restore.pinned == nil && r.machine.Index() > 0 {
 			r.restore.pinned = r.machine
 		}
@@ -82,14 +83,14 @@ func (r *Replica) replaceMachine(m *fsm.Machine, end raftlog.Position) (committe
 	return committed
 }
 
-// WasReplaced reports whether the machine was replaced since hold.
+// WasReplaced reports whether the machine was replaced since PinView.
 func (r *Replica) WasReplaced() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.restore.replaced
 }
 
-// visibleMachine is the machine that reads see. The replica's lock is held.
+// visibleMachine returns the machine that reads see. The caller holds r.mu.
 func (r *Replica) visibleMachine() *fsm.Machine {
 	if r.restore.pinned != nil {
 		return r.restore.pinned
@@ -97,14 +98,14 @@ func (r *Replica) visibleMachine() *fsm.Machine {
 	return r.machine
 }
 
-// CommitRestoreUpTo takes note of Raft's commit index.
+// CommitRestoreUpTo calls CommitRestore if Raft's commit index covers the pending snapshot.
 func (r *Replica) CommitRestoreUpTo(committed uint64) {
 	if end := r.restore.pendingEnd.Load(); end != 0 && committed >= end {
 		r.CommitRestore()
 	}
 }
 
-// CommitRestore shows the restored state: its snapshot is committed.
+// CommitRestore marks the pending snapshot as committed and makes its state visible.
 func (r *Replica) CommitRestore() {
 	if r.restore.pendingEnd.Load() == 0 {
 		return
@@ -120,28 +121,26 @@ func (r *Replica) CommitRestore() {
 	index := r.machine.Index()
 	r.mu.Unlock()
 	if err := r.restore.uncommitted.Remove(end); err != nil {
-		r.Stop(fmt.Errorf("noting that a snapshot is committed: %w", err))
+		r.Stop(fmt.Errorf("recording that a snapshot is committed: %w", err))
 		return
 	}
 	r.applied.advance(index)
-	// The state before is garbage as large as the state, and nothing else would make the collector
-	// look for it soon.
+	// The previous state is now garbage, and nothing else would trigger a collection soon.
 	r.cfg.Spawn(debug.FreeOSMemory)
 }
 
-// OnRestoreRefused is called when Raft has refused a snapshot that was announced to uncommitted.
-// before are the snapshots that ended at the same entry already. If the snapshot was stored all the
-// same, because the disk failed later, the node stops: its next start deletes the snapshot
-// (discardInterrupted).
+// OnRestoreRefused undoes MarkUncommitted after Raft has refused a snapshot. before lists the
+// snapshots that already ended at the same entry. If the snapshot was stored nevertheless, because
+// the disk failed later, the node stops. Its next start deletes the snapshot (DiscardInterrupted).
 func (r *Replica) OnRestoreRefused(end raftlog.Position, before []string) {
 	if len(snapshotstore.EndingAt(r.cfg.DataDir, end)) > len(before) {
-		r.Stop(errors.New("a snapshot was stored and could not be restored: the process has to start again"))
+		r.Stop(errors.New("a snapshot was stored and could not be restored: restart the process"))
 		return
 	}
 	if r.restore.pendingEnd.Load() != 0 {
-		return // another snapshot may still not be committed
+		return // another snapshot may still be uncommitted
 	}
 	if err := r.restore.uncommitted.Remove(end.Index); err != nil {
-		r.Stop(fmt.Errorf("noting that a snapshot was refused: %w", err))
+		r.Stop(fmt.Errorf("recording that a snapshot was refused: %w", err))
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/cluster/peertls"
 )
 
-// Call calls a peer. An error that is neither ErrNotLeader, ErrBusy, refusal nor NotSentError
-// leaves the outcome unknown.
+// Call calls the peer at addr. After an error the outcome is unknown, unless NotApplied reports
+// true.
 func (c *Transport) Call(ctx context.Context, addr string, kind byte, arg []byte) ([]byte, error) {
 	var r reply
 	var err error
@@ -33,7 +33,7 @@ func (c *Transport) Call(ctx context.Context, addr string, kind byte, arg []byte
 	return r.outcome(addr)
 }
 
-// callOnStream is a call on a stream of its own.
+// callOnStream makes a call on a new yamux stream.
 func (c *Transport) callOnStream(ctx context.Context, addr string, kind byte, arg []byte) (reply, error) {
 	st, err := c.OpenStream(ctx, addr)
 	if err != nil {
@@ -63,9 +63,9 @@ func (c *Transport) OpenStream(ctx context.Context, addr string) (net.Conn, erro
 	return p.session.OpenStream()
 }
 
-// peer is the way to another node: a pipe for the calls that every request needs, on a connection
-// of its own, and a session whose streams carry the rare and the large ones. They live and die
-// together, so that the session's keep-alive looks after both.
+// peer holds the two connections to another node: a mux connection for frequent calls, and a yamux
+// session for rare and large ones. They are closed together, so the session's keep-alive covers
+// both.
 type peer struct {
 	session *yamux.Session
 	mux     *muxClient
@@ -78,16 +78,16 @@ func (p *peer) close() {
 	p.session.Close()
 }
 
-// pendingDial is an attempt to reach a peer, shared by all who want to call it meanwhile: a peer
-// whose process is paused takes connections and says nothing, and every read would hold one more.
+// pendingDial is a dial that all concurrent callers share. A paused process accepts connections
+// without answering, so a dial per caller would pile up connections.
 type pendingDial struct {
 	done chan struct{}
 	peer *peer
 	err  error
 }
 
-// peer returns the open way to addr, or dials. It waits no longer than ctx; the attempt goes on for
-// those who come later.
+// peer returns the connections to addr, dialing if necessary. If ctx ends, the dial continues for
+// later callers.
 func (c *Transport) peer(ctx context.Context, addr string) (*peer, error) {
 	c.mu.Lock()
 	if p := c.peers[addr]; p != nil && p.alive() && !c.closed {
@@ -112,7 +112,7 @@ func (c *Transport) peer(ctx context.Context, addr string) (*peer, error) {
 	}
 }
 
-// dial makes the attempt d.
+// dial connects to addr and completes d.
 func (c *Transport) dial(addr string, d *pendingDial) {
 	d.peer, d.err = c.connect(addr)
 	c.mu.Lock()
@@ -158,10 +158,10 @@ func (c *Transport) connect(addr string) (*peer, error) {
 	return p, nil
 }
 
-// muxWriteTimeout is how long a write to a pipe may take before the peer counts as lost.
+// muxWriteTimeout is how long a write to a mux connection may take before the peer counts as lost.
 const muxWriteTimeout = 10 * time.Second
 
-// writeDeadlineConn is a connection whose writes do not take for ever.
+// writeDeadlineConn sets a deadline for each write.
 type writeDeadlineConn struct{ net.Conn }
 
 // Write implements net.Conn.

@@ -16,8 +16,8 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-// TestPausedPeer: a peer that takes connections and says nothing, as a process that is stopped
-// does, costs one connection, however many want to call it, and nobody who leaves waits for it.
+// TestPausedPeer: concurrent calls to a peer that accepts connections but never answers share one
+// dial. Cancelled callers do not wait for it.
 func TestPausedPeer(t *testing.T) {
 	t.Parallel()
 	paused, err := net.Listen("tcp", "127.0.0.1:0")
@@ -40,7 +40,7 @@ func TestPausedPeer(t *testing.T) {
 	for range 200 {
 		calls.Go(func() {
 			_, err := tr.Call(ctx, paused.Addr().String(), CallTerm, nil)
-			// else the attempt has ended before
+			// If late, the dial timed out before the cancellation.
 			if late := time.Since(begin) > peertls.DialTimeout; err == nil || !late && !errors.Is(err, context.Canceled) {
 				t.Errorf("a call that was left: %v, want %v", err, context.Canceled)
 			}
@@ -57,7 +57,7 @@ func TestPausedPeer(t *testing.T) {
 	if most.Load() > 1 {
 		t.Errorf("%d connections at once to a paused peer, want 1", most.Load())
 	}
-	// The next attempt is not the one that has failed.
+	// A later call dials again.
 	paused.Close()
 	tr.mu.Lock()
 	d := tr.dials[paused.Addr().String()]
@@ -92,7 +92,8 @@ func newTestTransport(t *testing.T) *Transport {
 	return tr
 }
 
-// TestPeer: pipe and session of a peer die together, and the next call finds both anew.
+// TestPeer: a peer's mux connection and yamux session close together, and the next call reopens
+// both.
 func TestPeer(t *testing.T) {
 	t.Parallel()
 	tr := newTestTransport(t)

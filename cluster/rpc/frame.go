@@ -11,8 +11,8 @@ import (
 // maxFrame bounds one frame of a call.
 const maxFrame = 64 << 20
 
-// maxSingleWrite is up to which size a frame is copied to be one write: each costs a record of
-// TLS and a call of the system.
+// maxSingleWrite is the largest payload that is copied behind its header to save a write. Each
+// write costs a TLS record and a system call.
 const maxSingleWrite = 64 << 10
 
 // WriteFrame writes tag u8 | length u32 | payload.
@@ -44,7 +44,8 @@ func ReadFrame(r *bufio.Reader) (byte, []byte, error) {
 	return head[0], p, err
 }
 
-// readPayload reads size bytes. The length is only believed as far as bytes arrive.
+// readPayload reads size bytes. A large buffer grows only as data arrives, so a false length cannot
+// exhaust memory.
 func readPayload(r *bufio.Reader, size uint32) ([]byte, error) {
 	if size <= 64<<10 {
 		p := make([]byte, size)

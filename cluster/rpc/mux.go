@@ -12,40 +12,38 @@ import (
 	"time"
 )
 
-// A pipe carries the calls that every request needs (proposals and read indexes) over one
-// connection, many at a time, so that a call costs a frame each way and no stream of its own.
-// Calls that gather while a write is under way leave with the next one. Frames there:
+// A mux connection carries many concurrent calls, with one frame in each direction per call. Frames
+// that queue up during a write are sent together in the next one. A request is:
 //
 //	call u32 | kind u8 | length u32 | argument
 //
-// and back, in any order, with a status instead of the kind.
+// A response has a status in place of the kind. Responses can arrive in any order.
 const (
-	// maxMuxPayload bounds what one call may put into a pipe: what is larger takes its own stream,
-	// so that it holds up nobody else.
+	// maxMuxPayload is the largest argument on a mux connection. Larger calls use a yamux stream,
+	// so they do not delay other calls.
 	maxMuxPayload = 256 << 10
-	// maxMuxUnwritten bounds what waits to be written on one side of a pipe.
+	// maxMuxUnwritten limits the bytes that wait to be written.
 	maxMuxUnwritten = 8 << 20
-	// maxDirectWrite bounds what a caller writes itself instead of waking the writer: questions for
-	// terms and read indexes, and their answers. The buffers of the system always have room for
-	// them, so that a peer that has stopped keeps nobody waiting. Proposals are larger, and better
-	// leave together.
+	// maxDirectWrite is the largest frame that a caller writes itself instead of waking writeLoop.
+	// It covers terms and read indexes. The socket buffer always has room for these, so a stalled
+	// peer blocks no caller. Proposals are larger and benefit from batching.
 	maxDirectWrite = muxHeaderSize + 8
-	// muxHeaderSize is the size of a frame's head.
+	// muxHeaderSize is the size of a frame header.
 	muxHeaderSize = 9
 )
 
-// errConnectionLost is why a call gets no answer: it may have happened.
+// errConnectionLost ends a call without a response. The peer may have executed it.
 var errConnectionLost = errors.New("the connection was lost")
 
-// frameWriter writes frames from many goroutines to one stream. A small frame that finds nobody
-// writing is written by who brings it, which saves a change of goroutine; what comes while a write
-// is under way leaves with the next, which run writes. A writer waits while too much is unwritten.
+// frameWriter writes frames from many goroutines to one stream. If no write is in progress, the
+// sender writes a small frame itself, which saves a goroutine switch. writeLoop writes all other
+// frames in batches. Senders block while too many bytes are pending.
 type frameWriter struct {
 	w       io.Writer
 	mu      sync.Mutex
-	drained sync.Cond // of unwritten
+	drained sync.Cond // signaled when pending is emptied or the stream fails
 	pending []byte
-	spare   []byte // the buffer that was written last
+	spare   []byte // the previous buffer, for reuse
 	writing bool
 	failed  bool
 	wake    chan struct{}
@@ -57,7 +55,7 @@ func newFrameWriter(w io.Writer) *frameWriter {
 	return f
 }
 
-// send writes or queues one frame, and reports false when the stream had failed before.
+// send writes or queues one frame. It returns false if the stream has already failed.
 func (f *frameWriter) send(call uint32, tag byte, payload []byte) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,7 +71,7 @@ func (f *frameWriter) send(call uint32, tag byte, payload []byte) bool {
 	f.pending = binary.BigEndian.AppendUint32(f.pending, uint32(len(payload)))
 	f.pending = append(f.pending, payload...)
 	switch {
-	case !first || f.writing: // leaves with the next write
+	case !first || f.writing: // the next write includes the frame
 	case len(f.pending) <= maxDirectWrite:
 		f.flush()
 		if f.failed || len(f.pending) > 0 {
@@ -85,7 +83,7 @@ func (f *frameWriter) send(call uint32, tag byte, payload []byte) bool {
 	return true
 }
 
-// flush writes what is pending. f.mu is held, but not while it writes.
+// flush writes the pending frames. The caller holds f.mu, which is released during the write.
 func (f *frameWriter) flush() {
 	out := f.pending
 	f.pending, f.spare, f.writing = f.spare[:0], nil, true
@@ -103,7 +101,7 @@ func (f *frameWriter) flush() {
 	}
 }
 
-// wakeWriter tells run that there is something to do.
+// wakeWriter wakes writeLoop.
 func (f *frameWriter) wakeWriter() {
 	select {
 	case f.wake <- struct{}{}:
@@ -111,7 +109,7 @@ func (f *frameWriter) wakeWriter() {
 	}
 }
 
-// writeLoop writes what is left for it until the stream fails, or done is closed.
+// writeLoop writes pending frames until the stream fails or done is closed.
 func (f *frameWriter) writeLoop(done <-chan struct{}) {
 	for {
 		select {
@@ -123,7 +121,7 @@ func (f *frameWriter) writeLoop(done <-chan struct{}) {
 			f.mu.Unlock()
 			return
 		}
-		runtime.Gosched() // who is about to put may join
+		runtime.Gosched() // let runnable senders add their frames
 		f.mu.Lock()
 		for len(f.pending) > 0 && !f.writing && !f.failed {
 			f.flush()
@@ -149,18 +147,18 @@ func readMuxFrame(r *bufio.Reader, head []byte) (call uint32, tag byte, payload 
 	return binary.BigEndian.Uint32(head), head[4], payload, err
 }
 
-// muxClient is the calling end.
+// muxClient is the client side of a mux connection.
 type muxClient struct {
 	stream io.ReadWriteCloser
 	writer *frameWriter
-	done   chan struct{} // closed when the pipe has failed
+	done   chan struct{} // closed when the connection has failed
 
 	mu       sync.Mutex
 	lastCall uint32
-	pending  map[uint32]chan reply // nil when the pipe has failed
+	pending  map[uint32]chan reply // nil after the connection has failed
 }
 
-// newMuxClient makes the calling end of a stream. spawn runs its goroutines.
+// newMuxClient starts a client on stream. spawn runs its goroutines.
 func newMuxClient(stream io.ReadWriteCloser, spawn func(func()) bool) *muxClient {
 	p := &muxClient{stream: stream, writer: newFrameWriter(stream), done: make(chan struct{}), pending: map[uint32]chan reply{}}
 	if !spawn(func() { p.writer.writeLoop(p.done); p.close() }) || !spawn(p.readLoop) {
@@ -169,7 +167,7 @@ func newMuxClient(stream io.ReadWriteCloser, spawn func(func()) bool) *muxClient
 	return p
 }
 
-// close ends all calls that wait; they may have happened.
+// close fails all pending calls with an unknown outcome.
 func (p *muxClient) close() {
 	p.mu.Lock()
 	failed := p.pending == nil
@@ -206,7 +204,7 @@ func (p *muxClient) readLoop() {
 	}
 }
 
-// call calls the other end. It stops waiting with ctx, or after RequestTimeout.
+// call sends a request and waits for the response, until ctx ends or RequestTimeout passes.
 func (p *muxClient) call(ctx context.Context, kind byte, arg []byte) (reply, error) {
 	c := make(chan reply, 1)
 	p.mu.Lock()
@@ -236,7 +234,7 @@ func (p *muxClient) call(ctx context.Context, kind byte, arg []byte) (reply, err
 		return reply{}, context.DeadlineExceeded
 	}
 	select {
-	case r := <-c: // the answer was the last thing that came
+	case r := <-c: // the response arrived just before the connection closed
 		return r, nil
 	default:
 		return reply{}, errConnectionLost

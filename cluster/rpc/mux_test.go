@@ -18,7 +18,7 @@ import (
 
 func spawnGoroutine(f func()) bool { go f(); return true }
 
-// muxServer is the other end of a pipe, which a test serves by hand.
+// muxServer is the server side of a mux connection, driven by the test.
 type muxServer struct {
 	net.Conn
 	r *bufio.Reader
@@ -41,7 +41,7 @@ func (a muxServer) answer(call uint32, status byte, payload []byte) {
 	a.Write(append(b, payload...))
 }
 
-// TestMuxClient: each of many calls gets its own answer, in whatever order they come.
+// TestMuxClient: each call gets its own response, even if responses arrive out of order.
 func TestMuxClient(t *testing.T) {
 	t.Parallel()
 	p, other := newTestMux(t)
@@ -78,8 +78,8 @@ func TestMuxClient(t *testing.T) {
 	wait.Wait()
 }
 
-// TestMuxClientConnectionLost: calls under way end without an answer, and may have happened; later
-// ones were certainly not sent.
+// TestMuxClientConnectionLost: pending calls fail with an unknown outcome, and later calls with
+// NotSentError.
 func TestMuxClientConnectionLost(t *testing.T) {
 	t.Parallel()
 	p, other := newTestMux(t)
@@ -105,8 +105,7 @@ func TestMuxClientConnectionLost(t *testing.T) {
 	}
 }
 
-// TestMuxClientCancelsCalls: a caller that leaves leaves nothing behind, and its late answer harms
-// nobody.
+// TestMuxClientCancelsCalls: a cancelled call is forgotten, and its late response is ignored.
 func TestMuxClientCancelsCalls(t *testing.T) {
 	t.Parallel()
 	p, other := newTestMux(t)
@@ -140,7 +139,7 @@ func TestMuxClientCancelsCalls(t *testing.T) {
 	}
 }
 
-// TestFrameWriterBlocksWhenFull: what waits to be written is bounded.
+// TestFrameWriterBlocksWhenFull: the pending bytes are bounded.
 func TestFrameWriterBlocksWhenFull(t *testing.T) {
 	t.Parallel()
 	r, w := io.Pipe()
@@ -159,7 +158,7 @@ func TestFrameWriterBlocksWhenFull(t *testing.T) {
 	select {
 	case <-blocked:
 		t.Error("more than the bound was taken")
-	case <-time.After(20 * time.Millisecond): // cannot show more than this without waiting for ever
+	case <-time.After(20 * time.Millisecond): // the sender is blocked
 	}
 	done := make(chan struct{})
 	go f.writeLoop(done)
@@ -169,7 +168,7 @@ func TestFrameWriterBlocksWhenFull(t *testing.T) {
 	}
 	close(done)
 	r.Close()
-	for f.send(3, 1, nil) { // until run has ended
+	for f.send(3, 1, nil) { // until writeLoop has ended
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -221,8 +220,8 @@ func TestCoalescingConn(t *testing.T) {
 	}
 }
 
-// TestFrameWriterWritesDirectly: a few bytes leave without anybody's help, also beside a writer
-// that has more to do, and a stream that fails refuses what comes later.
+// TestFrameWriterWritesDirectly: small frames are written without writeLoop and also concurrently
+// with it. A failed stream refuses later frames.
 func TestFrameWriterWritesDirectly(t *testing.T) {
 	t.Parallel()
 	r, w := io.Pipe()
@@ -237,7 +236,7 @@ func TestFrameWriterWritesDirectly(t *testing.T) {
 	}
 	in := bufio.NewReader(r)
 	go next(in)
-	if !f.send(7, CallTerm, make([]byte, 8)) { // nothing runs f
+	if !f.send(7, CallTerm, make([]byte, 8)) { // writeLoop is not running
 		t.Fatal("refused")
 	}
 	if call := <-read; call != 7 {

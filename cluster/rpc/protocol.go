@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// Calls between members. Each is one yamux stream: a frame with the call's number and
-// argument there, a frame with a status and the result back. The numbers are on the
-// wire: never reuse one.
+// The kinds of calls and the statuses of responses. The numbers are part of the wire format and
+// must never be reused.
 const (
 	CallPropose   byte = 1
 	CallReadIndex byte = 2
@@ -28,13 +27,13 @@ const (
 	CallHash      byte = 21
 	CallCheck     byte = 22
 	CallCheckAll  byte = 23
-	// 24 was for seal keys.
+	// 24 is reserved.
 
 	statusOK        byte = 0
-	statusNotLeader byte = 1 // certainly nothing happened
-	statusRefused   byte = 2 // certainly nothing happened; the payload says why
-	statusUnknown   byte = 3 // may have happened
-	statusBusy      byte = 4 // certainly nothing happened; try again
+	statusNotLeader byte = 1 // not executed
+	statusRefused   byte = 2 // not executed; the payload is the reason
+	statusUnknown   byte = 3 // possibly executed
+	statusBusy      byte = 4 // not executed; the caller may retry
 )
 
 const (
@@ -44,7 +43,7 @@ const (
 	CheckTimeout = 5 * time.Minute
 )
 
-// TimeoutOf bounds a call.
+// TimeoutOf returns the timeout for a kind of call.
 func TimeoutOf(kind byte) time.Duration {
 	if kind == CallCheck || kind == CallCheckAll {
 		return CheckTimeout
@@ -52,35 +51,35 @@ func TimeoutOf(kind byte) time.Duration {
 	return RequestTimeout
 }
 
-// ErrNotLeader means that the call certainly did nothing, because the node does not lead.
+// ErrNotLeader means that the call had no effect because the node is not the leader.
 var ErrNotLeader = errors.New("the node is not the leader")
 
-// ErrBusy means that the call certainly did nothing, because too much waits already.
+// ErrBusy means that the call had no effect and can be retried later.
 var ErrBusy = errors.New("the leader is overloaded")
 
-// RefusedError is an answer that certainly did nothing, with its reason.
+// RefusedError means that the call was refused and had no effect. Its text is the reason.
 type RefusedError string
 
 // Error implements error.
 func (r RefusedError) Error() string { return string(r) }
 
-// NotSentError wraps why a call never left this node.
+// NotSentError means that the call never left this node.
 type NotSentError struct{ Err error }
 
 // Error implements error.
 func (e NotSentError) Error() string { return e.Err.Error() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e NotSentError) Unwrap() error { return e.Err }
 
-// NotApplied reports whether err means that nothing happened.
+// NotApplied reports whether err guarantees that the call had no effect.
 func NotApplied(err error) bool {
 	var refused RefusedError
 	var unsent NotSentError
 	return errors.Is(err, ErrNotLeader) || errors.Is(err, ErrBusy) || errors.As(err, &refused) || errors.As(err, &unsent)
 }
 
-// encodeOutcome is the answer to a call as a frame.
+// encodeOutcome converts a handler's result to a status and a payload.
 func encodeOutcome(out []byte, err error) (status byte, payload []byte) {
 	var refused RefusedError
 	switch {
@@ -111,13 +110,13 @@ func (r reply) outcome(addr string) ([]byte, error) {
 	return nil, fmt.Errorf("calling %s: %s", addr, r.payload)
 }
 
-// reply is what came back for a call.
+// reply is the response to a call.
 type reply struct {
 	status  byte
 	payload []byte
 }
 
-// WriteOutcome answers a call on a connection of its own.
+// WriteOutcome writes a handler's result as one frame.
 func WriteOutcome(w io.Writer, out []byte, err error) {
 	status, payload := encodeOutcome(out, err)
 	WriteFrame(w, status, payload)

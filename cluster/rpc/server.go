@@ -10,11 +10,11 @@ import (
 	"github.com/hashicorp/yamux"
 )
 
-// maxCallsPerPeer is how many calls of one peer are served at once; the rest wait in the
-// peer's streams, which push back.
+// maxCallsPerPeer limits the concurrent calls on one connection. Further calls wait unread, which
+// applies backpressure.
 const maxCallsPerPeer = 64
 
-// handler serves one call.
+// Handler serves one call.
 type Handler func(ctx context.Context, arg []byte) ([]byte, error)
 
 // Handlers are the functions that serve incoming calls.
@@ -35,16 +35,16 @@ func (c *Transport) CallLocal(ctx context.Context, kind byte, arg []byte) ([]byt
 	return c.handlers.Calls[kind](ctx, arg)
 }
 
-// callerKey is the key of the context value that a handler finds the calling node's ID under.
+// callerKey is the context key of the calling node's ID.
 type callerKey struct{}
 
-// CallerOf returns the ID of the node that calls, as its certificate says; "" for this node's own.
+// CallerOf returns the node ID in the caller's certificate, or "" for a local call.
 func CallerOf(ctx context.Context) string {
 	id, _ := ctx.Value(callerKey{}).(string)
 	return id
 }
 
-// ServeConn answers the calls of one peer, the node with ID peer, until its connection ends.
+// ServeConn serves a yamux session of the node with ID peer until the connection ends.
 func (c *Transport) ServeConn(conn net.Conn, peer string) {
 	s, err := yamux.Server(&coalescingConn{Conn: conn}, yamuxConfig())
 	if err != nil {
@@ -72,7 +72,7 @@ func (c *Transport) ServeConn(conn net.Conn, peer string) {
 		if err != nil {
 			return
 		}
-		slots <- struct{}{} // calls have deadlines, so that this ends
+		slots <- struct{}{} // cannot block forever: calls have deadlines
 		if !c.cfg.Tasks.Go(func() { c.serveStream(ctx, st); <-slots }) {
 			return
 		}
@@ -108,10 +108,9 @@ func (c *Transport) handleCall(ctx context.Context, kind byte, arg []byte) (stat
 	return encodeOutcome(h(ctx, arg))
 }
 
-// ServeMux is the other end: it answers the calls of one stream until that ends. At most
-// maxCallsPerPeer are under way; the rest waits in the stream, which pushes back. The goroutines
-// that serve are kept, because a new one would grow its stack anew for every call. What waits for
-// nothing is answered at once.
+// ServeMux serves a mux connection of the node with ID from until the connection ends. It runs at
+// most maxCallsPerPeer calls at once. Workers are reused, because a new goroutine would have to
+// grow its stack for every call.
 func (c *Transport) ServeMux(conn net.Conn, from string) {
 	stream := writeDeadlineConn{conn}
 	defer stream.Close()
@@ -151,7 +150,7 @@ func (c *Transport) ServeMux(conn net.Conn, from string) {
 		default:
 		}
 		if workers == maxCallsPerPeer {
-			jobs <- j // calls have deadlines, so that this ends
+			jobs <- j // cannot block forever: calls have deadlines
 			continue
 		}
 		workers++

@@ -22,15 +22,14 @@ type Config struct {
 	Dial func(proto, addr string, timeout time.Duration) (net.Conn, error)
 }
 
-// Transport is both ends: the sessions that this node dialed, one a peer, and the handlers
-// for those that peers dialed.
+// Transport is the RPC client and server of a node.
 type Transport struct {
 	cfg      Config
 	handlers Handlers
 
 	mu       sync.Mutex
 	peers    map[string]*peer
-	dials    map[string]*pendingDial // under way
+	dials    map[string]*pendingDial // in progress
 	incoming map[*yamux.Session]bool
 	closed   bool
 }
@@ -62,15 +61,14 @@ func (c *Transport) Close() {
 	}
 }
 
-// yamuxHeaderSize is the size of the header of yamux, and yamuxTypeData the type of a frame with a
-// body.
+// The size of a yamux header, and the type of a yamux frame that has a body.
 const (
 	yamuxHeaderSize = 12
 	yamuxTypeData   = 0
 )
 
-// coalescingConn sends the header and the body of a yamux frame, which are written one after the
-// other, in one write: one system call and, with TLS, one record. yamux writes from one goroutine.
+// coalescingConn merges the separate writes of a yamux header and its body, which saves a system
+// call and a TLS record. It needs no lock because yamux writes from one goroutine.
 type coalescingConn struct {
 	net.Conn
 	buf []byte

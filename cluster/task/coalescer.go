@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// coalescedRequest is one question and its answer.
+// coalescedRequest is one run of the request and its result.
 type coalescedRequest struct {
-	start time.Time // of the first who asked
+	start time.Time // arrival of the first caller
 	done  chan struct{}
 	index uint64
 	err   error
 }
 
-// coalescer coalesces questions of the same kind: everyone who asks while a round is under way
-// shares the next one. A round serves only those who asked before it started, and is as
-// patient as the first of them.
+// Coalescer lets concurrent callers share a request. Callers that arrive while a request is running
+// share the next one, so a result is never older than the call. The request receives the arrival
+// time of its first caller, to compute timeouts.
 type Coalescer struct {
 	mu      sync.Mutex
 	next    *coalescedRequest
 	running bool
 	request func(start time.Time) (uint64, error)
 	spawn   func(func()) bool
-	closed  <-chan struct{} // the node closes: what is spawned may never run
+	closed  <-chan struct{} // closed at shutdown, when spawn stops working
 }
 
-// Get returns an answer to a question that was asked after get was called.
+// Get returns the result of a request that started after Get was called.
 func (q *Coalescer) Get(ctx context.Context) (uint64, error) {
 	q.mu.Lock()
 	if q.next == nil {
@@ -52,7 +52,7 @@ func (q *Coalescer) Get(ctx context.Context) (uint64, error) {
 
 func (q *Coalescer) runRequests() {
 	for {
-		runtime.Gosched() // who is about to ask may join
+		runtime.Gosched() // let runnable callers join this request
 		q.mu.Lock()
 		r := q.next
 		q.next = nil

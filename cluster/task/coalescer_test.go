@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestCoalescer: who asks while a round is under way is not served by it.
+// TestCoalescer: a caller that arrives during a request gets the result of the next one.
 func TestCoalescer(t *testing.T) {
 	t.Parallel()
 	began, finish := make(chan time.Time), make(chan uint64)
@@ -56,7 +56,7 @@ func TestCoalescer(t *testing.T) {
 	}
 }
 
-// waitForNextRequest waits until somebody has asked for the next round.
+// waitForNextRequest waits until a caller has queued the next request.
 func waitForNextRequest(t *testing.T, q *Coalescer) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)

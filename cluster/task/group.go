@@ -63,7 +63,7 @@ func Sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// semaphore lets few do something at once.
+// Semaphore limits concurrency to its capacity.
 type Semaphore chan struct{}
 
 func (s Semaphore) TryAcquire() bool {
