@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,10 +21,8 @@ func (j *joiner) announceAddress() {
 	defer tick.Stop()
 	for {
 		servers := j.raft.Servers()
-		for _, s := range servers {
-			if string(s.ID) == j.raft.ID() && string(s.Address) == j.raft.Addr() {
-				return
-			}
+		if slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == j.raft.ID() && string(s.Address) == j.raft.Addr() }) {
+			return
 		}
 		for _, addr := range j.findLeaders(servers) {
 			err := j.announceAddressTo(addr)

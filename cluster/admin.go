@@ -65,9 +65,6 @@ func (n *Node) RemovePeer(ctx context.Context, id string) error {
 
 // StepDown makes the leader transfer leadership to another voter. It works on any member.
 func (n *Node) StepDown(ctx context.Context) error {
-	if n.raft.Get() == nil {
-		return localraft.NoClusterError()
-	}
 	_, err := n.leader.Call(ctx, rpc.CallStepDown, nil)
 	return err
 }
@@ -109,9 +106,6 @@ func (n *Node) Leave(ctx context.Context) error {
 // AutopilotStatus returns the leader's view of the members' health. It works on any member.
 func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error) {
 	var st fsm.AutopilotStatus
-	if n.raft.Get() == nil {
-		return st, localraft.NoClusterError()
-	}
 	b, err := n.leader.Call(ctx, rpc.CallAutopilot, nil)
 	if err != nil {
 		return st, err
@@ -122,9 +116,6 @@ func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error)
 // RotateCA starts a rotation of the cluster's CA, which continues in the background. It does
 // nothing if a rotation is in progress.
 func (n *Node) RotateCA(ctx context.Context) error {
-	if n.raft.Get() == nil {
-		return localraft.NoClusterError()
-	}
 	_, err := n.leader.Call(ctx, rpc.CallRotate, nil)
 	return err
 }
@@ -132,9 +123,6 @@ func (n *Node) RotateCA(ctx context.Context) error {
 // TrustStatus returns the trusted CAs and the progress of a rotation.
 func (n *Node) TrustStatus(ctx context.Context) (fsm.TrustStatus, error) {
 	var st fsm.TrustStatus
-	if n.raft.Get() == nil {
-		return st, localraft.NoClusterError()
-	}
 	b, err := n.leader.Call(ctx, rpc.CallTrust, nil)
 	if err == nil {
 		err = json.Unmarshal(b, &st)
@@ -168,9 +156,6 @@ func (n *Node) LastCheck(ctx context.Context) (fsm.CheckReport, error) {
 }
 
 func (n *Node) requestCheck(ctx context.Context, arg []byte) (r fsm.CheckReport, err error) {
-	if n.raft.Get() == nil {
-		return r, localraft.NoClusterError()
-	}
 	out, err := n.leader.Call(ctx, rpc.CallCheckAll, arg)
 	if err != nil {
 		return r, err

@@ -116,7 +116,7 @@ func (ca *caManager) advanceRotation(ctx context.Context, r *raft.Raft, seen map
 	if len(t.Authorities) < 2 {
 		if ca.cfg.Now().After(s.Bundle.Issuing().Certificate.NotAfter.Add(-authorityMargin)) {
 			ca.cfg.Logger.Info("the cluster CA expires soon, starting a rotation")
-			ca.logRetry("rotating the authority", ca.addAuthority(ctx, t, s))
+			ca.logRetry(ca.addAuthority(ctx, t, s))
 		}
 		return
 	}
@@ -128,12 +128,12 @@ func (ca *caManager) advanceRotation(ctx context.Context, r *raft.Raft, seen map
 		next.Authorities, next.Issuer = t.Authorities[1:], 0
 	}
 	ca.cfg.Logger.Info("advancing the CA rotation", "version", next.Version, "authorities", len(next.Authorities), "issuer", next.Issuer)
-	ca.logRetry("rotating the authority", ca.proposeTrust(ctx, next))
+	ca.logRetry(ca.proposeTrust(ctx, next))
 }
 
-func (ca *caManager) logRetry(what string, err error) {
+func (ca *caManager) logRetry(err error) {
 	if err != nil {
-		ca.cfg.Logger.Debug(what+"; the leader tries again", "error", err)
+		ca.cfg.Logger.Debug("CA rotation step failed, will retry", "error", err)
 	}
 }
 
@@ -227,8 +227,8 @@ var errAuthorityKeyLost = errors.New("no member holds the key of the new CA")
 // fetchAuthorityKey asks the members for a CA's key. If all answer that they lack it, the key was
 // lost with the leader that generated it, and the current leader generates another CA.
 func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Authority) (pki.Authority, error) {
-	if spare, ok := ca.peers.tls.FindPendingAuthority(a.Fingerprint()); ok {
-		return spare, nil
+	if pending, ok := ca.peers.tls.FindPendingAuthority(a.Fingerprint()); ok {
+		return pending, nil
 	}
 	ctx, cancel := context.WithTimeout(ca.tasks.Context(), membership.ChangeTimeout)
 	defer cancel()
@@ -237,7 +237,7 @@ func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Auth
 	switch {
 	case err == nil:
 		return a.WithKey(seed)
-	case !errors.Is(err, errNoMemberHasIt):
+	case !errors.Is(err, errAllRefused):
 		return a, fmt.Errorf("fetching the key of the new CA: %w", err)
 	}
 	if _, err := ca.raft.Leading(); err == nil && t.Issuer == 0 {
@@ -251,12 +251,12 @@ func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Auth
 	return a, errAuthorityKeyLost
 }
 
-// errNoMemberHasIt means that every other member has refused.
-var errNoMemberHasIt = errors.New("all other members refused")
+// errAllRefused means that every other member has refused.
+var errAllRefused = errors.New("all other members refused")
 
 // callMembers calls the other members in turn and returns the first successful result.
 func (ca *caManager) callMembers(ctx context.Context, kind byte, arg []byte) ([]byte, error) {
-	silent := errNoMemberHasIt
+	lastErr := errAllRefused
 	for _, sv := range ca.raft.Servers() {
 		if string(sv.ID) == ca.raft.ID() {
 			continue
@@ -267,10 +267,10 @@ func (ca *caManager) callMembers(ctx context.Context, kind byte, arg []byte) ([]
 		case err == nil:
 			return out, nil
 		case !errors.As(err, &refused):
-			silent = fmt.Errorf("asking %s: %w", sv.ID, err)
+			lastErr = fmt.Errorf("asking %s: %w", sv.ID, err)
 		}
 	}
-	return nil, silent
+	return nil, lastErr
 }
 
 // serveAuthority returns a CA's private key to a member.

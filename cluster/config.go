@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -113,9 +114,7 @@ func (c *Config) Validate() error {
 	if c.Multiplier < 0 || c.Multiplier > 100 {
 		return fmt.Errorf("performance multiplier %v: want 0 to 100", c.Multiplier)
 	}
-	if c.Multiplier == 0 {
-		c.Multiplier = 1
-	}
+	c.Multiplier = cmp.Or(c.Multiplier, 1)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}
@@ -128,14 +127,9 @@ func (c *Config) Validate() error {
 	if c.Join.HTTP == nil {
 		c.Join.HTTP = &http.Client{Timeout: 5 * time.Second}
 	}
-	if err := c.Join.validate(); err != nil {
-		return err
-	}
 	c.Tune.setDefaults()
-	if c.Tune.ProbeTimeout == 0 {
-		c.Tune.ProbeTimeout = time.Duration(float64(leadership.DefaultProbeTimeout) * c.Multiplier)
-	}
-	return nil
+	c.Tune.ProbeTimeout = cmp.Or(c.Tune.ProbeTimeout, time.Duration(float64(leadership.DefaultProbeTimeout)*c.Multiplier))
+	return c.Join.validate()
 }
 
 // validate checks the format of the secrets in j. Its errors never contain them.
@@ -155,33 +149,17 @@ func (j *Join) validate() error {
 
 // setDefaults replaces zero values with the defaults.
 func (t *Tuning) setDefaults() {
-	if t.SnapshotThreshold == 0 {
-		t.SnapshotThreshold = 1 << 16
-	}
-	if t.TrailingLogs == 0 {
-		t.TrailingLogs = 1 << 16
-	}
-	if t.SnapshotInterval == 0 {
-		t.SnapshotInterval = 30 * time.Second
-	}
-	if t.MaxLogBytes == 0 {
-		t.MaxLogBytes = 512 << 20
-	}
+	t.SnapshotThreshold = cmp.Or(t.SnapshotThreshold, 1<<16)
+	t.TrailingLogs = cmp.Or(t.TrailingLogs, 1<<16)
+	t.SnapshotInterval = cmp.Or(t.SnapshotInterval, 30*time.Second)
+	t.MaxLogBytes = cmp.Or(t.MaxLogBytes, 512<<20)
 	if t.Dial == nil {
 		t.Dial = func(addr string, timeout time.Duration) (net.Conn, error) {
 			return net.DialTimeout("tcp", addr, timeout)
 		}
 	}
-	if t.CheckInterval == 0 {
-		t.CheckInterval = time.Minute
-	}
-	if t.AddressTakeoverDelay == 0 {
-		t.AddressTakeoverDelay = time.Minute
-	}
-	if t.ClockSkew == 0 {
-		t.ClockSkew = clockskew.DefaultLimit
-	}
-	if t.CertificateLife == 0 {
-		t.CertificateLife = 30 * 24 * time.Hour
-	}
+	t.CheckInterval = cmp.Or(t.CheckInterval, time.Minute)
+	t.AddressTakeoverDelay = cmp.Or(t.AddressTakeoverDelay, time.Minute)
+	t.ClockSkew = cmp.Or(t.ClockSkew, clockskew.DefaultLimit)
+	t.CertificateLife = cmp.Or(t.CertificateLife, 30*24*time.Hour)
 }

@@ -79,21 +79,7 @@ func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *
 	if err != nil {
 		return err
 	}
-	cfg, err := j.peers.tls.EnrollConfig(by.token)
-	if err != nil {
-		return err
-	}
-	conn, err := j.peers.port.DialTLS(p.Leader, peertls.DialTimeout, cfg)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	deadline, _ := ctx.Deadline()
-	conn.SetDeadline(deadline)
-	if err := rpc.WriteFrame(conn, tagCertificateRequest, request); err != nil {
-		return err
-	}
-	grant, err := rpc.ReadOutcome(conn, p.Leader)
+	grant, err := j.fetchGrant(ctx, p.Leader, by.token, request)
 	if err != nil {
 		return err
 	}
@@ -105,6 +91,25 @@ func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *
 		return rpc.RefusedError(fmt.Sprintf("the API address reports cluster %s, but the issued certificate is of cluster %s", p.ClusterID, c.Name.Cluster))
 	}
 	return j.peers.tls.StoreIssued(c)
+}
+
+// fetchGrant sends a certificate request to the leader at addr and returns its response.
+func (j *joiner) fetchGrant(ctx context.Context, addr string, token *pki.JoinToken, request []byte) ([]byte, error) {
+	cfg, err := j.peers.tls.EnrollConfig(token)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := j.peers.port.DialTLS(addr, peertls.DialTimeout, cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	deadline, _ := ctx.Deadline()
+	conn.SetDeadline(deadline)
+	if err := rpc.WriteFrame(conn, tagCertificateRequest, request); err != nil {
+		return nil, err
+	}
+	return rpc.ReadOutcome(conn, addr)
 }
 
 // serveEnrollment answers a node that asks for a certificate.

@@ -41,7 +41,7 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 			l.sleepUntilApplied(ctx, wait)
 		}
 		if err != nil && ctx.Err() == nil {
-			l.cfg.Logger.Debug("sweeping", "error", err)
+			l.cfg.Logger.Debug("failed to propose an expiry", "error", err)
 			l.sleepUntilApplied(ctx, expiryPause)
 		}
 	}

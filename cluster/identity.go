@@ -79,18 +79,23 @@ func loadIdentity(dir, wanted string, random io.Reader) (identity, error) {
 	if err != nil {
 		return id, fmt.Errorf("data directory: %s is damaged: %w. %s", identityFile(dir), err, emptyDirectoryHint)
 	}
+	return id, id.validate(dir, wanted)
+}
+
+// validate checks that this build and the node wanted may use the directory.
+func (id identity) validate(dir, wanted string) error {
 	switch {
 	case id.Format > formatVersion:
-		return id, fmt.Errorf("data directory %s has format version %d, this build knows up to %d: it was written by a newer Grove", dir, id.Format, formatVersion)
+		return fmt.Errorf("data directory %s has format version %d, this build knows up to %d: it was written by a newer Grove", dir, id.Format, formatVersion)
 	case id.Format < 1 || id.NodeID == "":
-		return id, fmt.Errorf("data directory: %s is not an identity file", identityFile(dir))
+		return fmt.Errorf("data directory: %s is not an identity file", identityFile(dir))
 	case wanted != "" && wanted != id.NodeID:
-		return id, fmt.Errorf("data directory %s belongs to node %q, the configuration says %q", dir, id.NodeID, wanted)
+		return fmt.Errorf("data directory %s belongs to node %q, the configuration says %q", dir, id.NodeID, wanted)
 	}
 	if id.ClusterID == "" && hasLog(dir) {
-		return id, fmt.Errorf("data directory %s has a Raft log, but %s names no cluster", dir, identityFile(dir))
+		return fmt.Errorf("data directory %s has a Raft log, but %s names no cluster", dir, identityFile(dir))
 	}
-	return id, nil
+	return nil
 }
 
 // APIAddr returns the API address of the node that owns dir. The node may be running.

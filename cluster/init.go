@@ -24,14 +24,7 @@ func (n *Node) Init(ctx context.Context, c fsm.Initialize) error {
 	if done {
 		return errInitialized()
 	}
-	res, err := n.Propose(ctx, &c)
-	if err != nil {
-		return err
-	}
-	if err := res.Err(); err != nil {
-		return err
-	}
-	if err := n.WaitIndex(ctx, res.Index); err != nil {
+	if err := n.proposeAndWait(ctx, &c); err != nil {
 		return err
 	}
 	if _, err := n.Propose(ctx, &fsm.SetClusterVersion{Version: fsm.ClusterVersion}); err != nil {
@@ -52,7 +45,12 @@ func (n *Node) addFirstDataKey(ctx context.Context) error {
 	if err != nil || k.Term != 1 {
 		return err
 	}
-	r, err := n.Propose(ctx, &fsm.AddKey{Key: k})
+	return n.proposeAndWait(ctx, &fsm.AddKey{Key: k})
+}
+
+// proposeAndWait returns when the local replica has applied c. A refusal is an error.
+func (n *Node) proposeAndWait(ctx context.Context, c fsm.Command) error {
+	r, err := n.Propose(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -78,10 +78,10 @@ type joinRequest struct {
 // join makes this node a member. Nothing is stored until the peer has proved its membership. The
 // node stores its credentials, is admitted by the leader, and only then stores the cluster ID. With
 // the ID first, a refused node would be bound to a cluster that does not know it.
-func (j *joiner) join(ctx context.Context, by joinRequest) error {
+func (j *joiner) join(ctx context.Context, req joinRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	key, err := j.findJoinSecret(by.token)
+	key, err := j.findJoinSecret(req.token)
 	if err != nil {
 		return fsm.Errorf(fsm.Invalid, "joining: %v", err)
 	}
@@ -89,30 +89,30 @@ func (j *joiner) join(ctx context.Context, by joinRequest) error {
 		return fsm.Errorf(fsm.Invalid, "joining: %v", errNoJoinSecret)
 	}
 	var admitted uint64
-	for apply := by.token != "" && !by.keepCredentials; ; {
-		p, err := j.locateCluster(ctx, by.api)
+	for enroll := req.token != "" && !req.keepCredentials; ; {
+		p, err := j.locateCluster(ctx, req.api)
 		if err != nil {
 			return fsm.Errorf(fsm.Unavailable, "joining: %v", err)
 		}
 		if own := j.identity.clusterID(); own != "" && own != p.ClusterID {
-			return fsm.Errorf(fsm.Unavailable, "joining: %s is in cluster %s, the data directory of this node in cluster %s", by.api, p.ClusterID, own)
+			return fsm.Errorf(fsm.Unavailable, "joining: %s is in cluster %s, the data directory of this node in cluster %s", req.api, p.ClusterID, own)
 		}
-		fresh := !by.keepCredentials && (apply || j.peers.tls.ClusterID() != p.ClusterID)
+		fresh := !req.keepCredentials && (enroll || j.peers.tls.ClusterID() != p.ClusterID)
 		if fresh {
 			err = j.requestCertificate(ctx, p, key)
-			apply = apply && err != nil
+			enroll = enroll && err != nil
 		}
 		if err == nil {
-			admitted, err = j.requestJoin(ctx, p.Leader, p.ClusterID, false, by.nonVoter)
+			admitted, err = j.requestJoin(ctx, p.Leader, p.ClusterID, false, req.nonVoter)
 		}
 		var refused rpc.RefusedError
 		switch {
 		case err == nil:
-			return j.completeJoin(p.ClusterID, admitted, by.nonVoter)
-		case !fresh && !by.keepCredentials && key.canRetry(err):
-			apply = true // the stored credentials may predate a CA rotation
+			return j.completeJoin(p.ClusterID, admitted, req.nonVoter)
+		case !fresh && !req.keepCredentials && key.canRetry(err):
+			enroll = true // the stored credentials may predate a CA rotation
 			continue
-		case errors.As(err, &refused) && by.keepCredentials:
+		case errors.As(err, &refused) && req.keepCredentials:
 			return fsm.Errorf(fsm.Invalid, "joining through %s again: %v. With an empty data directory this node joins as a new one", p.Leader, err)
 		case errors.As(err, &refused):
 			return fsm.Errorf(fsm.Invalid, "joining through %s: %v", p.Leader, err)

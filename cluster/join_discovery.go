@@ -46,13 +46,18 @@ func (j *joiner) locateCluster(ctx context.Context, api string) (clusterLocation
 	if err := json.NewDecoder(http.MaxBytesReader(nil, resp.Body, 1<<16)).Decode(&p); err != nil {
 		return p, fmt.Errorf("%s: %w", url, err)
 	}
+	return p, p.checkJoinable(api)
+}
+
+// checkJoinable returns an error unless the node at api reported a cluster with a leader.
+func (p clusterLocation) checkJoinable(api string) error {
 	if !p.Initialized || p.ClusterID == "" {
-		return p, fmt.Errorf("%s is not initialized", api)
+		return fmt.Errorf("%s is not initialized", api)
 	}
 	if p.Leader == "" {
-		return p, fmt.Errorf("%s knows no leader", api)
+		return fmt.Errorf("%s knows no leader", api)
 	}
-	return p, nil
+	return nil
 }
 
 // joinDiscoveryTimeout bounds queryJoinAddresses.

@@ -31,13 +31,7 @@ type leaderLoop struct {
 // watchLeadership follows Raft's observations until the node closes.
 func (l *leaderLoop) watchLeadership(r *raft.Raft, notify <-chan bool) {
 	seen := make(chan raft.Observation, 16)
-	o := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
-		switch o.Data.(type) {
-		case raft.LeaderObservation, raft.RaftState:
-			return true
-		}
-		return false
-	})
+	o := raft.NewObserver(seen, false, isLeaderChange)
 	r.RegisterObserver(o)
 	defer r.DeregisterObserver(o)
 	stop := func() {}
@@ -60,6 +54,14 @@ func (l *leaderLoop) watchLeadership(r *raft.Raft, notify <-chan bool) {
 		}
 		l.leader.Update(r, time.Now())
 	}
+}
+
+func isLeaderChange(o *raft.Observation) bool {
+	switch o.Data.(type) {
+	case raft.LeaderObservation, raft.RaftState:
+		return true
+	}
+	return false
 }
 
 // forwardLatest forwards Raft's notifications and keeps only the latest, so Raft never blocks.

@@ -11,9 +11,9 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// TestReadsSeeWhatWasAcknowledged: a read on any node sees every write acknowledged before it,
+// TestReadsSeeAcknowledgedWrites: a read on any node sees every write acknowledged before it,
 // while leaders are partitioned from all followers or from one.
-func TestReadsSeeWhatWasAcknowledged(t *testing.T) {
+func TestReadsSeeAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 3})
 	var acknowledged, reads atomic.Uint64 // the greatest index; how many reads were served

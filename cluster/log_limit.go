@@ -36,14 +36,19 @@ func (rr *raftRunner) limitLogSize(r *raft.Raft, s *raftlog.Store) {
 			continue
 		}
 		rr.cfg.Logger.Debug("taking a snapshot early", "log_bytes", size, "unreadable", unreadable)
-		if err := rr.raft.WaitForFuture(r.Snapshot()); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			rr.cfg.Logger.Warn("the log is too large, and a snapshot that would shorten it failed", "log_bytes", size, "error", err)
-			continue
-		}
-		// always a number
-		snapshot, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
-		if err := s.Compact(rr.cfg.Tune.MaxLogBytes/2, snapshot); err != nil {
-			rr.cfg.Logger.Warn("the log is too large, and cannot be shortened", "log_bytes", size, "error", err)
-		}
+		rr.compactLog(r, s, size)
+	}
+}
+
+// compactLog takes a snapshot and shrinks the log from size bytes to half of its limit.
+func (rr *raftRunner) compactLog(r *raft.Raft, s *raftlog.Store, size int64) {
+	if err := rr.raft.WaitForFuture(r.Snapshot()); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		rr.cfg.Logger.Warn("the log is too large, and a snapshot that would shorten it failed", "log_bytes", size, "error", err)
+		return
+	}
+	// always a number
+	snapshot, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
+	if err := s.Compact(rr.cfg.Tune.MaxLogBytes/2, snapshot); err != nil {
+		rr.cfg.Logger.Warn("the log is too large, and cannot be shortened", "log_bytes", size, "error", err)
 	}
 }

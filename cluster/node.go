@@ -81,6 +81,11 @@ func (n *Node) startOrJoin() error {
 		}
 		return nil
 	}
+	return n.restartMember()
+}
+
+// restartMember checks and repairs the data directory of a member, and starts Raft.
+func (n *Node) restartMember() error {
 	if err := n.joiner.checkForeignCluster(); err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ import (
 // Status returns this node's local view of the cluster. It works without a quorum and before the
 // node is in a cluster.
 func (n *Node) Status() fsm.ClusterStatus {
-	st := fsm.ClusterStatus{NodeID: n.raft.ID(), Leader: fsm.Member{}}
+	st := fsm.ClusterStatus{NodeID: n.raft.ID()}
 	r := n.raft.Get()
 	if r == nil {
 		return st
@@ -29,22 +29,13 @@ func (n *Node) Status() fsm.ClusterStatus {
 	t, known, _ := n.leader.Current()
 	addr, id := r.LeaderWithID()
 	st.IsLeader = known && t.Local && n.raft.LeadsInTerm(t.Term) // the tracker can lag behind Raft
-	st.Term = r.CurrentTerm()
+	st.Term, st.LeaderSince = r.CurrentTerm(), n.leader.LeaderSince()
 	if !st.IsLeader {
 		st.LastContact = r.LastContact()
 	}
 	st.Applied = n.replica.Applied()
 	st.Committed = max(r.CommitIndex(), st.Applied)
-	st.LeaderSince = n.leader.LeaderSince()
-	n.View(func(m *fsm.Machine) {
-		if id != "" {
-			st.Leader, _ = m.Member(string(id))
-			st.Leader.ID, st.Leader.ClusterAddr = string(id), string(addr)
-		}
-	})
-	if string(id) == n.raft.ID() {
-		st.Leader = n.raft.Self()
-	}
+	st.Leader = n.leaderMember(id, addr)
 	f := r.GetConfiguration()
 	st.ConfigIndex = f.Index()
 	skews := n.clocks.SkewByNode(f.Configuration().Servers)
@@ -56,6 +47,20 @@ func (n *Node) Status() fsm.ClusterStatus {
 		st.Servers = append(st.Servers, sv)
 	}
 	return st
+}
+
+// leaderMember describes the leader that Raft reports. It returns zero if id is empty.
+func (n *Node) leaderMember(id raft.ServerID, addr raft.ServerAddress) (leader fsm.Member) {
+	n.View(func(m *fsm.Machine) {
+		if id != "" {
+			leader, _ = m.Member(string(id))
+			leader.ID, leader.ClusterAddr = string(id), string(addr)
+		}
+	})
+	if string(id) == n.raft.ID() {
+		leader = n.raft.Self()
+	}
+	return leader
 }
 
 // infoReporter describes this node to the other members.

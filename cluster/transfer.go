@@ -97,12 +97,7 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (nodeinfo.Info, e
 	answers := make(chan nodeinfo.Info, len(others))
 	for _, s := range others {
 		if !lt.tasks.Go(func() {
-			in, err := lt.peers.info.Fetch(ctx, string(s.ID), string(s.Address))
-			if err != nil || in.Member.ID != string(s.ID) {
-				in = nodeinfo.Info{IneligibleReason: "does not answer"}
-			}
-			in.Member.ID, in.Member.ClusterAddr = string(s.ID), string(s.Address)
-			answers <- in
+			answers <- lt.probeCandidate(ctx, s)
 		}) {
 			return nodeinfo.Info{}, rpc.ErrNotLeader
 		}
@@ -121,6 +116,16 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (nodeinfo.Info, e
 		return best, rpc.RefusedError("leadership was not transferred: no other voter can lead" + why)
 	}
 	return best, nil
+}
+
+// probeCandidate returns the report of s. An unreachable server is reported as ineligible.
+func (lt *leaderTransfer) probeCandidate(ctx context.Context, s raft.Server) nodeinfo.Info {
+	in, err := lt.peers.info.Fetch(ctx, string(s.ID), string(s.Address))
+	if err != nil || in.Member.ID != string(s.ID) {
+		in = nodeinfo.Info{IneligibleReason: "does not answer"}
+	}
+	in.Member.ID, in.Member.ClusterAddr = string(s.ID), string(s.Address)
+	return in
 }
 
 // waitForCatchUp waits until the successor has the whole log. The proposer must be paused.

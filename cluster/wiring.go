@@ -106,8 +106,7 @@ func (n *Node) wirePeers(l net.Listener) {
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	n.peers.gossip = gossip.New(gossip.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, TLS: n.peers.tls,
-		Raft:     n.raft,
-		BindAddr: net.JoinHostPort(host, port),
+		Raft: n.raft, BindAddr: net.JoinHostPort(host, port),
 	})
 }
 
@@ -130,8 +129,7 @@ func (n *Node) wireRequestPath() (proposer *propose.Proposer, err error) {
 	})
 	n.forwarder, err = propose.NewForwarder(propose.ForwarderConfig{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
-		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer,
-		Rand: n.cfg.Rand,
+		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer, Rand: n.cfg.Rand,
 	})
 	return proposer, err
 }
@@ -140,21 +138,14 @@ func (n *Node) wireAdmin(id *identityStore, proposer *propose.Proposer) {
 	n.admin.members = membership.New(membership.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, Info: n.peers.info, Port: n.peers.port, Proposer: proposer,
-		AddressTakeoverDelay: n.cfg.Tune.AddressTakeoverDelay,
-		ClusterID:            id.clusterID,
-		ConfirmLeadership:    func() error { _, err := n.reads.confirmLeadership(time.Time{}); return err },
+		AddressTakeoverDelay: n.cfg.Tune.AddressTakeoverDelay, ClusterID: id.clusterID,
+		ConfirmLeadership: func() error { _, err := n.reads.confirmLeadership(time.Time{}); return err },
 	})
 	n.admin.transfer = &leaderTransfer{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
 		proposer: proposer,
 	}
-	n.admin.backup = backup.New(backup.Config{
-		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft,
-		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer, DataDir: n.cfg.DataDir,
-		Now:               n.cfg.Now,
-		ConfirmLeadership: n.reads.confirmations.Get,
-		MembershipLock:    n.admin.members.ChangeLock(), TransferLock: &n.admin.transfer.mu,
-	})
+	n.admin.backup = n.newBackupManager(proposer)
 	n.admin.checker = consistency.New(consistency.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer,
@@ -171,6 +162,15 @@ func (n *Node) wireAdmin(id *identityStore, proposer *propose.Proposer) {
 	}
 }
 
+func (n *Node) newBackupManager(proposer *propose.Proposer) *backup.Manager {
+	return backup.New(backup.Config{
+		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft,
+		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer, DataDir: n.cfg.DataDir,
+		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
+		MembershipLock: n.admin.members.ChangeLock(), TransferLock: &n.admin.transfer.mu,
+	})
+}
+
 func (n *Node) wireLifecycle(id *identityStore, proposer *propose.Proposer) {
 	votes := &voteGuard{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
@@ -183,12 +183,9 @@ func (n *Node) wireLifecycle(id *identityStore, proposer *propose.Proposer) {
 	}
 	loop := &leaderLoop{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, leader: n.leader, clocks: n.clocks,
-		proposer: proposer,
-		onReady:  n.startLeaderLoops,
+		proposer: proposer, onReady: n.startLeaderLoops,
 	}
-	rc := &recovery{
-		cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: id, votes: votes,
-	}
+	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: id, votes: votes}
 	n.runner = &raftRunner{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
 		identity: id, recovery: rc, votes: votes,

@@ -25,14 +25,8 @@ func (bm *Manager) restoreOnLeader(ctx context.Context, file *os.File, force boo
 		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: try again when that is done")
 	}
 	defer bm.restoreSem.Release()
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return fsm.RestoreReport{}, err
-	}
-	m, err := snapshot.Read(bufio.NewReaderSize(file, 1<<20))
-	switch {
-	case errors.Is(err, snapshot.ErrCorrupt), errors.Is(err, snapshot.ErrVersion):
-		return fsm.RestoreReport{}, rpc.RefusedError(fmt.Sprintf("invalid snapshot, nothing was changed: %v", err))
-	case err != nil:
+	m, err := readSnapshot(file)
+	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
 	// A configuration entry written during the restore would be newer than the merged state. The
@@ -57,6 +51,18 @@ func (bm *Manager) restoreOnLeader(ctx context.Context, file *os.File, force boo
 	return bm.replaceState(ctx, r, m, force, resume)
 }
 
+// readSnapshot decodes and verifies a whole file.
+func readSnapshot(file *os.File) (*fsm.Machine, error) {
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return nil, err
+	}
+	m, err := snapshot.Read(bufio.NewReaderSize(file, 1<<20))
+	if errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrVersion) {
+		return nil, rpc.RefusedError(fmt.Sprintf("invalid snapshot, nothing was changed: %v", err))
+	}
+	return m, err
+}
+
 // replaceState makes m the state of the cluster. The caller has paused the proposer and blocked
 // configuration changes.
 func (bm *Manager) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machine, force bool, resume context.CancelFunc) (fsm.RestoreReport, error) {
@@ -72,28 +78,10 @@ func (bm *Manager) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machin
 	defer closeAndRemove(file)
 	bm.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster, "snapshot_time", c.At.Time(),
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost, "store_epoch", c.StoreEpoch)
-	end := raftlog.Position{Index: r.LastIndex() + 1, Term: leader.Term}
-	if err := bm.cfg.Replica.MarkUncommitted(end.Index); err != nil {
-		return c, rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
-	}
 	begin := time.Now()
-	bm.cfg.Replica.PinView()
-	err = bm.cfg.Raft.WaitForFuture(futureFunc(func() error {
-		// No timeout: Raft's timer starts before the restore. Once it has expired, Raft can report
-		// a completed restore as failed.
-		return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, TermGuardReader{bufio.NewReaderSize(file, 1<<20), bm.cfg.Raft, end}, 0)
-	}))
-	switch {
-	case err != nil && bm.cfg.Replica.WasReplaced():
-		// The next leader decides, as for any uncommitted entry. Until then this node shows the
-		// previous state.
-		return c, fmt.Errorf("the leader changed during the restore, and whether the cluster has the snapshot is unknown: %w", err)
-	case err != nil:
-		bm.cfg.Replica.UnpinView()
-		bm.cfg.Replica.OnRestoreRefused(end, nil)
-		return c, rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
+	if err := bm.restoreInRaft(r, file, size, leader.Term); err != nil {
+		return c, err
 	}
-	bm.cfg.Replica.CommitRestore()
 	resume()
 	// The Tick advances the state machine to the commit index, so that reads continue.
 	ctx, cancel := context.WithTimeout(ctx, rpc.RequestTimeout)
@@ -105,6 +93,33 @@ func (bm *Manager) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machin
 	c.Applied = res.Index
 	bm.cfg.Logger.Warn("a snapshot was restored", "store_epoch", c.StoreEpoch, "took", time.Since(begin))
 	return c, nil
+}
+
+// restoreInRaft passes the merged state to Raft as the next entry of term, and makes it visible
+// once it is committed.
+func (bm *Manager) restoreInRaft(r *raft.Raft, file io.Reader, size int64, term uint64) error {
+	end := raftlog.Position{Index: r.LastIndex() + 1, Term: term}
+	if err := bm.cfg.Replica.MarkUncommitted(end.Index); err != nil {
+		return rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
+	}
+	bm.cfg.Replica.PinView()
+	err := bm.cfg.Raft.WaitForFuture(futureFunc(func() error {
+		// No timeout: Raft's timer starts before the restore. Once it has expired, Raft can report
+		// a completed restore as failed.
+		return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, TermGuardReader{bufio.NewReaderSize(file, 1<<20), bm.cfg.Raft, end}, 0)
+	}))
+	switch {
+	case err != nil && bm.cfg.Replica.WasReplaced():
+		// The next leader decides, as for any uncommitted entry. Until then this node shows the
+		// previous state.
+		return fmt.Errorf("the leader changed during the restore, and whether the cluster has the snapshot is unknown: %w", err)
+	case err != nil:
+		bm.cfg.Replica.UnpinView()
+		bm.cfg.Replica.OnRestoreRefused(end, nil)
+		return rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
+	}
+	bm.cfg.Replica.CommitRestore()
+	return nil
 }
 
 // TermGuardReader fails unless the snapshot becomes the entry at End, in the term in which it was
@@ -133,21 +148,7 @@ func (f futureFunc) Error() error { return f() }
 // mergeRestored checks that m may be restored, and merges the cluster's own state into it.
 func (bm *Manager) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreReport, f *fsm.Frozen, err error) {
 	bm.cfg.Replica.View(func(now *fsm.Machine) {
-		switch why := m.OriginMismatch(now); {
-		case !m.Initialized():
-			err = rpc.RefusedError("the snapshot is not restored: " + why)
-			return
-		case why != "" && !force:
-			err = rpc.RefusedError("the snapshot is not restored: " + why + "; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")
-			return
-		}
-		if m.ClusterVersion() > now.ClusterVersion() {
-			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is of cluster version %d, and this cluster is at version %d until all its servers run a newer release", m.ClusterVersion(), now.ClusterVersion()))
-			return
-		}
-		if n := m.CountUnrevocableLeases(now); n > 0 {
-			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, so leases of this cluster (%d) could never be revoked: "+
-				"revoke them first, and wait until `sys/grove/revocations` is empty", n))
+		if err = checkRestorable(m, now, force); err != nil {
 			return
 		}
 		c = m.MergeClusterState(now)
@@ -162,6 +163,24 @@ func (bm *Manager) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepor
 	sum, err := snapshot.Digest(f.Portable())
 	c.Hash = fmt.Sprintf("%x", sum)
 	return c, f, err
+}
+
+// checkRestorable returns an error if m must not replace the current state, now.
+func checkRestorable(m, now *fsm.Machine, force bool) error {
+	switch why := m.OriginMismatch(now); {
+	case !m.Initialized():
+		return rpc.RefusedError("the snapshot is not restored: " + why)
+	case why != "" && !force:
+		return rpc.RefusedError("the snapshot is not restored: " + why + "; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")
+	}
+	if m.ClusterVersion() > now.ClusterVersion() {
+		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is of cluster version %d, and this cluster is at version %d until all its servers run a newer release", m.ClusterVersion(), now.ClusterVersion()))
+	}
+	if n := m.CountUnrevocableLeases(now); n > 0 {
+		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, so leases of this cluster (%d) could never be revoked: "+
+			"revoke them first, and wait until `sys/grove/revocations` is empty", n))
+	}
+	return nil
 }
 
 // spoolState writes an image to a temporary file and rewinds the file.

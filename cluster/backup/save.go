@@ -1,3 +1,14 @@
+// Package backup saves and restores snapshots for operators, on demand and on a schedule.
+//
+// For a restore the leader verifies the file, blocks configuration changes and pauses its proposer.
+// It merges the snapshot with the parts of the current state that must stay
+// (fsm.Machine.MergeClusterState), and passes the result to raft.Restore. Followers install it as a
+// snapshot. Sending it as log entries would put the whole state into every log. Sessions stay, so a
+// command that was answered before is not applied again.
+//
+// The restored snapshot is uncommitted until a later entry is committed. Until then the leader
+// serves no read index and every replica shows the previous state, so no client sees a state that
+// could still vanish.
 package backup
 
 import (

@@ -72,20 +72,9 @@ func (bm *Manager) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, r
 		return err
 	}
 	defer closeAndRemove(f)
-	image, err := bm.Save(ctx)
-	if err != nil {
+	quota := &quotaWriter{ctx: ctx, file: f, room: folder.room, used: folder.used, limited: s.MaxSpace > 0}
+	if err := bm.saveAndVerify(ctx, f, quota, run); err != nil {
 		return err
-	}
-	run.Index = image.Index
-	w := bufio.NewWriterSize(&quotaWriter{ctx: ctx, file: f, room: folder.room, used: folder.used, limited: s.MaxSpace > 0}, 1<<20)
-	if err := errors.Join(image.Write(w), w.Flush(), f.Sync()); err != nil {
-		return fmt.Errorf("writing: %w", err)
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	if _, err := snapshot.Inspect(bufio.NewReaderSize(f, 1<<20)); err != nil {
-		return fmt.Errorf("verifying the written snapshot: %w", err)
 	}
 	run.File = filepath.Join(s.PathPrefix, fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix, run.Start.Time().UTC().Format(scheduleTimeFormat), run.Index, folder.tag))
 	if err := os.Rename(f.Name(), run.File); err != nil {
@@ -99,6 +88,26 @@ func (bm *Manager) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, r
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 			bm.cfg.Logger.Warn("failed to delete an old automatic snapshot", "file", old, "error", err)
 		}
+	}
+	return nil
+}
+
+// saveAndVerify writes a snapshot to f through quota, reads it back, and sets run.Index.
+func (bm *Manager) saveAndVerify(ctx context.Context, f *os.File, quota *quotaWriter, run *fsm.SnapshotRun) error {
+	image, err := bm.Save(ctx)
+	if err != nil {
+		return err
+	}
+	run.Index = image.Index
+	w := bufio.NewWriterSize(quota, 1<<20)
+	if err := errors.Join(image.Write(w), w.Flush(), f.Sync()); err != nil {
+		return fmt.Errorf("writing: %w", err)
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	if _, err := snapshot.Inspect(bufio.NewReaderSize(f, 1<<20)); err != nil {
+		return fmt.Errorf("verifying the written snapshot: %w", err)
 	}
 	return nil
 }
@@ -133,17 +142,23 @@ func (bm *Manager) prepareFolder(s fsm.Schedule) (d scheduleFolder, err error) {
 			os.Remove(filepath.Join(s.PathPrefix, e.Name()))
 		}
 	}
-	stay := max(0, len(files)+1-int(s.Retain))
-	for _, f := range files[:stay] {
+	d.planRetention(s, files)
+	return d, nil
+}
+
+// planRetention selects the files to delete and computes the free space. files is sorted by age,
+// oldest first.
+func (d *scheduleFolder) planRetention(s fsm.Schedule, files []os.DirEntry) {
+	excess := max(0, len(files)+1-int(s.Retain))
+	for _, f := range files[:excess] {
 		d.tooMany = append(d.tooMany, filepath.Join(s.PathPrefix, f.Name()))
 	}
-	for _, f := range files[stay:] {
+	for _, f := range files[excess:] {
 		if st, err := f.Info(); err == nil {
 			d.used += uint64(st.Size())
 		}
 	}
 	d.room = s.MaxSpace - min(s.MaxSpace, d.used)
-	return d, nil
 }
 
 // scheduleTag returns the part of a file name that identifies the schedule and the cluster, so

@@ -58,6 +58,11 @@ func (bm *Manager) Restore(ctx context.Context, body io.Reader, force bool) (fsm
 	defer closeAndRemove(file)
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
+	return bm.restoreWithRetry(ctx, file, size, force)
+}
+
+// restoreWithRetry passes the file to the leader, and retries as long as attempts have no effect.
+func (bm *Manager) restoreWithRetry(ctx context.Context, file *os.File, size int64, force bool) (fsm.RestoreReport, error) {
 	start := time.Now()
 	for {
 		t, leaderCtx, err := bm.cfg.Leader.Wait(ctx, start)
@@ -128,9 +133,18 @@ func (bm *Manager) sendRestore(ctx context.Context, addr string, file *os.File, 
 	defer st.Close()
 	stop := context.AfterFunc(ctx, func() { st.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
+	out, err := streamFile(ctx, st, addr, head, file, in.Size)
+	if err != nil {
+		return c, err
+	}
+	return c, json.Unmarshal(out, &c)
+}
+
+// streamFile writes the request frame and the file to st, and reads the outcome.
+func streamFile(ctx context.Context, st net.Conn, addr string, head []byte, file io.Reader, size int64) ([]byte, error) {
 	st.SetDeadline(time.Now().Add(pieceTimeout))
 	if err := rpc.WriteFrame(st, rpc.CallRestore, head); err != nil {
-		return c, rpc.NotSentError{Err: err}
+		return nil, rpc.NotSentError{Err: err}
 	}
 	// A leader can refuse without reading the file, so the outcome is read even after a write
 	// error.
@@ -140,12 +154,12 @@ func (bm *Manager) sendRestore(ctx context.Context, addr string, file *os.File, 
 	}
 	out, err := rpc.ReadOutcome(st, addr)
 	if err != nil {
-		if sendErr != nil && !rpc.NotApplied(err) && sent < in.Size-lastPiece {
-			return c, rpc.NotSentError{Err: sendErr} // the leader restores only complete files
+		if sendErr != nil && !rpc.NotApplied(err) && sent < size-lastPiece {
+			return nil, rpc.NotSentError{Err: sendErr} // the leader restores only complete files
 		}
-		return c, err
+		return nil, err
 	}
-	return c, json.Unmarshal(out, &c)
+	return out, nil
 }
 
 // stallTimeoutStream renews the deadline before each read and write.

@@ -1,3 +1,6 @@
+// Package clockskew detects a wrong local clock by comparing it with the other voters' clocks. A
+// node that is off by more than max_clock_skew stamps no entries, does not campaign, and hands over
+// leadership. Each node judges itself. A wrong verdict costs an election but never safety.
 package clockskew
 
 import (

@@ -1,3 +1,5 @@
+// Package gossip runs an encrypted memberlist pool in which nodes publish their addresses. The
+// addresses are only hints for finding the leader. Raft alone decides about membership.
 package gossip
 
 import (
@@ -206,7 +208,7 @@ func (gp *Pool) joinMembers() {
 		})
 		if g != nil && len(peers) > 0 && g.NumMembers() <= len(peers) {
 			if _, err := g.Join(peers); err != nil {
-				gp.cfg.Logger.Debug("gossip", "error", err)
+				gp.cfg.Logger.Debug("failed to join the gossip pool", "error", err)
 			}
 		}
 		select {

@@ -35,16 +35,7 @@ func (l *Tracker) ProbeQuorum(time.Time) (uint64, error) {
 			seen.responding++
 			continue
 		}
-		l.cfg.Tasks.Go(func() {
-			in, err := l.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
-			if err == nil && in.Leader != "" && !slices.Contains(in.Servers, l.cfg.Raft.ID()) {
-				l.SetRemoved(true)
-			}
-			select {
-			case answers <- err == nil:
-			case <-ctx.Done():
-			}
-		})
+		l.cfg.Tasks.Go(func() { l.probeVoter(ctx, s, answers) })
 	}
 	for asked := seen.responding; asked < seen.voters && seen.responding <= seen.voters/2; asked++ {
 		select {
@@ -61,6 +52,18 @@ func (l *Tracker) ProbeQuorum(time.Time) (uint64, error) {
 		return 1, nil
 	}
 	return 0, nil
+}
+
+// probeVoter reports on answers whether s is reachable.
+func (l *Tracker) probeVoter(ctx context.Context, s raft.Server, answers chan<- bool) {
+	in, err := l.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
+	if err == nil && in.Leader != "" && !slices.Contains(in.Servers, l.cfg.Raft.ID()) {
+		l.SetRemoved(true)
+	}
+	select {
+	case answers <- err == nil:
+	case <-ctx.Done():
+	}
 }
 
 func (l *Tracker) setProbe(r quorumProbe) {

@@ -1,3 +1,6 @@
+// Package leadership tracks the current leader and lets requests wait for one. A request without a
+// leader waits 1.2 s and then probes the voters. If no majority answers, it is refused. Otherwise
+// an election is in progress, and it waits up to 10 s.
 package leadership
 
 import (
@@ -36,9 +39,8 @@ type Tracker struct {
 	cfg    Config
 	probes *task.Coalescer // of ProbeQuorum
 
-	mu   sync.Mutex
-	id   string
-	addr string
+	mu     sync.Mutex
+	leader raft.Server // ID and address, as Raft last reported them
 	// readyTerm is the last term in which this node led and applied its first entry.
 	readyTerm       uint64
 	hasLeader       bool      // a leader is known and, if local, ready
@@ -65,10 +67,10 @@ func (l *Tracker) Update(r *raft.Raft, now time.Time) {
 	defer l.mu.Unlock()
 	addr, id := r.LeaderWithID() // read under the lock, so an old value never replaces a newer one
 	known := id != "" && (string(id) != l.cfg.Raft.ID() || l.readyTerm == r.CurrentTerm())
-	if string(id) == l.id && string(addr) == l.addr && known == l.hasLeader {
+	if id == l.leader.ID && addr == l.leader.Address && known == l.hasLeader {
 		return
 	}
-	if string(id) != l.id {
+	if id != l.leader.ID {
 		l.since = now
 	}
 	if l.hasLeader {
@@ -77,7 +79,7 @@ func (l *Tracker) Update(r *raft.Raft, now time.Time) {
 	if known {
 		l.removed = false
 	}
-	l.id, l.addr, l.hasLeader = string(id), string(addr), known
+	l.leader, l.hasLeader = raft.Server{ID: id, Address: addr}, known
 	l.cancelLeaderCtx()
 	l.leaderCtx, l.cancelLeaderCtx = context.WithCancel(context.Background())
 }
@@ -95,7 +97,7 @@ func (l *Tracker) SetReady(term uint64) {
 func (l *Tracker) Current() (Target, bool, context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Target{Local: l.id == l.cfg.Raft.ID(), Addr: l.addr, Term: l.readyTerm}, l.hasLeader, l.leaderCtx
+	return Target{Local: string(l.leader.ID) == l.cfg.Raft.ID(), Addr: string(l.leader.Address), Term: l.readyTerm}, l.hasLeader, l.leaderCtx
 }
 
 // LostSince returns when a leader was last lost, or the start time if there has been none.
@@ -105,12 +107,14 @@ func (l *Tracker) LostSince() time.Time {
 	return l.lostAt
 }
 
+// LeaderSince returns when the leader last changed.
 func (l *Tracker) LeaderSince() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.since
 }
 
+// SetRemoved records whether other members report that this node was removed.
 func (l *Tracker) SetRemoved(v bool) {
 	l.mu.Lock()
 	l.removed = v

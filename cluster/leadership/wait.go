@@ -39,31 +39,40 @@ func (l *Tracker) Wait(ctx context.Context, start time.Time) (Target, context.Co
 			}
 			return t, leaderCtx, nil
 		}
-		if l.cfg.Replica.Err() != nil || l.IsRemoved() {
-			return t, nil, fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())
-		}
-		waited := time.Since(l.WaitStart(start))
-		left := l.cfg.Raft.Scale(WaitTimeout) - waited
-		if left <= 0 {
-			if !l.quorumReachable(ctx) || waited > l.cfg.Raft.Scale(electionWaitTimeout) {
-				return t, nil, fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())
-			}
-			left = l.cfg.Raft.Scale(localraft.ElectionTimeout)
-		}
-		timer := time.NewTimer(left)
-		select {
-		case <-leaderCtx.Done():
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-		timer.Stop()
-		if l.cfg.Tasks.Context().Err() != nil {
-			return t, nil, fsm.Errorf(fsm.Unavailable, "this node is shutting down")
-		}
-		if ctx.Err() != nil {
-			return t, nil, fsm.Errorf(fsm.Unavailable, "no leader within the request's deadline: %s", l.noLeaderReason())
+		if err := l.waitForElection(ctx, leaderCtx, start); err != nil {
+			return t, nil, err
 		}
 	}
+}
+
+// waitForElection waits until leaderCtx ends or the next quorum probe is due. It returns an error
+// if the request should stop waiting.
+func (l *Tracker) waitForElection(ctx, leaderCtx context.Context, start time.Time) error {
+	if l.cfg.Replica.Err() != nil || l.IsRemoved() {
+		return fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())
+	}
+	waited := time.Since(l.WaitStart(start))
+	left := l.cfg.Raft.Scale(WaitTimeout) - waited
+	if left <= 0 {
+		if !l.quorumReachable(ctx) || waited > l.cfg.Raft.Scale(electionWaitTimeout) {
+			return fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())
+		}
+		left = l.cfg.Raft.Scale(localraft.ElectionTimeout)
+	}
+	timer := time.NewTimer(left)
+	select {
+	case <-leaderCtx.Done():
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	timer.Stop()
+	if l.cfg.Tasks.Context().Err() != nil {
+		return fsm.Errorf(fsm.Unavailable, "this node is shutting down")
+	}
+	if ctx.Err() != nil {
+		return fsm.Errorf(fsm.Unavailable, "no leader within the request's deadline: %s", l.noLeaderReason())
+	}
+	return nil
 }
 
 // WaitStart returns the later of a request's start and the loss of the last leader.

@@ -1,3 +1,5 @@
+// Package localraft gives the components of a node access to its Raft instance and configuration.
+// The components are created at startup, but Raft starts only after an init or a join.
 package localraft
 
 import (
@@ -69,6 +71,7 @@ func (h *Handle) Scale(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * h.cfg.Multiplier)
 }
 
+// NoClusterError returns the error for requests to a node that is not in a cluster yet.
 func NoClusterError() error { return fsm.Errorf(fsm.Unavailable, "this node is not in a cluster yet") }
 
 // Leading returns the Raft instance if this node leads, and rpc.ErrNotLeader otherwise.

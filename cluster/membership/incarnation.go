@@ -35,6 +35,7 @@ func (mm *Manager) CheckIncarnation(name pki.Name) (err error) {
 	return nil
 }
 
+// IncarnationOf returns the recorded incarnation of a node, or "".
 func (mm *Manager) IncarnationOf(node string) (incarnation string) {
 	mm.cfg.Replica.View(func(m *fsm.Machine) { incarnation = m.Incarnation(node) })
 	return incarnation

@@ -1,3 +1,9 @@
+// Package membership is the leader's side of adding, promoting and removing servers. Changes of the
+// Raft configuration happen one at a time, and each rechecks its conditions under the lock.
+//
+// raft-autopilot decides about promotions and dead servers, by the rules that operators know from
+// Consul and Vault. An address belongs to the member that answers there with its certificate. A
+// restart is not a membership change.
 package membership
 
 import (

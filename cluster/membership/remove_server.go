@@ -16,6 +16,7 @@ import (
 // unless min_quorum is higher.
 const minVotersAfterLeave = 3
 
+// ServeRemove removes the node with the ID in arg, at an operator's request.
 func (mm *Manager) ServeRemove(ctx context.Context, arg []byte) ([]byte, error) {
 	r, err := mm.cfg.Raft.Leading()
 	if err != nil {

@@ -25,44 +25,44 @@ type Reports struct {
 }
 
 // reset drops the reports of an earlier term.
-func (ro *Reports) reset() {
-	ro.mu.Lock()
-	defer ro.mu.Unlock()
-	ro.reports = map[string]memberReport{}
+func (rs *Reports) reset() {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.reports = map[string]memberReport{}
 }
 
-func (ro *Reports) add(id string, r memberReport) {
-	ro.mu.Lock()
-	defer ro.mu.Unlock()
-	if ro.reports == nil {
-		ro.reports = map[string]memberReport{}
+func (rs *Reports) add(id string, r memberReport) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.reports == nil {
+		rs.reports = map[string]memberReport{}
 	}
 	r.logEnd = raftlog.Position{Term: r.info.LastTerm, Index: r.info.LastIndex}
-	if old := ro.reports[id]; old.info.Incarnation == r.info.Incarnation && r.logEnd.Behind(old.logEnd) {
+	if old := rs.reports[id]; old.info.Incarnation == r.info.Incarnation && r.logEnd.Behind(old.logEnd) {
 		r.logEnd = old.logEnd
 	}
-	ro.reports[id] = r
+	rs.reports[id] = r
 }
 
-func (ro *Reports) get(id string) (memberReport, bool) {
-	ro.mu.Lock()
-	defer ro.mu.Unlock()
-	r, ok := ro.reports[id]
+func (rs *Reports) get(id string) (memberReport, bool) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	r, ok := rs.reports[id]
 	return r, ok
 }
 
 // LastSeen returns the time of a server's last report, or zero.
-func (ro *Reports) LastSeen(id string) time.Time {
-	r, _ := ro.get(id)
+func (rs *Reports) LastSeen(id string) time.Time {
+	r, _ := rs.get(id)
 	return r.receivedAt
 }
 
 // Positions returns the servers' furthest log ends, by incarnation.
-func (ro *Reports) Positions() map[string]raftlog.Position {
-	ro.mu.Lock()
-	defer ro.mu.Unlock()
-	all := make(map[string]raftlog.Position, len(ro.reports))
-	for _, r := range ro.reports {
+func (rs *Reports) Positions() map[string]raftlog.Position {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	all := make(map[string]raftlog.Position, len(rs.reports))
+	for _, r := range rs.reports {
 		if r.info.Incarnation != "" {
 			all[r.info.Incarnation] = r.logEnd
 		}
@@ -71,12 +71,12 @@ func (ro *Reports) Positions() map[string]raftlog.Position {
 }
 
 // retain drops the reports of servers that are not in ids.
-func (ro *Reports) retain(ids map[string]bool) {
-	ro.mu.Lock()
-	defer ro.mu.Unlock()
-	for id := range ro.reports {
+func (rs *Reports) retain(ids map[string]bool) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	for id := range rs.reports {
 		if !ids[id] {
-			delete(ro.reports, id)
+			delete(rs.reports, id)
 		}
 	}
 }

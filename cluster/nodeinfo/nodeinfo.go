@@ -1,3 +1,5 @@
+// Package nodeinfo defines the report that a node gives about itself, and fetches it from other
+// nodes. The JSON names are part of the wire format.
 package nodeinfo
 
 import (
@@ -16,7 +18,7 @@ type Info struct {
 	Member   fsm.Member `json:"member"`
 	NonVoter bool       `json:"non_voter"`
 	LogProgress
-	Index            uint64   `json:"index"`  // applied
+	Index            uint64   `json:"index"`  // the applied index
 	LastIndex        uint64   `json:"last"`   // of its log
 	Clock            int64    `json:"clock"`  // its wall clock, in nanoseconds since 1970
 	IneligibleReason string   `json:"unfit"`  // why it must not lead; "" if it may

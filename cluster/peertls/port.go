@@ -1,3 +1,6 @@
+// Package peertls secures the connections between nodes. One TCP port serves Raft, RPC and
+// enrollment. Every connection uses mutual TLS 1.3, and ALPN selects the protocol. Store holds the
+// credentials, and Port accepts and dials. docs/cluster.md has the threat model.
 package peertls
 
 import (
@@ -69,39 +72,39 @@ func NewPort(cfg PortConfig, l net.Listener) *Port {
 }
 
 // track registers a connection, or closes it if the port is closed.
-func (l *Port) track(conn net.Conn) net.Conn {
-	c := &link{Conn: conn, port: l, version: l.cfg.TLS.version()}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.isClosed {
+func (p *Port) track(conn net.Conn) net.Conn {
+	c := &link{Conn: conn, port: p, version: p.cfg.TLS.version()}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.isClosed {
 		conn.Close()
 	} else {
-		l.open[c] = true
+		p.open[c] = true
 	}
 	return c
 }
 
 // Close closes the listener and all connections abruptly, as a process exit would.
-func (l *Port) Close() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.isClosed {
+func (p *Port) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.isClosed {
 		return
 	}
-	l.isClosed = true
-	close(l.closed)
-	l.listener.Close()
-	for c := range l.open {
+	p.isClosed = true
+	close(p.closed)
+	p.listener.Close()
+	for c := range p.open {
 		c.Conn.Close()
 	}
 }
 
 // CloseOlderThan closes the connections that were opened under an older CA bundle. Their users
 // retry on new connections.
-func (l *Port) CloseOlderThan(version uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for c := range l.open {
+func (p *Port) CloseOlderThan(version uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c := range p.open {
 		if c.version < version {
 			c.Conn.Close()
 		}
@@ -110,46 +113,46 @@ func (l *Port) CloseOlderThan(version uint64) {
 
 // Serve accepts connections until Close. It passes Raft connections to the StreamLayer, and calls
 // handle on a new goroutine for all others. handle must close the connection.
-func (l *Port) Serve(handle func(*tls.Conn)) {
+func (p *Port) Serve(handle func(*tls.Conn)) {
 	for {
-		conn, err := l.listener.Accept()
+		conn, err := p.listener.Accept()
 		if err != nil {
 			select {
-			case <-l.closed:
+			case <-p.closed:
 				return
 			case <-time.After(50 * time.Millisecond): // out of descriptors: try again
 				continue
 			}
 		}
 		from := remoteHost(conn)
-		if !l.handshakes.tryAcquire(from) {
+		if !p.handshakes.tryAcquire(from) {
 			conn.Close()
 			continue
 		}
-		conn = l.track(conn)
-		if !l.cfg.Tasks.Go(func() { l.accept(conn, from, handle) }) {
+		conn = p.track(conn)
+		if !p.cfg.Tasks.Go(func() { p.accept(conn, from, handle) }) {
 			conn.Close()
 		}
 	}
 }
 
 // accept performs the TLS handshake and dispatches the connection.
-func (l *Port) accept(conn net.Conn, from string, handle func(*tls.Conn)) {
+func (p *Port) accept(conn net.Conn, from string, handle func(*tls.Conn)) {
 	conn.SetDeadline(time.Now().Add(DialTimeout))
-	sec := tls.Server(conn, l.cfg.TLS.serverConfig())
+	sec := tls.Server(conn, p.cfg.TLS.serverConfig())
 	err := sec.Handshake()
 	if err == nil {
 		_, err = sec.Write([]byte{linkOK})
 	}
-	l.handshakes.release(from)
+	p.handshakes.release(from)
 	if err != nil {
-		l.cfg.Logger.Warn("refused a connection", "from", conn.RemoteAddr(), "error", err)
+		p.cfg.Logger.Warn("refused a connection", "from", conn.RemoteAddr(), "error", err)
 		conn.Close()
 		return
 	}
 	conn.SetDeadline(time.Time{})
 	if sec.ConnectionState().NegotiatedProtocol == ProtoRaft {
-		l.handToRaft(sec)
+		p.handToRaft(sec)
 		return
 	}
 	handle(sec)
@@ -157,21 +160,21 @@ func (l *Port) accept(conn net.Conn, from string, handle func(*tls.Conn)) {
 
 // Dial connects to the member at addr. If the Raft configuration has a node at that address, only
 // that node is accepted.
-func (l *Port) Dial(proto, addr string, timeout time.Duration) (net.Conn, error) {
-	cfg, err := l.cfg.TLS.ClientConfig(proto, l.cfg.ExpectedNode(addr))
+func (p *Port) Dial(proto, addr string, timeout time.Duration) (net.Conn, error) {
+	cfg, err := p.cfg.TLS.ClientConfig(proto, p.cfg.ExpectedNode(addr))
 	if err != nil {
 		return nil, err
 	}
-	return l.DialTLS(addr, timeout, cfg)
+	return p.DialTLS(addr, timeout, cfg)
 }
 
 // DialTLS connects to addr and returns when both sides have accepted each other.
-func (l *Port) DialTLS(addr string, timeout time.Duration, cfg *tls.Config) (net.Conn, error) {
-	conn, err := l.cfg.Dial(addr, timeout)
+func (p *Port) DialTLS(addr string, timeout time.Duration, cfg *tls.Config) (net.Conn, error) {
+	conn, err := p.cfg.Dial(addr, timeout)
 	if err != nil {
 		return nil, err
 	}
-	conn = l.track(conn)
+	conn = p.track(conn)
 	conn.SetDeadline(time.Now().Add(timeout))
 	sec := tls.Client(conn, cfg)
 	if err = sec.Handshake(); err == nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // StreamLayer returns the Raft connections of the port.
-func (l *Port) StreamLayer() raft.StreamLayer { return streamLayer{l} }
+func (p *Port) StreamLayer() raft.StreamLayer { return streamLayer{p} }
 
 // streamLayer implements raft.StreamLayer on a Port.
 type streamLayer struct{ *Port }
@@ -54,30 +54,30 @@ func (s streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.C
 
 // handToRaft queues a connection for Raft. A joining node receives connections before its Raft
 // runs, because the leader starts replicating before the join call returns.
-func (l *Port) handToRaft(conn net.Conn) {
+func (p *Port) handToRaft(conn net.Conn) {
 	t := time.NewTimer(DialTimeout)
 	defer t.Stop()
 	select {
-	case l.raft <- conn:
+	case p.raft <- conn:
 	case <-t.C:
 		conn.Close()
-	case <-l.closed:
+	case <-p.closed:
 		conn.Close()
 	}
 }
 
 // SetAddress records the address that another node reports for itself.
-func (l *Port) SetAddress(id, addr string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.addresses[id] = addr
+func (p *Port) SetAddress(id, addr string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.addresses[id] = addr
 }
 
 // addressOf returns the last address that a node reported, or "".
-func (l *Port) addressOf(id string) string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.addresses[id]
+func (p *Port) addressOf(id string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.addresses[id]
 }
 
 // advertisedAddr is an unresolved net.Addr.

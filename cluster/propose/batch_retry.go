@@ -14,25 +14,25 @@ import (
 
 // sendBatch sends a batch until every proposal has a result or has failed. numbered is the session
 // that assigned their sequence numbers, or zero if they have none yet.
-func (e *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
+func (f *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 	for len(batch) > 0 {
-		t, leaderCtx, err := e.cfg.Leader.Wait(e.cfg.Tasks.Context(), batch[0].start)
+		t, leaderCtx, err := f.cfg.Leader.Wait(f.cfg.Tasks.Context(), batch[0].start)
 		if err != nil {
-			batch = e.failOverdue(batch, err)
+			batch = f.failOverdue(batch, err)
 			continue
 		}
-		batch, numbered, err = e.trySendBatch(leaderCtx, t, batch, numbered)
+		batch, numbered, err = f.trySendBatch(leaderCtx, t, batch, numbered)
 		var refused rpc.RefusedError
 		switch {
 		case err == nil:
 		case !errors.As(err, &refused):
-			e.cfg.Leader.WaitForChange(e.cfg.Tasks.Context(), leaderCtx)
+			f.cfg.Leader.WaitForChange(f.cfg.Tasks.Context(), leaderCtx)
 		case len(batch) > 1: // bisect, so that one bad command does not fail the others
 			mid := len(batch) / 2
-			e.sendBatch(batch[:mid:mid], numbered)
+			f.sendBatch(batch[:mid:mid], numbered)
 			batch = batch[mid:]
 		default:
-			e.session.fail(batch[0], fsm.Errorf(fsm.Unavailable, "the leader refused: %s", refused))
+			f.session.fail(batch[0], fsm.Errorf(fsm.Unavailable, "the leader refused: %s", refused))
 			return
 		}
 	}
@@ -40,37 +40,37 @@ func (e *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 
 // trySendBatch sends the batch once and returns the proposals to resend. ctx ends when the leader
 // changes, because a lost leader may never answer.
-func (e *Forwarder) trySendBatch(ctx context.Context, t leadership.Target, batch []*proposal, numbered fsm.SessionID) ([]*proposal, fsm.SessionID, error) {
-	toLeader := func(ctx context.Context, g fsm.Group) ([]fsm.Result, error) { return e.submitToLeader(ctx, t, g) }
-	if err := e.session.open(ctx, e.cfg.Raft.ID(), toLeader); err != nil {
+func (f *Forwarder) trySendBatch(ctx context.Context, t leadership.Target, batch []*proposal, numbered fsm.SessionID) ([]*proposal, fsm.SessionID, error) {
+	toLeader := func(ctx context.Context, g fsm.Group) ([]fsm.Result, error) { return f.submitToLeader(ctx, t, g) }
+	if err := f.session.open(ctx, f.cfg.Raft.ID(), toLeader); err != nil {
 		return batch, numbered, err
 	}
-	batch, g := e.session.prepareBatch(batch, numbered)
+	batch, g := f.session.prepareBatch(batch, numbered)
 	if len(batch) == 0 {
 		return nil, numbered, nil
 	}
 	rs, err := toLeader(ctx, g)
 	if err != nil {
-		e.session.endAttempt(batch, rpc.NotApplied(err))
+		f.session.endAttempt(batch, rpc.NotApplied(err))
 		return batch, g.Session, err
 	}
-	if again := e.deliverResults(batch, rs, g.Session); len(again) > 0 {
+	if again := f.deliverResults(batch, rs, g.Session); len(again) > 0 {
 		return again, fsm.SessionID{}, nil
 	}
 	return nil, g.Session, nil
 }
 
 // submitToLeader submits a group to the leader t and returns its results.
-func (e *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g fsm.Group) ([]fsm.Result, error) {
+func (f *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g fsm.Group) ([]fsm.Result, error) {
 	if t.Local {
-		return e.cfg.Proposer.submit(ctx, g)
+		return f.cfg.Proposer.submit(ctx, g)
 	}
 	size := 8 + groupOverhead
 	for _, it := range g.Items {
 		size += len(it.Body) + itemOverhead
 	}
 	arg := binary.BigEndian.AppendUint64(make([]byte, 0, size), t.Term)
-	out, err := e.cfg.RPC.Call(ctx, t.Addr, rpc.CallPropose, fsm.AppendGroup(arg, g))
+	out, err := f.cfg.RPC.Call(ctx, t.Addr, rpc.CallPropose, fsm.AppendGroup(arg, g))
 	if err != nil {
 		return nil, err
 	}
@@ -83,36 +83,36 @@ func (e *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g f
 
 // deliverResults completes the proposals that have a result, and returns those to resend under a
 // new session.
-func (e *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session fsm.SessionID) []*proposal {
+func (f *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session fsm.SessionID) []*proposal {
 	var again []*proposal
 	for i, p := range batch {
 		switch {
 		case rs[i].Code != fsm.NoSession:
-			e.session.finish(p, proposalResult{result: rs[i]})
-		case e.session.clearNumber(p):
+			f.session.finish(p, proposalResult{result: rs[i]})
+		case f.session.clearNumber(p):
 			again = append(again, p)
 		default:
-			e.session.fail(p, errors.New("the proposal session was evicted"))
+			f.session.fail(p, errors.New("the proposal session was evicted"))
 		}
 	}
 	if len(again) > 0 {
-		if err := e.session.replaceID(session); err != nil {
-			e.cfg.Logger.Error("failed to replace the proposal session", "error", err)
+		if err := f.session.replaceID(session); err != nil {
+			f.cfg.Logger.Error("failed to replace the proposal session", "error", err)
 		}
 	}
 	return again
 }
 
 // failOverdue fails the proposals that have waited too long for a leader, and returns the others.
-func (e *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
+func (f *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
 	var keep []*proposal
-	stopped := e.cfg.Tasks.Context().Err() != nil || e.cfg.Replica.Err() != nil || e.cfg.Leader.IsRemoved()
+	stopped := f.cfg.Tasks.Context().Err() != nil || f.cfg.Replica.Err() != nil || f.cfg.Leader.IsRemoved()
 	for _, p := range batch {
-		if !stopped && time.Since(e.cfg.Leader.WaitStart(p.start)) < e.cfg.Raft.Scale(leadership.WaitTimeout) {
+		if !stopped && time.Since(f.cfg.Leader.WaitStart(p.start)) < f.cfg.Raft.Scale(leadership.WaitTimeout) {
 			keep = append(keep, p)
 			continue
 		}
-		e.session.fail(p, why)
+		f.session.fail(p, why)
 	}
 	return keep
 }
@@ -120,7 +120,7 @@ func (e *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
 // ServeBatch is the leader's handler for submitToLeader. arg is term u64 | group. It refuses a
 // batch for another term. It also refuses a command that this build cannot decode, because in the
 // log that command would stop every replica.
-func (e *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) {
+func (f *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) {
 	if len(arg) < 8 {
 		return nil, rpc.RefusedError("malformed batch")
 	}
@@ -133,14 +133,14 @@ func (e *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) 
 			return nil, rpc.RefusedError(fmt.Sprintf("the leader cannot decode the command: %v", err))
 		}
 	}
-	term, err := e.cfg.Leader.WaitUntilReady(ctx)
+	term, err := f.cfg.Leader.WaitUntilReady(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if want := binary.BigEndian.Uint64(arg); want != term {
 		return nil, rpc.ErrNotLeader
 	}
-	rs, err := e.cfg.Proposer.submit(ctx, g)
+	rs, err := f.cfg.Proposer.submit(ctx, g)
 	if err != nil {
 		return nil, err
 	}

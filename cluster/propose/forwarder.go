@@ -1,3 +1,10 @@
+// Package propose is the write path, with group commit in two stages. Each node's Forwarder batches
+// its commands and sends them to the leader. The leader's Proposer merges the batches of all nodes
+// into log entries. The leader's own writes take the same path.
+//
+// The next entry is collected while the previous one is in flight, so a single client never waits
+// for a batch to fill. A session numbers the commands, so each is applied at most once despite
+// retries.
 package propose
 
 import (
@@ -87,7 +94,7 @@ func NewForwarder(cfg ForwarderConfig) (*Forwarder, error) {
 }
 
 // Propose sends c and waits for its outcome.
-func (e *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (f *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	k, body, err := fsm.EncodeCommand(c)
 	if err != nil {
 		return fsm.Result{}, err
@@ -96,56 +103,56 @@ func (e *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, err
 		return fsm.Result{}, fsm.Errorf(fsm.Invalid, "a command of %d bytes is too large", len(body))
 	}
 	p := &proposal{item: fsm.Item{Kind: k, Body: body}, start: time.Now(), done: make(chan proposalResult, 1)}
-	if !e.enqueue(p) {
+	if !f.enqueue(p) {
 		return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "this node is overloaded: too many commands wait")
 	}
-	return e.waitForResult(ctx, p)
+	return f.waitForResult(ctx, p)
 }
 
 // waitForResult waits for the outcome of p. It checks the leader timeout itself, because p can be
 // stuck in the queue behind batches with later deadlines.
-func (e *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result, error) {
-	t := time.NewTimer(e.cfg.Raft.Scale(leadership.WaitTimeout + leadership.DefaultProbeTimeout))
+func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result, error) {
+	t := time.NewTimer(f.cfg.Raft.Scale(leadership.WaitTimeout + leadership.DefaultProbeTimeout))
 	defer t.Stop()
 	for {
 		select {
 		case a := <-p.done:
 			return a.result, a.err
 		case <-ctx.Done():
-			return e.abandon(p, "not done within the request's deadline")
-		case <-e.cfg.Tasks.Done():
-			return e.abandon(p, "this node is shutting down")
+			return f.abandon(p, "not done within the request's deadline")
+		case <-f.cfg.Tasks.Done():
+			return f.abandon(p, "this node is shutting down")
 		case <-t.C:
 		}
 		if time.Since(p.start) > rpc.RequestTimeout {
-			return e.abandon(p, "not done within "+rpc.RequestTimeout.String())
+			return f.abandon(p, "not done within "+rpc.RequestTimeout.String())
 		}
-		if why := e.cfg.Leader.NoLeaderError(p.start); why != nil {
-			return e.abandon(p, why.Error())
+		if why := f.cfg.Leader.NoLeaderError(p.start); why != nil {
+			return f.abandon(p, why.Error())
 		}
-		t.Reset(e.cfg.Raft.Scale(leadership.DefaultProbeTimeout))
+		t.Reset(f.cfg.Raft.Scale(leadership.DefaultProbeTimeout))
 	}
 }
 
-func (e *Forwarder) enqueue(p *proposal) bool {
+func (f *Forwarder) enqueue(p *proposal) bool {
 	size := int64(len(p.item.Body))
-	if e.queuedBytes.Add(size) > queueBytes {
-		e.queuedBytes.Add(-size)
+	if f.queuedBytes.Add(size) > queueBytes {
+		f.queuedBytes.Add(-size)
 		return false
 	}
 	select {
-	case e.queue <- p:
+	case f.queue <- p:
 		return true
 	default:
-		e.queuedBytes.Add(-size)
+		f.queuedBytes.Add(-size)
 		return false
 	}
 }
 
 // abandon stops waiting for p. The error is Unavailable if no leader can have accepted p, and
 // OutcomeUnknown otherwise.
-func (e *Forwarder) abandon(p *proposal, why string) (fsm.Result, error) {
-	if uncertain := e.session.abandon(p); uncertain {
+func (f *Forwarder) abandon(p *proposal, why string) (fsm.Result, error) {
+	if uncertain := f.session.abandon(p); uncertain {
 		select {
 		case a := <-p.done: // the result has just arrived
 			return a.result, a.err
@@ -161,55 +168,55 @@ func outcomeUnknown(why string) error {
 }
 
 // Run collects and sends batches until the node closes.
-func (e *Forwarder) Run() {
+func (f *Forwarder) Run() {
 	for {
 		var first *proposal
 		select {
-		case first = <-e.queue:
-		case <-e.cfg.Tasks.Done():
+		case first = <-f.queue:
+		case <-f.cfg.Tasks.Done():
 			return
 		}
 		select {
-		case e.batchSlots <- struct{}{}:
-		case <-e.cfg.Tasks.Done():
+		case f.batchSlots <- struct{}{}:
+		case <-f.cfg.Tasks.Done():
 			return
 		}
 		runtime.Gosched() // let runnable callers join this batch
-		batch := e.collectBatch(first)
+		batch := f.collectBatch(first)
 		select {
-		case e.idleSenders <- batch:
+		case f.idleSenders <- batch:
 		default:
-			e.cfg.Tasks.Go(func() { e.sendBatches(batch) })
+			f.cfg.Tasks.Go(func() { f.sendBatches(batch) })
 		}
 	}
 }
 
 // sendBatches sends one batch after another until the node closes. These goroutines are reused,
 // because a new one would have to grow its stack for every batch.
-func (e *Forwarder) sendBatches(batch []*proposal) {
+func (f *Forwarder) sendBatches(batch []*proposal) {
 	for {
-		e.sendBatch(batch, fsm.SessionID{})
-		<-e.batchSlots
+		f.sendBatch(batch, fsm.SessionID{})
+		<-f.batchSlots
 		select {
-		case batch = <-e.idleSenders:
-		case <-e.cfg.Tasks.Done():
+		case batch = <-f.idleSenders:
+		case <-f.cfg.Tasks.Done():
 			return
 		}
 	}
 }
 
 // collectBatch takes queued proposals up to the limits of a batch.
-func (e *Forwarder) collectBatch(first *proposal) []*proposal {
+func (f *Forwarder) collectBatch(first *proposal) []*proposal {
 	batch, size := []*proposal{first}, len(first.item.Body)
 	for more := true; more && len(batch) < batchItems && size < batchBytes; {
 		select {
-		case p := <-e.queue:
+		case p := <-f.queue:
 			batch = append(batch, p)
 			size += len(p.item.Body)
 		default:
 			more = false
 		}
 	}
-	e.queuedBytes.Add(-int64(size))
+	f.queuedBytes.Add(-int64(size))
 	return batch
 }

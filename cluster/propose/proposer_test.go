@@ -56,7 +56,7 @@ func TestStuckTransferIsDetected(t *testing.T) {
 		"two election time-outs": {[]step{{0, true}, {300 * ms, true}, {300 * ms, true}, {100 * ms, true}}, false},
 		"longer":                 {[]step{{0, true}, {300 * ms, true}, {300 * ms, true}, {300 * ms, true}}, true},
 		"an entry between":       {[]step{{0, true}, {300 * ms, true}, {0, false}, {300 * ms, true}, {300 * ms, true}}, false},
-		"another reign":          {[]step{{0, true}, {time.Hour, true}, {300 * ms, true}}, false},
+		"another term":           {[]step{{0, true}, {time.Hour, true}, {300 * ms, true}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := NewProposer(ProposerConfig{

@@ -44,50 +44,50 @@ type parallelSender struct {
 
 // sendParallel is called on Raft's main loop before logs are written. On a follower they match no
 // pipeline. It never blocks.
-func (a *parallelSender) sendParallel(logs []*raft.Log) {
+func (s *parallelSender) sendParallel(logs []*raft.Log) {
 	size := entriesSize(logs)
 	if size > maxParallelBytes || slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for p := range a.pipelines {
-		p.sendParallel(logs, size, a.commitIndex())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p := range s.pipelines {
+		p.sendParallel(logs, size, s.commitIndex())
 	}
 }
 
 // scheduleCommitIndex runs sendCommitIndex after commitDelay.
-func (a *parallelSender) scheduleCommitIndex() {
-	if a.commitScheduled.CompareAndSwap(false, true) {
-		time.AfterFunc(commitDelay, a.sendCommitIndex)
+func (s *parallelSender) scheduleCommitIndex() {
+	if s.commitScheduled.CompareAndSwap(false, true) {
+		time.AfterFunc(commitDelay, s.sendCommitIndex)
 	}
 }
 
 // sendCommitIndex sends the commit index to followers that have not received it with an append. It
 // never blocks, and retries busy pipelines later.
-func (a *parallelSender) sendCommitIndex() {
-	a.commitScheduled.Store(false)
-	committed, all := a.commitIndex(), true
-	a.mu.Lock()
-	for p := range a.pipelines {
+func (s *parallelSender) sendCommitIndex() {
+	s.commitScheduled.Store(false)
+	committed, all := s.commitIndex(), true
+	s.mu.Lock()
+	for p := range s.pipelines {
 		all = p.sendCommitIndex(committed) && all
 	}
-	a.mu.Unlock()
+	s.mu.Unlock()
 	if !all {
-		a.scheduleCommitIndex()
+		s.scheduleCommitIndex()
 	}
 }
 
-func (a *parallelSender) add(p *appendPipeline) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.pipelines[p] = struct{}{}
+func (s *parallelSender) add(p *appendPipeline) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pipelines[p] = struct{}{}
 }
 
-func (a *parallelSender) remove(p *appendPipeline) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.pipelines, p)
+func (s *parallelSender) remove(p *appendPipeline) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.pipelines, p)
 }
 
 func newParallelSender(committed func() uint64) *parallelSender {

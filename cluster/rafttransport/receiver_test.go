@@ -61,9 +61,9 @@ func TestHeartbeatsWhileInstalling(t *testing.T) {
 	}
 }
 
-// TestCutAppend: Raft receives only the entries after the base, here entry 10 of term 2. An append
+// TestTrimAppend: Raft receives only the entries after the base, here entry 10 of term 2. An append
 // with a different entry 10 contradicts the base.
-func TestCutAppend(t *testing.T) {
+func TestTrimAppend(t *testing.T) {
 	t.Parallel()
 	base := raftlog.Position{Index: 10, Term: 2}
 	for _, c := range []struct {

@@ -25,23 +25,23 @@ func TestSnapshotBeforeTheEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	const ends = 15 // the snapshot
 	for _, c := range []struct {
-		name   string
-		tail   uint64 // term of the follower's entries 11 to 20
-		commit uint64 // the follower's commit index before the snapshot
-		from   uint64 // the leader continues after this entry
-		joined bool   // use raftlog.BoundaryLog instead of the plain store
-		want   bool
+		name         string
+		tail         uint64 // term of the follower's entries 11 to 20
+		commit       uint64 // the follower's commit index before the snapshot
+		from         uint64 // the leader continues after this entry
+		withBoundary bool   // use raftlog.BoundaryLog instead of the plain store
+		want         bool
 	}{
 		{"a tail that contradicts it", 1, 10, ends, true, true},
-		{"a tail that contradicts it, without the seam", 1, 10, ends, false, false},
+		{"a tail that contradicts it, without BoundaryLog", 1, 10, ends, false, false},
 		{"a tail that belongs there", 2, 10, 20, true, true},
 		{"a tail that belongs there, sent again", 2, 10, ends, true, true},
-		{"a tail that belongs there, sent again, without the seam", 2, 10, ends, false, false},
+		{"a tail that belongs there, sent again, without BoundaryLog", 2, 10, ends, false, false},
 		{"a state that is newer", 2, 18, 20, true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			f := newTestFollower(t, c.joined, raftlog.Hooks{})
+			f := newTestFollower(t, c.withBoundary, raftlog.Hooks{})
 			f.append(1, 0, leaderEntries(1, 10, 0), 10)
 			f.append(2, 10, leaderEntries(11, 20, c.tail), c.commit)
 			f.state.await(t, c.commit)
@@ -177,7 +177,7 @@ type testFollower struct {
 	at     raft.ServerAddress
 }
 
-func newTestFollower(t *testing.T, joined bool, hooks raftlog.Hooks) *testFollower {
+func newTestFollower(t *testing.T, withBoundary bool, hooks raftlog.Hooks) *testFollower {
 	open := func() *raft.NetworkTransport {
 		n, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, time.Minute, io.Discard)
 		if err != nil {
@@ -197,7 +197,7 @@ func newTestFollower(t *testing.T, joined bool, hooks raftlog.Hooks) *testFollow
 	f := &testFollower{T: t, disk: disk, store: store, state: &recordingFSM{}, leader: open(), at: net.LocalAddr()}
 	rep := &baseReplica{Replica: replica.New(replica.Config{Logger: hclog.NewNullLogger()})}
 	state, logs := boundaryFSM{f.state, func(end raftlog.Position) error { rep.base.Store(&end); return log.SetBoundary(end) }}, raft.LogStore(log)
-	if !joined {
+	if !withBoundary {
 		state.join, logs = func(raftlog.Position) error { return nil }, store
 	}
 	c := raft.DefaultConfig()

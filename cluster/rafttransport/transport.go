@@ -1,3 +1,8 @@
+// Package rafttransport wraps the network transport of hashicorp/raft. The wrapper:
+//   - sends entries to the followers while the leader writes them (parallel_send.go);
+//   - checks incoming requests against rules that the library lacks (receiver.go);
+//   - disables the unsafe heartbeat fast path;
+//   - holds back vote requests while the node must not lead.
 package rafttransport
 
 import (

@@ -1,3 +1,6 @@
+// Package replica runs the state machine as a raft.BatchingFSM and gives readers a consistent view
+// of it. The applied index never decreases. After an error that could make it diverge, a replica
+// stops permanently.
 package replica
 
 import (

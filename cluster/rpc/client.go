@@ -55,6 +55,7 @@ func (c *Transport) callOnStream(ctx context.Context, addr string, kind byte, ar
 	return reply{status, out}, err
 }
 
+// OpenStream opens a yamux stream to the peer at addr.
 func (c *Transport) OpenStream(ctx context.Context, addr string) (net.Conn, error) {
 	p, err := c.peer(ctx, addr)
 	if err != nil {

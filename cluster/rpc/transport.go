@@ -1,3 +1,10 @@
+// Package rpc carries calls between members. Arguments and results are bytes. A call succeeds,
+// certainly has no effect (see NotApplied), or has an unknown outcome.
+//
+// Frequent small calls, such as proposals and read indexes, share one mux connection per peer and
+// cost one frame in each direction. Other calls use a yamux stream each, which costs six frames and
+// a dozen system calls. gRPC would be a large dependency for a few calls, and net/rpc has no
+// deadlines.
 package rpc
 
 import (
@@ -48,6 +55,7 @@ func yamuxConfig() *yamux.Config {
 	return c
 }
 
+// Close closes all outgoing connections and incoming sessions.
 func (c *Transport) Close() {
 	c.mu.Lock()
 	c.closed = true

@@ -1,3 +1,5 @@
+// Package task has the concurrency helpers of a node: a group that owns its goroutines, a
+// semaphore, and a coalescer for requests.
 package task
 
 import (
@@ -66,6 +68,7 @@ func Sleep(ctx context.Context, d time.Duration) {
 // Semaphore limits concurrency to its capacity.
 type Semaphore chan struct{}
 
+// TryAcquire takes a slot if one is free, and reports whether it did.
 func (s Semaphore) TryAcquire() bool {
 	select {
 	case s <- struct{}{}:
@@ -75,4 +78,5 @@ func (s Semaphore) TryAcquire() bool {
 	}
 }
 
+// Release frees a slot.
 func (s Semaphore) Release() { <-s }
