@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/consistency"
+	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/pki"
@@ -105,12 +106,7 @@ func (n *Node) Leave(ctx context.Context) error {
 
 // AutopilotStatus returns the leader's view of the members' health. It works on any member.
 func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error) {
-	var st fsm.AutopilotStatus
-	b, err := n.leader.Call(ctx, rpc.CallAutopilot, nil)
-	if err != nil {
-		return st, err
-	}
-	return st, json.Unmarshal(b, &st)
+	return queryLeader[fsm.AutopilotStatus](ctx, n.leader, rpc.CallAutopilot, nil)
 }
 
 // RotateCA starts a rotation of the cluster's CA, which continues in the background. It does
@@ -122,12 +118,7 @@ func (n *Node) RotateCA(ctx context.Context) error {
 
 // TrustStatus returns the trusted CAs and the progress of a rotation.
 func (n *Node) TrustStatus(ctx context.Context) (fsm.TrustStatus, error) {
-	var st fsm.TrustStatus
-	b, err := n.leader.Call(ctx, rpc.CallTrust, nil)
-	if err == nil {
-		err = json.Unmarshal(b, &st)
-	}
-	return st, err
+	return queryLeader[fsm.TrustStatus](ctx, n.leader, rpc.CallTrust, nil)
 }
 
 // MintJoinToken generates a join token and its hash. The token is valid only after a PutJoinToken
@@ -147,18 +138,19 @@ func (n *Node) MintJoinToken() (text string, h fsm.JoinHash, err error) {
 // CheckReplicas compares the replicas and verifies their invariants. It works on any member, and
 // takes seconds for a large state.
 func (n *Node) CheckReplicas(ctx context.Context) (fsm.CheckReport, error) {
-	return n.requestCheck(ctx, nil)
+	return queryLeader[fsm.CheckReport](ctx, n.leader, rpc.CallCheckAll, nil)
 }
 
 // LastCheck returns the result of the leader's last comparison of the replicas.
 func (n *Node) LastCheck(ctx context.Context) (fsm.CheckReport, error) {
-	return n.requestCheck(ctx, []byte("last"))
+	return queryLeader[fsm.CheckReport](ctx, n.leader, rpc.CallCheckAll, []byte("last"))
 }
 
-func (n *Node) requestCheck(ctx context.Context, arg []byte) (r fsm.CheckReport, err error) {
-	out, err := n.leader.Call(ctx, rpc.CallCheckAll, arg)
-	if err != nil {
-		return r, err
+// queryLeader makes a call to the leader and decodes its JSON result.
+func queryLeader[T any](ctx context.Context, leader *leadership.Tracker, kind byte, arg []byte) (result T, err error) {
+	out, err := leader.Call(ctx, kind, arg)
+	if err == nil {
+		err = json.Unmarshal(out, &result)
 	}
-	return r, json.Unmarshal(out, &r)
+	return result, err
 }

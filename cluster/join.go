@@ -34,6 +34,44 @@ type joiner struct {
 	requestMu sync.Mutex // held while an operator's join request is served
 }
 
+// startOrJoin starts Raft if the node is a member. Otherwise it starts looking for a cluster.
+func (j *joiner) startOrJoin() error {
+	if j.identity.current.ClusterID == "" {
+		if len(j.cfg.Join.Addresses) > 0 {
+			j.tasks.Go(j.retryJoin)
+		}
+		return nil
+	}
+	return j.restartMember()
+}
+
+// restartMember checks and repairs the data directory of a member, and starts Raft.
+func (j *joiner) restartMember() error {
+	if err := j.checkForeignCluster(); err != nil {
+		return err
+	}
+	if err := j.checkDirectoryNotCopied(); err != nil {
+		return err
+	}
+	store, err := j.runner.recovery.openLog()
+	if err != nil {
+		return err
+	}
+	if store == nil {
+		j.rejoinWithoutLog()
+		return nil
+	}
+	bootstrapping, err := j.runner.resume(store)
+	if err == nil {
+		_, err = j.runner.compareClusterID() // Raft has restored the latest snapshot by now
+	}
+	if err == nil && !bootstrapping {
+		j.tasks.Go(func() { j.votes.compareLogWithMembers(j.raft.Get()) })
+		j.tasks.Go(j.announceAddress)
+	}
+	return err
+}
+
 // Join makes this node a member of the cluster behind api, the API address of any member. If token
 // is empty, the node uses its configured secret or credentials that it already holds. nonVoter
 // makes it a permanent non-voter.

@@ -66,49 +66,11 @@ func Open(cfg Config) (*Node, error) {
 		l.Close()
 		return nil, err
 	}
-	if err := n.startOrJoin(); err != nil {
+	if err := n.joiner.startOrJoin(); err != nil {
 		n.Close()
 		return nil, err
 	}
 	return n, nil
-}
-
-// startOrJoin starts Raft if the node is a member. Otherwise it starts looking for a cluster.
-func (n *Node) startOrJoin() error {
-	if n.runner.identity.current.ClusterID == "" {
-		if len(n.cfg.Join.Addresses) > 0 {
-			n.tasks.Go(n.joiner.retryJoin)
-		}
-		return nil
-	}
-	return n.restartMember()
-}
-
-// restartMember checks and repairs the data directory of a member, and starts Raft.
-func (n *Node) restartMember() error {
-	if err := n.joiner.checkForeignCluster(); err != nil {
-		return err
-	}
-	if err := n.joiner.checkDirectoryNotCopied(); err != nil {
-		return err
-	}
-	store, err := n.runner.recovery.openLog()
-	if err != nil {
-		return err
-	}
-	if store == nil {
-		n.joiner.rejoinWithoutLog()
-		return nil
-	}
-	bootstrapping, err := n.runner.resume(store)
-	if err == nil {
-		_, err = n.runner.compareClusterID() // Raft has restored the latest snapshot by now
-	}
-	if err == nil && !bootstrapping {
-		n.tasks.Go(func() { n.runner.votes.compareLogWithMembers(n.raft.Get()) })
-		n.tasks.Go(n.joiner.announceAddress)
-	}
-	return err
 }
 
 // ID returns the node's stable ID.

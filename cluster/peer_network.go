@@ -25,8 +25,8 @@ func (p *peerNetwork) close() {
 	p.rpc.Close()
 }
 
-// servePeer serves an accepted connection according to its ALPN protocol.
-func (n *Node) servePeer(conn *tls.Conn) {
+// serve serves an accepted connection according to its ALPN protocol.
+func (p *peerNetwork) serve(conn *tls.Conn, ca *caManager) {
 	switch st := conn.ConnectionState(); st.NegotiatedProtocol {
 	case peertls.ProtoCalls, peertls.ProtoMux:
 		peer, err := pki.NameOf(st.PeerCertificates[0])
@@ -34,12 +34,12 @@ func (n *Node) servePeer(conn *tls.Conn) {
 		case err != nil: // not expected: the handshake has parsed the name
 			conn.Close()
 		case st.NegotiatedProtocol == peertls.ProtoMux:
-			n.peers.rpc.ServeMux(conn, peer.Node)
+			p.rpc.ServeMux(conn, peer.Node)
 		default:
-			n.peers.rpc.ServeConn(conn, peer.Node)
+			p.rpc.ServeConn(conn, peer.Node)
 		}
 	case peertls.ProtoKey, peertls.ProtoToken:
-		n.admin.ca.serveEnrollment(conn, st)
+		ca.serveEnrollment(conn, st)
 	default:
 		conn.Close()
 	}

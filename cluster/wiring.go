@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"net"
 	"time"
 
@@ -48,7 +49,8 @@ func (n *Node) startComponents(id *identityStore, l net.Listener) error {
 	n.wireAdmin(id, proposer)
 	n.wireLifecycle(id, proposer)
 
-	n.tasks.Go(func() { n.peers.port.Serve(n.servePeer) })
+	serve := func(conn *tls.Conn) { n.peers.serve(conn, n.admin.ca) }
+	n.tasks.Go(func() { n.peers.port.Serve(serve) })
 	proposer.Start()
 	n.tasks.Go(n.forwarder.Run)
 	n.tasks.Go(n.admin.ca.renewCertificates)

@@ -84,12 +84,16 @@ func (bm *Manager) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, r
 	if err := disk.SyncDir(s.PathPrefix); err != nil {
 		return err
 	}
-	for _, old := range folder.tooMany {
+	bm.deleteOldSnapshots(folder.tooMany)
+	return nil
+}
+
+func (bm *Manager) deleteOldSnapshots(files []string) {
+	for _, old := range files {
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 			bm.cfg.Logger.Warn("failed to delete an old automatic snapshot", "file", old, "error", err)
 		}
 	}
-	return nil
 }
 
 // saveAndVerify writes a snapshot to f through quota, reads it back, and sets run.Index.
