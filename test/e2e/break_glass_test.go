@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// What scripts/break-glass does with large numbers.
+// scripts/break-glass sets these flags to large numbers.
 var (
 	glassTokens = flag.Int("tokens", 1000, "TestBreakGlass: how many log in, each of which makes a child")
 	glassRoles  = flag.Int("roles", 50, "TestBreakGlass: how many of them have a role of PostgreSQL")
@@ -23,26 +23,26 @@ var (
 	glassStrict = flag.Bool("strict", false, "TestBreakGlass: times decide, too")
 )
 
-// glass is a cluster whose tokens of one login method must all go at once.
-type glass struct {
+// breakGlassRun holds the cluster, the database and the tokens of TestBreakGlass.
+type breakGlassRun struct {
 	*cluster
 	db  *testservices.PostgreSQL
 	ids []string
 }
 
-// TestBreakGlass revokes all that has ever logged in at one method, with one request. From its
-// answer on no token is accepted, of those that logged in and of their children, by no node; and
-// all their roles of PostgreSQL go, though the leader is killed and PostgreSQL is away meanwhile.
+// TestBreakGlass revokes all tokens of one login method with one request. After the response, no
+// node accepts any of these tokens or their children. All their PostgreSQL roles are dropped,
+// although the leader is killed and PostgreSQL is down for a while.
 func TestBreakGlass(t *testing.T) {
 	t.Parallel()
-	g := &glass{db: testservices.NewPostgreSQL(t), cluster: start(t, 3, "login_rate = -1")}
+	g := &breakGlassRun{db: testservices.NewPostgreSQL(t), cluster: start(t, 3, "login_rate = -1")}
 	begin := time.Now()
 	g.prepare()
-	g.lay()
+	g.createTokens()
 	if n := g.db.Roles("v-"); n != *glassRoles {
 		t.Fatalf("%d roles, want %d", n, *glassRoles)
 	}
-	g.tell("%d tokens and %d roles, laid down in", len(g.ids), *glassRoles)(time.Since(begin), 0)
+	g.report("%d tokens and %d roles, laid down in", len(g.ids), *glassRoles)(time.Since(begin), 0)
 
 	leader := g.awaitLeader()
 	at := g.Nodes[0]
@@ -55,17 +55,17 @@ func TestBreakGlass(t *testing.T) {
 	if err != nil || a.Status >= 300 {
 		t.Fatalf("revoke-prefix: %v %d %s", err, a.Status, a.Raw)
 	}
-	g.tell("sys/leases/revoke-prefix/auth/ci/, answered by a follower in")(answered.Sub(begin), 200*time.Millisecond)
+	g.report("sys/leases/revoke-prefix/auth/ci/, answered by a follower in")(answered.Sub(begin), 200*time.Millisecond)
 
 	var both sync.WaitGroup
-	both.Go(func() { g.nobody(answered) })
-	g.trouble(leader)
+	both.Go(func() { g.checkAllRefused(answered) })
+	g.injectFaults(leader)
 	for end := time.Now().Add(5 * time.Minute); g.db.Roles("v-") > 0; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%d roles are still there", g.db.Roles("v-"))
 		}
 	}
-	g.tell("all roles are gone, with the leader killed and PostgreSQL away for %s; after the answer", *glassOutage)(time.Since(answered), time.Minute)
+	g.report("all roles are gone, with the leader killed and PostgreSQL away for %s; after the answer", *glassOutage)(time.Since(answered), time.Minute)
 	both.Wait()
 	g.await("nothing is left to take back", func() bool {
 		a, err := call(at, "GET", "sys/grove/revocations", g.Root, nil)
@@ -74,51 +74,43 @@ func TestBreakGlass(t *testing.T) {
 	})
 }
 
-// tell prints how long something took, and whether that is within its bar; 0: there is none.
-func (g *glass) tell(format string, args ...any) func(took, bar time.Duration) {
-	return func(took, bar time.Duration) {
+// report prints the duration of a step and compares it with its limit. A limit of 0 means none.
+func (g *breakGlassRun) report(format string, args ...any) func(took, limit time.Duration) {
+	return func(took, limit time.Duration) {
 		g.t.Helper()
 		verdict := ""
 		switch {
-		case bar > 0 && took > bar:
-			verdict = fmt.Sprintf(" (at most %s: MISSED)", bar)
+		case limit > 0 && took > limit:
+			verdict = fmt.Sprintf(" (at most %s: MISSED)", limit)
 			if *glassStrict {
 				g.t.Fail()
 			}
-		case bar > 0:
-			verdict = fmt.Sprintf(" (at most %s: kept)", bar)
+		case limit > 0:
+			verdict = fmt.Sprintf(" (at most %s: kept)", limit)
 		}
 		fmt.Fprintf(os.Stderr, "break glass: %s %s%s\n", fmt.Sprintf(format, args...), took.Round(time.Millisecond), verdict)
 	}
 }
 
-// prepare makes the login method, the mount of the database, and what each token may.
-func (g *glass) prepare() {
-	put := func(path string, body map[string]any) grovetest.Response {
-		g.t.Helper()
-		a, err := call(g.Nodes[0], "POST", path, g.Root, body)
-		if err != nil || a.Status >= 300 {
-			g.t.Fatalf("%s: %v %d %s", path, err, a.Status, a.Raw)
-		}
-		return a
-	}
-	put("sys/policies/acl/ci", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] } path "db/creds/ci" { capabilities = ["read"] }`})
-	put("sys/auth/ci", map[string]any{"type": "approle"})
-	put("auth/ci/role/job", map[string]any{"role_id": "job", "token_policies": "ci", "token_ttl": "8h"})
-	put("auth/ci/role/job/custom-secret-id", map[string]any{"secret_id": "the secret of all jobs"})
-	put("sys/mounts/db", map[string]any{"type": "database"})
-	put("db/config/main", map[string]any{
+// prepare creates the login method, the database mount and the policy of the tokens.
+func (g *breakGlassRun) prepare() {
+	g.write("sys/policies/acl/ci", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] } path "db/creds/ci" { capabilities = ["read"] }`})
+	g.write("sys/auth/ci", map[string]any{"type": "approle"})
+	g.write("auth/ci/role/job", map[string]any{"role_id": "job", "token_policies": "ci", "token_ttl": "8h"})
+	g.write("auth/ci/role/job/custom-secret-id", map[string]any{"secret_id": "the secret of all jobs"})
+	g.write("sys/mounts/db", map[string]any{"type": "database"})
+	g.write("db/config/main", map[string]any{
 		"plugin_name": "postgresql-database-plugin", "connection_url": g.db.URL("{{username}}", "{{password}}"), "username": g.db.Username, "password": g.db.Password,
 		"allowed_roles": "ci",
 	})
-	put("db/roles/ci", map[string]any{
+	g.write("db/roles/ci", map[string]any{
 		"db_name": "main", "default_ttl": "8h", "creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'; GRANT SELECT ON things TO "{{name}}"`,
 	})
 	g.db.Exec("CREATE TABLE things (n int)")
 }
 
-// atOnce runs f for 0 to n-1, some at a time.
-func atOnce(n int, f func(i int)) {
+// inParallel calls f for 0 to n-1 on a fixed number of goroutines.
+func inParallel(n int, f func(i int)) {
 	const workers = 48
 	var next atomic.Int64
 	var all sync.WaitGroup
@@ -132,11 +124,11 @@ func atOnce(n int, f func(i int)) {
 	all.Wait()
 }
 
-// lay makes the tokens, on all nodes.
-func (g *glass) lay() {
+// createTokens logs in on all nodes, and creates a child of each token.
+func (g *breakGlassRun) createTokens() {
 	n := *glassTokens
 	g.ids = make([]string, 2*n)
-	atOnce(n, func(i int) {
+	inParallel(n, func(i int) {
 		nd := g.Nodes[i%len(g.Nodes)]
 		must := func(method, path, as string, body any) grovetest.Response {
 			a, err := call(nd, method, path, as, body)
@@ -159,8 +151,8 @@ func (g *glass) lay() {
 	}
 }
 
-// trouble kills the leader once the first roles are gone, and takes PostgreSQL away for a while.
-func (g *glass) trouble(leader *grovetest.Node) {
+// injectFaults kills the leader once the first roles are gone, and stops PostgreSQL for a while.
+func (g *breakGlassRun) injectFaults(leader *grovetest.Node) {
 	g.await("the first roles are gone", func() bool { return g.db.Roles("v-") < *glassRoles })
 	left := g.db.Roles("v-")
 	leader.Kill()
@@ -173,9 +165,9 @@ func (g *glass) trouble(leader *grovetest.Node) {
 	}
 }
 
-// nobody asks for every token at one node, and for some at all. Each must be refused; a node that
-// is down, or has no leader, is asked again.
-func (g *glass) nobody(since time.Time) {
+// checkAllRefused looks up every token on one node, and some tokens on all nodes. It retries while
+// a node is down or has no leader.
+func (g *breakGlassRun) checkAllRefused(since time.Time) {
 	rand.Shuffle(len(g.ids), func(i, j int) { g.ids[i], g.ids[j] = g.ids[j], g.ids[i] })
 	var refused, accepted atomic.Int64
 	ask := func(nd *grovetest.Node, id string) {
@@ -195,14 +187,14 @@ func (g *glass) nobody(since time.Time) {
 		}
 	}
 	const everywhere = 1000
-	atOnce(len(g.ids), func(i int) {
+	inParallel(len(g.ids), func(i int) {
 		for j, nd := range g.Nodes {
 			if i < everywhere || i%len(g.Nodes) == j {
 				ask(nd, g.ids[i])
 			}
 		}
 	})
-	g.tell("%d tokens asked for, %d times on all nodes: %d accepted; after the answer", len(g.ids), refused.Load()+accepted.Load(), accepted.Load())(time.Since(since), 0)
+	g.report("%d tokens asked for, %d times on all nodes: %d accepted; after the answer", len(g.ids), refused.Load()+accepted.Load(), accepted.Load())(time.Since(since), 0)
 	if n := accepted.Load(); n > 0 {
 		g.t.Errorf("%d dead tokens were accepted", n)
 	}

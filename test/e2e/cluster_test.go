@@ -54,7 +54,7 @@ func newCluster(t *testing.T, n int, options ...string) *cluster {
 		t.Fatal(err)
 	}
 	o := grovetest.Options{Server: append(options, `audit_directory = "/"`)}
-	if os.Getenv("GROVE_FAILOVERS") == "" { // without it the pauses of a failover are measured
+	if os.Getenv("GROVE_FAILOVERS") == "" { // measurements use the default time-outs
 		// the processes share the machine with other tests
 		o.Storage = []string{"performance_multiplier = 3"}
 	}
@@ -133,4 +133,14 @@ func (c *cluster) create(nd *grovetest.Node, as string, body map[string]any) str
 		c.t.Fatalf("create: %v %d %s", err, a.Status, a.Raw)
 	}
 	return a.Text("auth", "client_token")
+}
+
+// write sends a POST with the root token, which must succeed.
+func (c *cluster) write(path string, body map[string]any) grovetest.Response {
+	c.t.Helper()
+	a, err := call(c.Nodes[0], "POST", path, c.Root, body)
+	if err != nil || a.Status >= 300 {
+		c.t.Fatalf("%s: %v %d %s", path, err, a.Status, a.Raw)
+	}
+	return a
 }

@@ -20,7 +20,7 @@ import (
 // lateFlip damages the latest writes to the log.
 const lateFlip = "late bit flipped"
 
-// damages are what happens to a file.
+// damages lists the ways to damage a file.
 var damages = map[string]func(file string) error{
 	"first bit flipped":  flip(func(int) int { return 0 }),
 	"middle bit flipped": flip(func(size int) int { return size / 2 }),
@@ -36,16 +36,13 @@ func flip(at func(size int) int) func(file string) error {
 }
 
 // TestCorruption damages each file of a node's data directory in each way, while the only other
-// node that has the latest acknowledged writes is down. Whatever the damage is:
+// node with the latest acknowledged writes is down.
 //
-//   - no acknowledged write is lost, and no revoked token works, before the other node is back and
-//     afterwards;
-//   - no node with a correct state stops;
-//   - a node that does not start, or does not vote, names the file and what helps. The test does
-//     that;
-//   - in the end all three nodes serve, and their states are equal.
+// In every case, no acknowledged write is lost, no revoked token works, and no correct node stops.
+// A node that does not start or vote logs the file and a remedy, which the test then applies. In
+// the end all three nodes serve equal states.
 //
-// One more case puts an older copy of the whole directory back while the other nodes are up.
+// One more case restores an older copy of the whole directory while the other nodes are up.
 func TestCorruption(t *testing.T) {
 	t.Parallel()
 	clusters := prepareClusters(t, 6)
@@ -64,18 +61,18 @@ func TestCorruption(t *testing.T) {
 	}
 	close(names)
 	var wg sync.WaitGroup
-	// mostly they wait for elections: more of them run than t.Parallel would allow
+	// The cases mostly wait for elections, so more of them run at once than t.Parallel would allow.
 	for _, p := range clusters {
 		wg.Go(func() {
 			for name := range names {
-				t.Run(strings.ReplaceAll(name, "/", "-"), func(t *testing.T) { p.judge(t, cases[name]) })
+				t.Run(strings.ReplaceAll(name, "/", "-"), func(t *testing.T) { p.runCase(t, cases[name]) })
 			}
 		})
 	}
 	wg.Wait()
 }
 
-func (p *preparedCluster) judge(t *testing.T, survives func(p *preparedCluster) error) {
+func (p *preparedCluster) runCase(t *testing.T, survives func(p *preparedCluster) error) {
 	if err := survives(p); err != nil {
 		t.Error(err)
 		for _, nd := range p.Nodes {
@@ -143,7 +140,7 @@ func findFile(dir, name string) (string, error) {
 	return found[len(found)-1], nil
 }
 
-// survives puts the prepared cluster back, damages a file, and returns what goes wrong then.
+// survives resets the cluster, damages a file, and returns the first violated guarantee.
 func (p *preparedCluster) survives(name string, do func(file string) error) error {
 	if err := p.restore(); err != nil {
 		return err
@@ -179,8 +176,8 @@ func (p *preparedCluster) survives(name string, do func(file string) error) erro
 	return p.compareStates()
 }
 
-// survivesOlderCopy puts the prepared cluster back, but one node with an older copy of its data
-// directory, and returns what goes wrong.
+// survivesOlderCopy resets the cluster, gives one node an older copy of its data directory, and
+// returns the first violated guarantee.
 func (p *preparedCluster) survivesOlderCopy() error {
 	if err := p.restore(); err != nil {
 		return err
@@ -234,7 +231,7 @@ func (p *preparedCluster) awaitVerdict(file string) error {
 	return p.verify(p.damaged, p.behind)
 }
 
-// remedy is what a message tells an operator to do, or what the node does by itself.
+// remedy matches the part of a message that tells how the damage is repaired.
 var remedy = regexp.MustCompile(`(?i)empty|start .*again|the other nodes are asked`)
 
 // explains returns nil if the log of the damaged node has a line that names the file, or its folder
@@ -286,7 +283,7 @@ func lookupSelf(nd *grovetest.Node, token string) (a grovetest.Response) {
 	return a
 }
 
-// compareStates has all nodes hash their state, and returns what differs.
+// compareStates waits until all nodes report the same state hash.
 func (c *cluster) compareStates() error {
 	var last string
 	err := grovetest.Await(context.Background(), "equal states", func() bool {

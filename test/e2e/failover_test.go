@@ -15,12 +15,11 @@ import (
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
-// The bars of a failover: the median of the longest pauses between two writes that were
-// acknowledged.
+// Limits for the median, over all failovers, of the longest pause between two acknowledged writes.
 const (
-	killBar     = 1500 * time.Millisecond
-	stepDownBar = 100 * time.Millisecond
-	writers     = 8
+	killLimit     = 1500 * time.Millisecond
+	stepDownLimit = 100 * time.Millisecond
+	writers       = 8
 )
 
 // TestFailovers kills the leader, or makes it step down, while 8 clients write through the other
@@ -41,44 +40,44 @@ func TestFailovers(t *testing.T) {
 	c := start(t, 3)
 	for _, kind := range []string{"kill -9", "step-down"} {
 		var gaps []time.Duration
-		var all account
+		var all writeCounts
 		for i := range rounds {
 			f := c.failover(kind, measure)
 			gaps = append(gaps, f.gap)
-			all.add(f.account)
+			all.add(f.writeCounts)
 			if measure {
-				t.Logf("%s %d: longest pause %s (before: %s), %s", kind, i+1, f.gap.Round(time.Millisecond), f.usual.Round(time.Millisecond), f.account)
+				t.Logf("%s %d: longest pause %s (before: %s), %s", kind, i+1, f.gap.Round(time.Millisecond), f.usual.Round(time.Millisecond), f.writeCounts)
 			}
 		}
 		if all.failed+all.lost+all.doubled+all.wrong > 0 || all.writes == 0 {
 			t.Errorf("%s: %s, want none failed, lost, doubled or wrong", kind, all)
 		}
 		if measure {
-			judge(t, kind, gaps, all)
+			reportGaps(t, kind, gaps, all)
 		}
 	}
 }
 
-// judge prints a row of the table, and fails if the median is above the bar.
-func judge(t *testing.T, kind string, gaps []time.Duration, all account) {
+// reportGaps prints a row of the table, and fails if the median exceeds the limit.
+func reportGaps(t *testing.T, kind string, gaps []time.Duration, all writeCounts) {
 	slices.Sort(gaps)
-	bar := killBar
+	limit := killLimit
 	if kind == "step-down" {
-		bar = stepDownBar
+		limit = stepDownLimit
 	}
 	median, verdict := gaps[len(gaps)/2], "holds"
-	if median >= bar {
+	if median >= limit {
 		verdict = "FAILS"
 		t.Fail()
 	}
 	fmt.Printf("| %-9s | times %2d | pause: min %4d ms, median %4d ms, max %4d ms, bar %4d ms | %s | %s |\n", kind, len(gaps),
-		gaps[0].Milliseconds(), median.Milliseconds(), gaps[len(gaps)-1].Milliseconds(), bar.Milliseconds(), all, verdict)
+		gaps[0].Milliseconds(), median.Milliseconds(), gaps[len(gaps)-1].Milliseconds(), limit.Milliseconds(), all, verdict)
 }
 
-// account is what became of the writes of a failover.
-type account struct{ writes, failed, lost, doubled, wrong int64 }
+// writeCounts counts the outcomes of the writes during a failover.
+type writeCounts struct{ writes, failed, lost, doubled, wrong int64 }
 
-func (a *account) add(b account) {
+func (a *writeCounts) add(b writeCounts) {
 	a.writes += b.writes
 	a.failed += b.failed
 	a.lost += b.lost
@@ -87,17 +86,17 @@ func (a *account) add(b account) {
 }
 
 // String implements fmt.Stringer.
-func (a account) String() string {
+func (a writeCounts) String() string {
 	return fmt.Sprintf("%d writes, %d failed, %d lost, %d doubled, %d limited tokens wrong", a.writes, a.failed, a.lost, a.doubled, a.wrong)
 }
 
-// failedOver is a failover with its longest pause.
-type failedOver struct {
-	account
+// failoverResult holds the writes of one failover and its longest pause.
+type failoverResult struct {
+	writeCounts
 	gap, usual time.Duration // usual: before the failover
 }
 
-// load is clients that write until stop.
+// load is a group of clients that write until stop is set.
 type load struct {
 	c             *cluster
 	stop          atomic.Bool
@@ -109,8 +108,8 @@ type load struct {
 	ends []time.Time
 }
 
-// failover runs one, and leaves the cluster whole.
-func (c *cluster) failover(kind string, measure bool) failedOver {
+// failover runs one failover under load, and waits until all nodes vote again.
+func (c *cluster) failover(kind string, measure bool) failoverResult {
 	c.t.Helper()
 	victim := c.awaitLeader()
 	var entries []*grovetest.Node
@@ -127,7 +126,7 @@ func (c *cluster) failover(kind string, measure bool) failedOver {
 	c.await("a first 100 writes", func() bool { return l.count() >= 100 })
 	at := time.Now()
 	if kind == "step-down" {
-		// a machine that is busy may have nobody who can take over in time
+		// On a busy machine the transfer can time out.
 		c.await("leadership moves", func() bool {
 			a, err := call(entries[1], "PUT", "sys/step-down", c.Root, nil)
 			if err != nil || a.Status != 204 {
@@ -152,14 +151,14 @@ func (c *cluster) failover(kind string, measure bool) failedOver {
 	}
 	c.awaitVoters(3)
 	usual, gap := l.gaps(at)
-	f := failedOver{gap: gap, usual: usual}
+	f := failoverResult{gap: gap, usual: usual}
 	f.writes, f.failed, f.wrong = int64(len(l.ends)), l.failed.Load(), l.wrong.Load()
 	f.lost = l.lost()
 	f.doubled = c.tokens(entries[0]) - before - int64(len(l.kept))
 	return f
 }
 
-// run writes: a token that stays, and one of two uses that is used up.
+// run creates a token that stays and a token with two uses, uses up the latter, and repeats.
 func (l *load) run(nd *grovetest.Node) {
 	for !l.stop.Load() {
 		if id := l.create(nd, nil); id != "" {
@@ -237,7 +236,7 @@ func (l *load) lost() int64 {
 	return lost.Load()
 }
 
-// tokens is how many tokens are alive.
+// tokens returns the number of live tokens.
 func (c *cluster) tokens(nd *grovetest.Node) int64 {
 	c.t.Helper()
 	a, err := call(nd, "GET", "sys/internal/counters/tokens", c.Root, nil)

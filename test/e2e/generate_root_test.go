@@ -24,9 +24,8 @@ func (c *cluster) generateRoot(nd *grovetest.Node, more ...string) (token, error
 	return "", errOut.String()
 }
 
-// TestGenerateRoot: after the last root token is revoked, whoever reads the disk of any node gets a
-// new one from the running cluster. Without a quorum, or without the node, the command says what to
-// do.
+// TestGenerateRoot revokes the last root token and creates new ones from each node's data
+// directory. Without a quorum or a running node, the command names the remedy.
 func TestGenerateRoot(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestReaderOfTheLogEnds: a server whose log nobody reads any more goes on.
+// TestReaderOfTheLogEnds checks that a server keeps running after its log pipe is closed.
 func TestReaderOfTheLogEnds(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

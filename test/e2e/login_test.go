@@ -15,57 +15,49 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-// ready is a cluster with login methods, and how the reference's own helpers log in by each.
-type ready struct {
+// loginCluster is a cluster with login methods, and Vault's client helper for each method.
+type loginCluster struct {
 	*cluster
 	methods map[string]api.AuthMethod
 }
 
-// setUp enables approle, userpass and kubernetes. Their tokens live for ttl, and no longer than
-// most.
-func setUp(t *testing.T, ttl, most string) *ready {
+// startWithLogins enables approle, userpass and kubernetes, with the given TTLs for their tokens.
+func startWithLogins(t *testing.T, ttl, maxTTL string) *loginCluster {
 	t.Helper()
 	c := start(t, 3)
-	put := func(path string, body map[string]any) grovetest.Response {
-		a, err := call(c.Nodes[0], "POST", path, c.Root, body)
-		if err != nil || a.Status > 299 {
-			t.Fatalf("%s: %v %d %s", path, err, a.Status, a.Raw)
-		}
-		return a
-	}
 	pods := testservices.NewKubernetes(t)
 	for _, kind := range []string{"approle", "userpass", "kubernetes"} {
-		put("sys/auth/"+kind, map[string]any{"type": kind})
+		c.write("sys/auth/"+kind, map[string]any{"type": kind})
 	}
-	put("auth/approle/role/r", map[string]any{"token_ttl": ttl, "token_max_ttl": most, "role_id": "rid"})
-	secret := put("auth/approle/role/r/secret-id", nil)
-	put("auth/userpass/users/bob", map[string]any{"token_ttl": ttl, "token_max_ttl": most, "password": "pw"})
-	put("auth/kubernetes/config", map[string]any{
+	c.write("auth/approle/role/r", map[string]any{"token_ttl": ttl, "token_max_ttl": maxTTL, "role_id": "rid"})
+	secret := c.write("auth/approle/role/r/secret-id", nil)
+	c.write("auth/userpass/users/bob", map[string]any{"token_ttl": ttl, "token_max_ttl": maxTTL, "password": "pw"})
+	c.write("auth/kubernetes/config", map[string]any{
 		"kubernetes_host": pods.URL, "kubernetes_ca_cert": pods.CA, "token_reviewer_jwt": testservices.Reviewer, "pem_keys": []string{pods.PublicKey()},
 	})
-	put("auth/kubernetes/role/web", map[string]any{
-		"token_ttl": ttl, "token_max_ttl": most, "bound_service_account_names": "web-*", "bound_service_account_namespaces": "prod", "audience": "grove",
+	c.write("auth/kubernetes/role/web", map[string]any{
+		"token_ttl": ttl, "token_max_ttl": maxTTL, "bound_service_account_names": "web-*", "bound_service_account_namespaces": "prod", "audience": "grove",
 	})
 	jwt := pods.Issue(testservices.Account{Namespace: "prod", Name: "web-1", UID: "u-1", Audience: "grove"}, time.Now())
 
-	r := &ready{c, map[string]api.AuthMethod{}}
-	take := func(name string, m api.AuthMethod, err error) {
+	r := &loginCluster{c, map[string]api.AuthMethod{}}
+	add := func(name string, m api.AuthMethod, err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		r.methods[name] = m
 	}
 	byRole, err := approle.NewAppRoleAuth("rid", &approle.SecretID{FromString: secret.Text("data", "secret_id")})
-	take("approle", byRole, err)
+	add("approle", byRole, err)
 	byName, err := userpass.NewUserpassAuth("bob", &userpass.Password{FromString: "pw"})
-	take("userpass", byName, err)
+	add("userpass", byName, err)
 	byPod, err := kubernetes.NewKubernetesAuth("web", kubernetes.WithServiceAccountToken(jwt))
-	take("kubernetes", byPod, err)
+	add("kubernetes", byPod, err)
 	return r
 }
 
 // login logs in at a node by a method, with a public client of its own.
-func (r *ready) login(nd *grovetest.Node, method string) (*api.Client, *api.Secret) {
+func (r *loginCluster) login(nd *grovetest.Node, method string) (*api.Client, *api.Secret) {
 	r.t.Helper()
 	cfg := api.DefaultConfig()
 	cfg.Address = nd.URL
@@ -84,7 +76,7 @@ func (r *ready) login(nd *grovetest.Node, method string) (*api.Client, *api.Secr
 // against each node.
 func TestPublicClientLogsIn(t *testing.T) {
 	t.Parallel()
-	r := setUp(t, "5m", "1h")
+	r := startWithLogins(t, "5m", "1h")
 	for _, nd := range r.Nodes {
 		for method := range r.methods {
 			cl, got := r.login(nd, method)
@@ -101,14 +93,13 @@ func TestPublicClientLogsIn(t *testing.T) {
 	}
 }
 
-// TestLifetimeWatcher: the reference's watcher renews a login's token at each node until its
-// longest TTL is near, says then that it is done, and the token is dead everywhere when that is
-// over.
+// TestLifetimeWatcher lets the watcher of Vault's client renew tokens on each node. The watcher
+// ends near the maximum TTL, after which every node refuses the token.
 func TestLifetimeWatcher(t *testing.T) {
 	t.Parallel()
-	const most = 24 * time.Second
-	// the watcher renews three seconds before the end: so long the machine may be busy elsewhere
-	r := setUp(t, "9s", most.String())
+	const maxTTL = 24 * time.Second
+	// The watcher renews three seconds before expiry, which leaves time on a busy machine.
+	r := startWithLogins(t, "9s", maxTTL.String())
 	type watch struct {
 		nd     *grovetest.Node
 		method string
@@ -138,7 +129,7 @@ func TestLifetimeWatcher(t *testing.T) {
 			if err != nil && !strings.Contains(err.Error(), "past the max TTL") {
 				t.Errorf("%s at %s: the watcher ends with %v", x.method, x.nd.Name, err)
 			}
-		case <-time.After(time.Until(x.from.Add(most + 30*time.Second))):
+		case <-time.After(time.Until(x.from.Add(maxTTL + 30*time.Second))):
 			t.Errorf("%s at %s: the watcher did not say in time that the token is over", x.method, x.nd.Name)
 		}
 		renewed := 0
@@ -158,7 +149,7 @@ func TestLifetimeWatcher(t *testing.T) {
 				a, err := call(nd, "GET", "auth/token/lookup-self", x.cl.Token(), nil)
 				return err == nil && a.Status == 403
 			})
-			if age := time.Since(x.from); age < most-time.Second {
+			if age := time.Since(x.from); age < maxTTL-time.Second {
 				t.Errorf("%s at %s: the token was dead after %s", x.method, nd.Name, age)
 			}
 		}

@@ -74,8 +74,8 @@ func (l *steady) stop(nd *grovetest.Node) {
 	l.c.t.Logf("%d tokens, none lost; the slowest create and lookup took %s", len(l.made), l.longest.Round(time.Millisecond))
 }
 
-// TestMembersComeAndGo: a node is wiped and joins again, moves to another address, and is replaced,
-// all under load, and nobody does anything but start processes.
+// TestMembersComeAndGo wipes, moves and replaces a node under load. The operator only starts
+// processes.
 func TestMembersComeAndGo(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
@@ -111,7 +111,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	fresh := c.Nodes[2]
 	c.restart(fresh)
 	c.await("the successor is there", func() bool { return c.has(`"n4"`) })
-	// the dead one stays for the minute; cluster.TestDeadServersAreCleanedUp goes on from there
+	// The dead node stays a voter for a minute. TestDeadServersAreCleanedUp covers its removal.
 	c.awaitVoters(4)
 	t.Log("a node was replaced")
 	l.stop(fresh)

@@ -43,8 +43,8 @@ func openFiles(t *testing.T, nd *grovetest.Node) int {
 	return len(es)
 }
 
-// from makes a client of an address of loopback.
-func from(t *testing.T, ip string) *http.Client {
+// clientAt returns a client that connects from the given loopback address.
+func clientAt(t *testing.T, ip string) *http.Client {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}, Timeout: 30 * time.Second}
 	tr := &http.Transport{DialContext: d.DialContext, MaxIdleConnsPerHost: 64}
 	t.Cleanup(tr.CloseIdleConnections)
@@ -114,7 +114,7 @@ func TestFlood(t *testing.T) {
 		})
 	}
 	c.await("the flood is refused", func() bool { return refused.Load() > 1000 })
-	other := from(t, "127.0.0.2")
+	other := clientAt(t, "127.0.0.2")
 	for range 50 {
 		if rs, err := lookup(other, nd, token); err != nil || rs.StatusCode != 200 {
 			t.Errorf("another client: %v %v, want 200", err, rs)
@@ -147,7 +147,7 @@ func TestSlowClients(t *testing.T) {
 		// a large one
 		"POST " + head + "Content-Length: 33000000\r\n\r\n" + strings.Repeat(" ", 1<<16),
 		"LIST " + strings.Replace(head, "create", "accessors", 1),
-		strings.Repeat(whole, 1000), // answers that nobody reads
+		strings.Repeat(whole, 1000), // responses that are never read
 	} {
 		for range 100 {
 			conn, err := net.DialTimeout("tcp", strings.TrimPrefix(nd.URL, "http://"), 30*time.Second)
@@ -161,7 +161,7 @@ func TestSlowClients(t *testing.T) {
 			}
 		}
 	}
-	other := from(t, "127.0.0.2")
+	other := clientAt(t, "127.0.0.2")
 	for range 200 {
 		rs, err := lookup(other, nd, c.Root)
 		if err != nil || rs.StatusCode != 200 {
@@ -173,8 +173,8 @@ func TestSlowClients(t *testing.T) {
 	}
 }
 
-// TestStoppedFollower: a follower whose process is stopped slows nobody else, and the others'
-// memory and files do not grow with it. It goes on where it was.
+// TestStoppedFollower suspends a follower. The other nodes keep serving with bounded memory and
+// open files, and the follower catches up when it resumes.
 func TestStoppedFollower(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)

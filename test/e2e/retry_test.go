@@ -24,25 +24,25 @@ var (
 
 const againClients = 6
 
-// told is what a keyed request was answered.
-type told struct {
+// keyedResponse is the response to a request with an Idempotency-Key.
+type keyedResponse struct {
 	Status   int
 	Raw      string
 	replayed bool
 }
 
-// try sends a request with a key once. A patience that is not zero cuts the connection after that
-// time, wherever the request is by then. headers are pairs.
-func try(nd *grovetest.Node, token, method, path, body, key string, patience time.Duration, headers ...string) (told, error) {
+// sendWithKey sends a request with an Idempotency-Key once. If cutAfter is not zero, it closes the
+// connection after that time. headers holds pairs of names and values.
+func sendWithKey(nd *grovetest.Node, token, method, path, body, key string, cutAfter time.Duration, headers ...string) (keyedResponse, error) {
 	limit := 30 * time.Second
-	if patience > 0 {
-		limit = patience
+	if cutAfter > 0 {
+		limit = cutAfter
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, nd.URL+"/v1/"+path, struct{ io.Reader }{strings.NewReader(body)})
 	if err != nil {
-		return told{}, err
+		return keyedResponse{}, err
 	}
 	req.Header.Set("X-Vault-Token", token)
 	req.Header.Set("Idempotency-Key", key)
@@ -51,30 +51,29 @@ func try(nd *grovetest.Node, token, method, path, body, key string, patience tim
 	}
 	resp, err := grovetest.Client.Do(req)
 	if err != nil {
-		return told{}, err
+		return keyedResponse{}, err
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
-	return told{resp.StatusCode, string(b), resp.Header.Get("Idempotency-Replayed") == "true"}, err
+	return keyedResponse{resp.StatusCode, string(b), resp.Header.Get("Idempotency-Replayed") == "true"}, err
 }
 
-// insist sends one request to one node after the other until there is an answer that says what
-// happened, the first time with a connection that is cut at random; then once more to another node,
-// which must say the same.
-func (c *cluster) insist(at int, token, method, path, body, key string, headers ...string) told {
-	try(c.Nodes[at%3], token, method, path, body, key, time.Duration(1+rand.IntN(4000))*time.Microsecond, headers...)
-	first := c.outlast(at+1, token, method, path, body, key, headers...)
-	again := c.outlast(at+2, token, method, path, body, key, headers...)
+// sendAndReplay sends a request on a connection that is cut at random, and retries on other nodes
+// until the outcome is known. It then checks that another node replays the same response.
+func (c *cluster) sendAndReplay(at int, token, method, path, body, key string, headers ...string) keyedResponse {
+	sendWithKey(c.Nodes[at%3], token, method, path, body, key, time.Duration(1+rand.IntN(4000))*time.Microsecond, headers...)
+	first := c.retryUntilAnswered(at+1, token, method, path, body, key, headers...)
+	again := c.retryUntilAnswered(at+2, token, method, path, body, key, headers...)
 	if again.Status != first.Status || again.Raw != first.Raw || !again.replayed {
 		c.t.Errorf("%s %s: answered %d %s\nand again, replayed %v, %d %s", method, path, first.Status, first.Raw, again.replayed, again.Status, again.Raw)
 	}
 	return first
 }
 
-func (c *cluster) outlast(at int, token, method, path, body, key string, headers ...string) told {
+func (c *cluster) retryUntilAnswered(at int, token, method, path, body, key string, headers ...string) keyedResponse {
 	deadline := time.Now().Add(2 * time.Minute)
 	for ; ; at++ {
-		a, err := try(c.Nodes[at%3], token, method, path, body, key, 0, headers...)
+		a, err := sendWithKey(c.Nodes[at%3], token, method, path, body, key, 0, headers...)
 		if err == nil && a.Status < 500 {
 			return a
 		}
@@ -86,14 +85,14 @@ func (c *cluster) outlast(at int, token, method, path, body, key string, headers
 	}
 }
 
-// work is what one client did: it made tokens, some of which it revoked, and used a limited one.
-func (c *cluster) work(n int, done *atomic.Int64) (made, revoked int, err error) {
+// runRetryingClient creates tokens, revokes some of them, and uses a limited token.
+func (c *cluster) runRetryingClient(n int, done *atomic.Int64) (made, revoked int, err error) {
 	parent := c.create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "policies": []string{"root"}})
 	limited := c.create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "num_uses": *againRequests + 1, "policies": []string{"default"}})
 	for i := range *againRequests {
 		key := fmt.Sprintf("%d-%d", n, i)
 		at := rand.IntN(3)
-		a := c.insist(at, parent, "POST", "auth/token/create", `{"ttl":"1h","policies":["default","missing"]}`, key)
+		a := c.sendAndReplay(at, parent, "POST", "auth/token/create", `{"ttl":"1h","policies":["default","missing"]}`, key)
 		var body struct {
 			Auth struct {
 				ClientToken string `json:"client_token"`
@@ -105,18 +104,18 @@ func (c *cluster) work(n int, done *atomic.Int64) (made, revoked int, err error)
 		made++
 		child := body.Auth.ClientToken
 		if i%3 == 0 {
-			if a := c.insist(at, child, "POST", "auth/token/renew-self", `{"increment":"30m"}`, key); a.Status != 200 {
+			if a := c.sendAndReplay(at, child, "POST", "auth/token/renew-self", `{"increment":"30m"}`, key); a.Status != 200 {
 				return made, revoked, fmt.Errorf("renew: %d %s", a.Status, a.Raw)
 			}
 		}
 		if i%2 == 0 {
-			if a := c.insist(at, child, "POST", "auth/token/revoke-self", "", key+"-end"); a.Status != 204 {
+			if a := c.sendAndReplay(at, child, "POST", "auth/token/revoke-self", "", key+"-end"); a.Status != 204 {
 				return made, revoked, fmt.Errorf("revoke: %d %s", a.Status, a.Raw)
 			}
 			revoked++
 		}
 		left := fmt.Sprintf(`"num_uses":%d,`, *againRequests-i)
-		if a := c.insist(at, limited, "GET", "auth/token/lookup-self", "", key); a.Status != 200 || !strings.Contains(a.Raw, left) {
+		if a := c.sendAndReplay(at, limited, "GET", "auth/token/lookup-self", "", key); a.Status != 200 || !strings.Contains(a.Raw, left) {
 			return made, revoked, fmt.Errorf("use %d: %d %s, want %s", i, a.Status, a.Raw, left)
 		}
 		done.Add(1)
@@ -136,7 +135,7 @@ func TestEveryRequestAgain(t *testing.T) {
 	var wg sync.WaitGroup
 	for n := range againClients {
 		wg.Go(func() {
-			m, r, err := c.work(n, &done)
+			m, r, err := c.runRetryingClient(n, &done)
 			if err != nil {
 				t.Error(err)
 			}

@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/tokengrove/grove/test/grovetest"
 )
 
 // TestRollingRestart restarts one node after the other, five times, under 200 logins a second. A
@@ -14,16 +12,9 @@ import (
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	put := func(path string, body map[string]any) grovetest.Response {
-		a, err := call(c.Nodes[0], "POST", path, c.Root, body)
-		if err != nil || a.Status > 299 {
-			t.Fatalf("%s: %v %d %s", path, err, a.Status, a.Raw)
-		}
-		return a
-	}
-	put("sys/auth/approle", map[string]any{"type": "approle"})
-	put("auth/approle/role/ci", map[string]any{"role_id": "ci", "token_ttl": "10m"})
-	secret := put("auth/approle/role/ci/secret-id", nil).Text("data", "secret_id")
+	c.write("sys/auth/approle", map[string]any{"type": "approle"})
+	c.write("auth/approle/role/ci", map[string]any{"role_id": "ci", "token_ttl": "10m"})
+	secret := c.write("auth/approle/role/ci/secret-id", nil).Text("data", "secret_id")
 
 	var logins sync.WaitGroup
 	var done, unavailable atomic.Int64

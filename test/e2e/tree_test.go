@@ -26,8 +26,8 @@ func refused(err error) bool {
 	return errors.As(err, &re) && re.StatusCode == 403
 }
 
-// TestLifeOfATree goes through three nodes at once with the public client: what one node
-// acknowledged holds on the others at the very next request.
+// TestLifeOfATree uses Vault's client on three nodes. A write that one node acknowledged is visible
+// on the others at the next request.
 func TestLifeOfATree(t *testing.T) {
 	t.Parallel()
 	cl := start(t, 3)
@@ -70,8 +70,7 @@ func TestLifeOfATree(t *testing.T) {
 	}
 }
 
-// TestNoQuorum kills two of three: what needs a quorum is refused in time with a reason, what
-// does not still answers.
+// TestNoQuorum kills two of three nodes. Writes get a 503, and the status routes still answer.
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
 	cl := start(t, 3)

@@ -29,7 +29,7 @@ const (
 
 // wrap wraps a number through nd, and returns the wrapping token.
 func (c *cluster) wrap(nd *grovetest.Node, n int) (string, error) {
-	a, err := try(nd, c.Root, "POST", "sys/wrapping/wrap", fmt.Sprintf(`{"n":%d}`, n), fmt.Sprint("wrap-", n), 0, "X-Vault-Wrap-TTL", "10m")
+	a, err := sendWithKey(nd, c.Root, "POST", "sys/wrapping/wrap", fmt.Sprintf(`{"n":%d}`, n), fmt.Sprint("wrap-", n), 0, "X-Vault-Wrap-TTL", "10m")
 	if err != nil || a.Status != 200 {
 		return "", fmt.Errorf("wrapping: %v %d %s", err, a.Status, a.Raw)
 	}
@@ -88,9 +88,9 @@ func TestOneOf32Unwraps(t *testing.T) {
 	t.Logf("%d tokens, %d clients each, %s", *wrapTokens, unwrappers, time.Since(started).Round(time.Second))
 }
 
-// TestWrappedThroughKilledLeaders: two clients want each answer, their connections are cut at
-// random, and the leader is killed. One of them gets it, because it may ask again under its key: no
-// answer is lost to nobody, and none is given to both.
+// TestWrappedThroughKilledLeaders lets two clients race to unwrap each response, while connections
+// are cut and the leader is killed. With retries under an Idempotency-Key, exactly one client gets
+// each response.
 func TestWrappedThroughKilledLeaders(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
@@ -121,11 +121,11 @@ func TestWrappedThroughKilledLeaders(t *testing.T) {
 
 // contend wraps an answer, and has two clients unwrap it.
 func (c *cluster) contend(name string) error {
-	w := wrappingToken(c.insist(rand.IntN(3), c.Root, "POST", "sys/wrapping/wrap", fmt.Sprintf(`{"name":%q}`, name), name, "X-Vault-Wrap-TTL", "10m").Raw)
+	w := wrappingToken(c.sendAndReplay(rand.IntN(3), c.Root, "POST", "sys/wrapping/wrap", fmt.Sprintf(`{"name":%q}`, name), name, "X-Vault-Wrap-TTL", "10m").Raw)
 	if w == "" {
 		return fmt.Errorf("%s: not wrapped", name)
 	}
-	var got [2]told
+	var got [2]keyedResponse
 	var wg sync.WaitGroup
 	for i := range got {
 		wg.Go(func() {
@@ -134,9 +134,9 @@ func (c *cluster) contend(name string) error {
 				as, body = w, ""
 			}
 			at := rand.IntN(3)
-			try(c.Nodes[at], as, "POST", "sys/wrapping/unwrap", body, key, time.Duration(1+rand.IntN(4000))*time.Microsecond)
-			got[i] = c.outlast(at+1, as, "POST", "sys/wrapping/unwrap", body, key)
-			if again := c.outlast(at+2, as, "POST", "sys/wrapping/unwrap", body, key); again.Status != got[i].Status || again.Raw != got[i].Raw {
+			sendWithKey(c.Nodes[at], as, "POST", "sys/wrapping/unwrap", body, key, time.Duration(1+rand.IntN(4000))*time.Microsecond)
+			got[i] = c.retryUntilAnswered(at+1, as, "POST", "sys/wrapping/unwrap", body, key)
+			if again := c.retryUntilAnswered(at+2, as, "POST", "sys/wrapping/unwrap", body, key); again.Status != got[i].Status || again.Raw != got[i].Raw {
 				c.t.Errorf("%s: answered %d %s\nand again %d %s", name, got[i].Status, got[i].Raw, again.Status, again.Raw)
 			}
 		})
@@ -172,7 +172,7 @@ func TestPublicClientUnwraps(t *testing.T) {
 		}
 		return ""
 	})
-	for name, take := range map[string]func(w string) (*api.Secret, error){
+	for name, unwrap := range map[string]func(w string) (*api.Secret, error){
 		"as another":           func(w string) (*api.Secret, error) { return at(1, c.Root).Logical().Unwrap(w) },
 		"with the token alone": func(w string) (*api.Secret, error) { return at(2, w).Logical().Unwrap("") },
 		"as nobody":            func(w string) (*api.Secret, error) { return at(1, "").Logical().Unwrap(w) },
@@ -181,14 +181,14 @@ func TestPublicClientUnwraps(t *testing.T) {
 		if err != nil || s.WrapInfo == nil || s.WrapInfo.TTL != 180 || s.WrapInfo.CreationPath != "auth/token/create" || s.WrapInfo.CreationTime.IsZero() {
 			t.Fatalf("%s: wrapped: %+v, %v", name, s, err)
 		}
-		u, err := take(s.WrapInfo.Token)
+		u, err := unwrap(s.WrapInfo.Token)
 		if err != nil || u == nil || u.Auth == nil || u.Auth.Accessor != s.WrapInfo.WrappedAccessor {
 			t.Fatalf("%s: unwrapped: %+v, %v", name, u, err)
 		}
 		if _, err := at(2, u.Auth.ClientToken).Auth().Token().LookupSelf(); err != nil {
 			t.Errorf("%s: the token that was unwrapped: %v", name, err)
 		}
-		if again, err := take(s.WrapInfo.Token); err == nil {
+		if again, err := unwrap(s.WrapInfo.Token); err == nil {
 			t.Errorf("%s: unwrapped twice: %+v", name, again)
 		}
 	}

@@ -194,12 +194,12 @@ func (c *Cluster) Kill() {
 	}
 }
 
-// patience is how long Await waits.
-const patience = 3 * time.Minute
+// awaitTimeout is how long Await waits.
+const awaitTimeout = 3 * time.Minute
 
 // Await polls until ok, and returns an error after three minutes or when ctx is over.
 func Await(ctx context.Context, what string, ok func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

@@ -46,7 +46,7 @@ func prepareCluster(t *testing.T) *preparedCluster {
 	p.await("two snapshots on each node", func() bool { return p.haveSnapshots(2) })
 	for _, nd := range p.Nodes {
 		nd.Kill()
-		p.configure(nd, "snapshot_threshold = 1000000") // what follows is in the log only
+		p.configure(nd, "snapshot_threshold = 1000000") // later writes are in the log only
 	}
 	p.save(t, p.damaged, p.old)
 	p.restart(p.ahead)

@@ -25,7 +25,7 @@ func deaths(t *testing.T, file string) (dead, requests map[string]int) {
 			Request struct{ ID string }
 		}
 		if err := json.Unmarshal(line, &e); err != nil {
-			// it is being written, or its writer was killed: what it says is there once more
+			// The line is incomplete. If its writer was killed, the record is written again.
 			continue
 		}
 		if e.Type == "death" {
@@ -36,8 +36,8 @@ func deaths(t *testing.T, file string) (dead, requests map[string]int) {
 	return dead, requests
 }
 
-// TestEveryDeathIsOnRecord kills the leader while it writes down who has died with a tree: none is
-// missing, few are there twice, and nodes that restart write nothing again.
+// TestEveryDeathIsOnRecord kills the leader while it audits the deaths of a revoked tree. No record
+// is missing, at most one batch is repeated, and restarts repeat nothing.
 func TestEveryDeathIsOnRecord(t *testing.T) {
 	t.Parallel()
 	const children, clients, batch = 20_000, 16, 1024

@@ -20,10 +20,10 @@ const (
 	raceUses    = 5
 )
 
-// tally counts what the clients of one token saw.
+// tally counts the outcomes of the requests with one token.
 type tally struct {
 	granted atomic.Int64 // 200
-	cut     atomic.Int64 // the connection of a killed node broke: used or not, nobody knows
+	cut     atomic.Int64 // the connection broke, so the outcome is unknown
 }
 
 // TestFiveUsesThroughTenLeaders lets 16 clients on three nodes race on tokens of five uses
