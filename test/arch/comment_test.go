@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 var exportedRule = rule{
@@ -19,7 +20,7 @@ var exportedRule = rule{
 		for _, d := range f.ast.Decls {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
-				if visible(d) && !implements(d) && !speaksOf(d.Doc, d.Name.Name) {
+				if visible(d) && !implements(d) && !startsWithName(d.Doc, d.Name.Name) {
 					found = append(found, f.at(d, "the comment of %s does not start with its name", d.Name.Name))
 				}
 			case *ast.GenDecl:
@@ -57,31 +58,11 @@ func implements(d *ast.FuncDecl) bool {
 
 // visible reports whether a function or method is part of its package's interface.
 func visible(d *ast.FuncDecl) bool {
-	if !d.Name.IsExported() {
-		return false
-	}
-	if d.Recv == nil {
-		return true
-	}
-	typ := d.Recv.List[0].Type
-	for {
-		switch t := typ.(type) {
-		case *ast.StarExpr:
-			typ = t.X
-		case *ast.IndexExpr:
-			typ = t.X
-		case *ast.IndexListExpr:
-			typ = t.X
-		case *ast.Ident:
-			return t.IsExported()
-		default:
-			return true
-		}
-	}
+	return d.Name.IsExported() && (d.Recv == nil || ast.IsExported(typeName(d.Recv.List[0].Type)))
 }
 
-// speaksOf reports whether the comment starts with the name.
-func speaksOf(doc *ast.CommentGroup, name string) bool {
+// startsWithName reports whether the comment starts with the name.
+func startsWithName(doc *ast.CommentGroup, name string) bool {
 	return doc != nil && regexp.MustCompile(`^(A |An |The )?`+regexp.QuoteMeta(name)+`\b`).MatchString(doc.Text())
 }
 
@@ -94,7 +75,7 @@ func (f *file) undocumented(d *ast.GenDecl) []string {
 			if doc == nil {
 				doc = d.Doc
 			}
-			if s.Name.IsExported() && !speaksOf(doc, s.Name.Name) {
+			if s.Name.IsExported() && !startsWithName(doc, s.Name.Name) {
 				found = append(found, f.at(s, "the comment of %s does not start with its name", s.Name.Name))
 			}
 		case *ast.ValueSpec:
@@ -108,18 +89,63 @@ func (f *file) undocumented(d *ast.GenDecl) []string {
 }
 
 var (
-	promise      = regexp.MustCompile(`\b(TODO|FIXME|XXX|HACK)\b`)
+	todoMarker   = regexp.MustCompile(`\b(TODO|FIXME|XXX|HACK)\b`)
 	namesIssue   = regexp.MustCompile(`\bTODO\(#[0-9]+\): \S`)
 	silencer     = regexp.MustCompile(`^//\s?(nolint|lint:(file-)?ignore)\b`)
 	withReason   = regexp.MustCompile(`^//(nolint:[\w,]+ // \S+ \S+|lint:(file-)?ignore [\w,]+ \S+ \S+)`)
 	emptyPhrases = regexp.MustCompile(`(Manager|Helper|Util|Utils|Common|Core)$`)
 )
 
-var todoRule = rule{
-	name: "promises name an issue",
+// maxCommentColumns is the width of a line with a comment. A tab counts as four columns.
+const maxCommentColumns = 100
+
+var commentWidthRule = rule{
+	name: "comment width",
+	check: func(f *file) []string {
+		lines := strings.Split(strings.ReplaceAll(string(f.text), "\t", "    "), "\n")
+		var found []string
+		for _, group := range f.ast.Comments {
+			for _, c := range group.List {
+				if n := utf8.RuneCountInString(lines[f.line(c)-1]); n > maxCommentColumns {
+					found = append(found, f.at(c, "the comment ends at column %d, at most %d", n, maxCommentColumns))
+				}
+			}
+		}
+		return found
+	},
+	bad: []snippet{
+		{"fsm/a.go", "// " + strings.Repeat("x", 98)},
+		{"fsm/a.go", "\t// " + strings.Repeat("x", 94)},
+		{"fsm/a.go", "var a int // " + strings.Repeat("x", 90)},
+	},
+	good: []snippet{{"fsm/a.go", "// " + strings.Repeat("é", 97)}},
+}
+
+// vagueWord matches the words that start a clause in the place of a noun.
+var vagueWord = regexp.MustCompile(`(?i)\b(who|whom|whoever|nobody|what|whatever)\b`)
+
+var plainCommentRule = rule{
+	name: "comments name things with nouns",
 	check: func(f *file) []string {
 		return f.comments(func(text string) string {
-			if promise.MatchString(text) && !namesIssue.MatchString(text) {
+			if word := vagueWord.FindString(text); word != "" {
+				return fmt.Sprintf("replace the clause with %q by a noun", word)
+			}
+			return ""
+		})
+	},
+	bad: []snippet{
+		{"fsm/a.go", "// Who does not answer is ignored."},
+		{"fsm/a.go", "var a int // what is left"},
+	},
+	good: []snippet{{"fsm/a.go", "// A node whose whole log is lost does not vote."}},
+}
+
+var todoRule = rule{
+	name: "open work names an issue",
+	check: func(f *file) []string {
+		return f.comments(func(text string) string {
+			if todoMarker.MatchString(text) && !namesIssue.MatchString(text) {
 				return "write TODO(#issue): what"
 			}
 			return ""
@@ -157,13 +183,13 @@ var silencerRule = rule{
 	},
 }
 
-// comments gives every comment to judge and returns what it says against them.
-func (f *file) comments(judge func(text string) string) []string {
+// comments calls check for every comment and returns the violations.
+func (f *file) comments(check func(text string) string) []string {
 	var found []string
 	for _, group := range f.ast.Comments {
 		for _, c := range group.List {
-			if verdict := judge(c.Text); verdict != "" {
-				found = append(found, f.at(c, "%s", verdict))
+			if violation := check(c.Text); violation != "" {
+				found = append(found, f.at(c, "%s", violation))
 			}
 		}
 	}

@@ -1,8 +1,7 @@
-// Package arch holds the house rules as tests that fail: who may import whom, what
-// the deterministic core must not do, the budgets, and what comments owe the reader.
+// Package arch enforces the rules of the repository as tests: the direction of imports, the
+// determinism of the state machine, size limits, the style of comments, and references in the
+// manual.
 //
-// Contract: every rule stands in the table of rules (rule_test.go) with snippets that
-// break it and snippets that keep it, so that a rule which cannot fail fails itself.
-// An exception is a line in a list here, with its reason; a list entry that no longer
-// excuses anything fails too.
+// Every rule is also tested on examples that break it, so a rule that detects nothing fails. An
+// exception is a list entry with a reason. An entry that is no longer needed fails too.
 package arch

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// rooms says which rooms of the house each room may enter; always itself. A leaf of fsm is
-// the room "fsm/*". What is not here may import nothing of the module.
-var rooms = map[string][]string{
+// layers lists the layers that each layer may import, besides itself. The leaves of fsm form the
+// layer "fsm/*". A folder without an entry may import nothing of the module.
+var layers = map[string][]string{
 	"cmd":      {"httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*"},
 	"httpapi":  {"engine", "fsm", "fsm/*"},
 	"engine":   {"fsm", "fsm/*"},
@@ -25,11 +25,11 @@ var rooms = map[string][]string{
 // tokenTypes is the one leaf that the other leaves may import, for its ID types.
 const tokenTypes = "fsm/token"
 
-// orderedMap is the container that leaves keep much in.
+// orderedMap is a container that all leaves may use.
 const orderedMap = "fsm/ordered"
 
-// libraries says where code of others may be imported, by the longest prefix of its path. A
-// library that is not here is not agreed: add it with its reason.
+// libraries lists the folders that may import a library, by the longest prefix of its path.
+// A new library needs an entry with its reason.
 // Folders below "test" may use all of them; "tests" are the _test files of every package.
 var libraries = map[string][]string{
 	"github.com/hashicorp/raft": {"cluster"},
@@ -120,8 +120,8 @@ var libraries = map[string][]string{
 	"gonum.org/v1/plot": {"cmd"},
 }
 
-// room returns the room that a folder of the module belongs to.
-func room(dir string) string {
+// layer returns the layer that a folder of the module belongs to.
+func layer(dir string) string {
 	top, below, _ := strings.Cut(dir, "/")
 	if top == "fsm" && below != "" {
 		return "fsm/*"
@@ -141,7 +141,7 @@ var importRule = rule{
 			if !ok && target != module {
 				continue
 			}
-			if !mayEnter(f.dir(), inside) {
+			if !mayImport(f.dir(), inside) {
 				found = append(found, fmt.Sprintf("%s:%d: %s must not import %s", f.path, at, f.dir(), inside))
 			}
 		}
@@ -170,16 +170,16 @@ var importRule = rule{
 	},
 }
 
-func mayEnter(from, to string) bool {
-	a, b := room(from), room(to)
+func mayImport(from, to string) bool {
+	a, b := layer(from), layer(to)
 	switch {
 	case a == "fsm/*":
 		return to == tokenTypes || to == orderedMap
 	case a == b:
-		_, known := rooms[a]
+		_, known := layers[a]
 		return known
 	}
-	return slices.Contains(rooms[a], b)
+	return slices.Contains(layers[a], b)
 }
 
 var libraryRule = rule{
@@ -220,21 +220,21 @@ var libraryRule = rule{
 }
 
 func mayUse(f *file, target string) bool {
-	allowed, agreed := libraries[agreedName(target)]
-	if !agreed {
+	allowed, listed := libraries[libraryOf(target)]
+	if !listed {
 		return false
 	}
 	if f.in("test") || f.isTest() {
 		return true
 	}
-	if room(f.dir()) == "fsm/*" {
+	if layer(f.dir()) == "fsm/*" {
 		return slices.Contains(allowed, f.dir()) // a leaf that is named
 	}
 	return slices.ContainsFunc(allowed, func(d string) bool { return f.in(d) })
 }
 
-// agreedName returns the entry of libraries that target belongs to.
-func agreedName(target string) string {
+// libraryOf returns the entry of libraries that target belongs to.
+func libraryOf(target string) string {
 	name := ""
 	// order: the longest wins, and two of one length cannot both be a prefix
 	for l := range libraries {
@@ -258,12 +258,12 @@ func (f *file) imports() map[string]int {
 	return all
 }
 
-// TestRoomsAreKnown: a new folder at the top is a new room, and needs a line in rooms.
-func TestRoomsAreKnown(t *testing.T) {
-	known := slices.Collect(maps.Keys(rooms))
+// TestLayersAreKnown: a new folder at the top is a new layer, and needs a line in layers.
+func TestLayersAreKnown(t *testing.T) {
+	known := slices.Collect(maps.Keys(layers))
 	for _, f := range load(t) {
-		if !slices.Contains(known, room(f.dir())) {
-			t.Errorf("%s: no room for folder %s", f.path, f.dir())
+		if !slices.Contains(known, layer(f.dir())) {
+			t.Errorf("%s: no layer for folder %s", f.path, f.dir())
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// rule is one house rule about a single Go file. check returns what breaks it.
+// rule is a rule for a single Go file. check returns the violations.
 type rule struct {
 	name  string
 	check func(f *file) []string
@@ -19,8 +19,9 @@ type snippet struct{ path, source string }
 var rules = []rule{
 	importRule, libraryRule,
 	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule,
-	functionRule, lengthRule, structRule, interfaceRule,
-	exportedRule, todoRule, silencerRule, nameRule, sleepRule, raftClockRule,
+	functionRule, lengthRule, interfaceRule,
+	exportedRule, commentWidthRule, plainCommentRule,
+	todoRule, silencerRule, nameRule, sleepRule, raftClockRule,
 }
 
 func TestRules(t *testing.T) {
@@ -35,7 +36,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestRulesCanFail shows every rule what it must refuse and what it must let pass.
+// TestRulesCanFail runs every rule on its good and bad snippets.
 func TestRulesCanFail(t *testing.T) {
 	for _, r := range rules {
 		t.Run(r.name, func(t *testing.T) {

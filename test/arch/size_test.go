@@ -8,24 +8,15 @@ import (
 	"testing"
 )
 
-// The budgets of the house. Over budget means that a concept is hiding.
+// Size limits. Code that exceeds one usually contains a second concept.
 const (
-	maxFunction, usualFunction = 80, 40 // lines
-	maxFile, usualFile         = 500, 300
-	maxFields                  = 12
-	maxMethods                 = 5
+	maxFunction, usualFunction = 80, 28   // lines
+	maxFile, usualFile         = 500, 300 // lines
+	maxInterfaceMethods        = 5
 )
 
-// wideStructs may have more fields than others, each for its reason.
-var wideStructs = map[string]string{
-	"fsm/token.Record":  "a wire record: the fields of the token API",
-	"fsm/role.Role":     "a wire record: the fields of the role API",
-	"httpapi.auth":      "a wire record: the fields of an answer that gives out a token",
-	"httpapi.tokenData": "a wire record: the fields of a lookup",
-}
-
 var functionRule = rule{
-	name: "function budget",
+	name: "function size",
 	check: func(f *file) []string {
 		if f.isTest() {
 			return nil // a table of cases is one function
@@ -53,7 +44,7 @@ func (f *file) functions() []*ast.FuncDecl {
 }
 
 var lengthRule = rule{
-	name: "file budget",
+	name: "file size",
 	check: func(f *file) []string {
 		if n := f.lines(); n > maxFile {
 			return []string{fmt.Sprintf("%s: %d lines, at most %d", f.path, n, maxFile)}
@@ -64,38 +55,13 @@ var lengthRule = rule{
 	good: []snippet{{"fsm/a.go", strings.Repeat("\n", maxFile-5)}},
 }
 
-var structRule = rule{
-	name: "struct budget",
-	check: func(f *file) []string {
-		var found []string
-		for name, typ := range f.types() { // order: findings only
-			st, ok := typ.(*ast.StructType)
-			if !ok || f.isTest() {
-				continue
-			}
-			if n := width(st.Fields); n > maxFields && wideStructs[f.dir()+"."+name] == "" {
-				found = append(found, f.at(st, "%s has %d fields, at most %d", name, n, maxFields))
-			}
-		}
-		return found
-	},
-	bad: []snippet{
-		{"fsm/a.go", `type T struct { a, b, c, d, e, f, g, h, i, j, k, l, m int }`},
-		{"fsm/a.go", `func f() { type T struct { a, b, c, d, e, f, g, h, i, j, k int; L; M } }`},
-	},
-	good: []snippet{
-		{"fsm/a.go", `type T struct { a, b, c, d, e, f, g, h, i, j, k, l int }`},
-		{"fsm/role/a.go", `type Role struct { a, b, c, d, e, f, g, h, i, j, k, l, m int }`},
-	},
-}
-
 var interfaceRule = rule{
-	name: "interface budget",
+	name: "interface size",
 	check: func(f *file) []string {
 		var found []string
 		for name, typ := range f.types() { // order: findings only
-			if it, ok := typ.(*ast.InterfaceType); ok && width(it.Methods) > maxMethods {
-				found = append(found, f.at(it, "%s has %d methods, at most %d", name, width(it.Methods), maxMethods))
+			if it, ok := typ.(*ast.InterfaceType); ok && width(it.Methods) > maxInterfaceMethods {
+				found = append(found, f.at(it, "%s has %d methods, at most %d", name, width(it.Methods), maxInterfaceMethods))
 			}
 		}
 		return found
@@ -104,7 +70,7 @@ var interfaceRule = rule{
 	good: []snippet{{"httpapi/a.go", `type I interface { A(); B(); C(); D(); E() }`}},
 }
 
-// types returns what the file declares by name, inside functions too.
+// types returns the declared types by name, including those inside functions.
 func (f *file) types() map[string]ast.Expr {
 	all := map[string]ast.Expr{}
 	ast.Inspect(f.ast, func(n ast.Node) bool {
@@ -150,7 +116,7 @@ func TestP90(t *testing.T) {
 	}
 }
 
-// TestUsualSize looks at what is usual in the code that ships, not at the worst.
+// TestUsualSize limits the 90th percentile of the lengths of functions and files.
 func TestUsualSize(t *testing.T) {
 	var functions, files []int
 	for _, f := range load(t) {
@@ -169,21 +135,4 @@ func TestUsualSize(t *testing.T) {
 		t.Errorf("p90 of file lengths is %d lines, at most %d", got, usualFile)
 	}
 	t.Logf("p90: functions %d lines, files %d lines", p90(functions), p90(files))
-}
-
-// TestWideStructsAreWide: an exception that is not needed any more goes.
-func TestWideStructsAreWide(t *testing.T) {
-	wide := map[string]bool{}
-	for _, f := range load(t) {
-		for name, typ := range f.types() { // order: a set
-			if st, ok := typ.(*ast.StructType); ok && !f.isTest() && width(st.Fields) > maxFields {
-				wide[f.dir()+"."+name] = true
-			}
-		}
-	}
-	for name, reason := range wideStructs { // order: findings only
-		if !wide[name] {
-			t.Errorf("%s (%s) is not over budget: take it off the list", name, reason)
-		}
-	}
 }

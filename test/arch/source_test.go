@@ -90,7 +90,7 @@ var root = sync.OnceValues(func() (string, error) {
 	}
 })
 
-// texts reads every file of the repository, by path, but for what git and builds keep there.
+// texts reads every file of the repository, by path, except git data and build output.
 var texts = sync.OnceValues(func() (map[string][]byte, error) {
 	dir, err := root()
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 // or bytes. A range over a map there says in a comment "// order: why" it does not.
 const ordered = "./fsm/... ./snapshot"
 
-// goPackage is what `go list -json` says about a package.
+// goPackage is a package in the output of `go list -json`.
 type goPackage struct {
 	ImportPath string
 	Dir        string
@@ -30,7 +30,7 @@ type goPackage struct {
 	DepOnly    bool
 }
 
-// list asks the go tool for packages and what they import, with compiled type information.
+// list asks the go tool for packages and their imports, with compiled type information.
 func list(patterns ...string) ([]goPackage, error) {
 	dir, err := root()
 	if err != nil {
@@ -85,7 +85,7 @@ func mapRanges(name string, files []*file, fset *token.FileSet, lookup importer.
 	return found, nil
 }
 
-// reasons returns the lines that a comment "// order: …" speaks of: its own and the next.
+// reasons returns the lines that a comment "// order: …" covers: its own and the next.
 func (f *file) reasons() map[int]bool {
 	lines := map[int]bool{}
 	for _, group := range f.ast.Comments {
@@ -99,7 +99,7 @@ func (f *file) reasons() map[int]bool {
 	return lines
 }
 
-// lookupExport reads the compiled type information of what the packages import.
+// lookupExport reads the compiled type information of imported packages.
 func lookupExport(all []goPackage) importer.Lookup {
 	exports := map[string]string{}
 	for _, p := range all {

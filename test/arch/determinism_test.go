@@ -47,7 +47,7 @@ var coreImportRule = rule{
 	},
 }
 
-// coreCalls are the functions of packages that the core may import but for these.
+// coreCalls are the forbidden functions of packages that the core may otherwise use.
 var coreCalls = map[string][]string{
 	"time": {"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker", "LoadLocation", "Local"},
 	"fmt":  {"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"},

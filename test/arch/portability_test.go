@@ -19,7 +19,7 @@ var machineBound = map[string]*regexp.Regexp{
 	"a private key":                regexp.MustCompile(`-----BEGIN ` + `[A-Z ]*PRIVATE KEY-----`),
 }
 
-func judgeText(name string, text []byte) []string {
+func machineBoundLines(name string, text []byte) []string {
 	if !utf8.Valid(text) {
 		return nil // a fixture in bytes
 	}
@@ -40,7 +40,7 @@ func TestFilesWorkEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		for _, finding := range judgeText(name, all[name]) {
+		for _, finding := range machineBoundLines(name, all[name]) {
 			t.Error(finding)
 		}
 	}
@@ -51,14 +51,14 @@ func TestFilesWorkEverywhereCanFail(t *testing.T) {
 		"cd /" + "work/main", `dir := "` + "/" + `tmp/build"`, "see /" + "home/someone/notes", "GO" + "PROXY=https://example.com",
 		"http://git." + "corp/x", "-----BEGIN EC " + "PRIVATE KEY-----",
 	} {
-		if len(judgeText("a.md", []byte("fine\n"+bad))) == 0 {
+		if len(machineBoundLines("a.md", []byte("fine\n"+bad))) == 0 {
 			t.Errorf("not reported: %s", bad)
 		}
 	}
 	for _, good := range []string{
 		"https://github.com/tokengrove/grove", "path/work/file", "/v1/auth/token/create", "http://127.0.0.1:8200", "/var/lib/grove", "/tmpl/x",
 	} {
-		if found := judgeText("a.md", []byte(good)); len(found) > 0 {
+		if found := machineBoundLines("a.md", []byte(good)); len(found) > 0 {
 			t.Errorf("reported: %v", found)
 		}
 	}
