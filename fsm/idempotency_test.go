@@ -46,7 +46,8 @@ func TestOnceHappensOnce(t *testing.T) {
 	first := b.mustApply(b.once(1, b.createCommand(b.root, nil)))
 	n := b.tokenCount()
 	b.wantAnswer(b.root, 1, first)
-	b.wantRefused(Replayed, "", b.once(1, b.createCommand(b.root, nil))) // retry with another token ID
+	// retry with another token ID
+	b.wantRefused(Replayed, "", b.once(1, b.createCommand(b.root, nil)))
 	b.wantRefused(KeyReused, "another request", b.onceAs(1, 2, b.createCommand(b.root, nil)))
 	if b.tokenCount() != n {
 		t.Errorf("%d tokens after sending it again, want %d", b.tokenCount(), n)

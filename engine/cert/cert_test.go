@@ -128,14 +128,15 @@ func TestRejectedCertificates(t *testing.T) {
 		"valid with an intermediate": {w.ca.Below("middle").Issue("bob"), ""},
 		"in the domain":              {limited.Issue("bob", inDomain("x.a.example")), ""},
 		"none":                       {nil, "client certificate must be supplied"},
-		"unknown issuer":             {w.authority("root").Issue("bob"), untrusted}, // same name, different key
-		"missing link":               {bare, untrusted},
-		"expired":                    {w.ca.Issue("bob", func(c *x509.Certificate) { c.NotAfter = now.Add(-time.Second) }), "certificate has expired or is not yet valid"},
-		"not yet":                    {w.ca.Issue("bob", func(c *x509.Certificate) { c.NotBefore = now.Add(time.Second) }), "certificate has expired or is not yet valid"},
-		"server certificate":         {w.ca.Issue("bob", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), "incompatible key usage"},
-		"out of domain":              {limited.Issue("bob", inDomain("b.example")), "not permitted by any constraint"},
-		"revoked":                    {revoked, noMatch},
-		"other common name":          {w.ca.Issue("eve"), noMatch},
+		// same name, different key
+		"unknown issuer":     {w.authority("root").Issue("bob"), untrusted},
+		"missing link":       {bare, untrusted},
+		"expired":            {w.ca.Issue("bob", func(c *x509.Certificate) { c.NotAfter = now.Add(-time.Second) }), "certificate has expired or is not yet valid"},
+		"not yet":            {w.ca.Issue("bob", func(c *x509.Certificate) { c.NotBefore = now.Add(time.Second) }), "certificate has expired or is not yet valid"},
+		"server certificate": {w.ca.Issue("bob", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), "incompatible key usage"},
+		"out of domain":      {limited.Issue("bob", inDomain("b.example")), "not permitted by any constraint"},
+		"revoked":            {revoked, noMatch},
+		"other common name":  {w.ca.Issue("eve"), noMatch},
 	} {
 		entry := "web"
 		if c.text != "" {

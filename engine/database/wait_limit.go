@@ -7,8 +7,9 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 )
 
-// maxWaiting is the maximum number of concurrent requests to one database. It exceeds remote.AtOnce
-// because clients often start in bursts, and a healthy database serves this many in a second.
+// maxWaiting is the maximum number of concurrent requests to one database. It exceeds
+// remote.MaxConcurrent because clients often start in bursts, and a healthy database serves this
+// many in a second.
 const maxWaiting = 128
 
 // waitLimits limits the concurrent requests to each database, so that a dead database cannot occupy

@@ -103,7 +103,7 @@ func (w *testMount) saturate(m *hangingServer, h engine.Handler, path string, v 
 	for i := range beyond {
 		select {
 		case err := <-got:
-			w.Fails(fsm.Unavailable, "128 requests wait for it already", err)
+			w.Fails(fsm.Unavailable, "128 requests are already waiting", err)
 		case <-late:
 			w.Fatalf("%d requests of %d were refused, want %d", i, maxWaiting+beyond, beyond)
 		}
@@ -135,7 +135,7 @@ func TestWaitLimit(t *testing.T) {
 	m.awake.Store(false)
 	w.saturate(m, w.d.issue, "creds/dead", engine.Values{"name": "dead"})
 
-	const full = `database "dead" is slow, and 128 requests wait for it already`
+	const full = `database "dead" is slow, and 128 requests are already waiting`
 	r, err := w.d.Renew(t.Context(), w.Request(engine.Write, "", engine.Values{}), lease)
 	if err != nil {
 		t.Fatal(err)

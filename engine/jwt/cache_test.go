@@ -53,7 +53,7 @@ func TestConcurrentRequestsShareFetch(t *testing.T) {
 		acquired++
 	}
 	_, _, err := f.get(t.Context())
-	wantError(t, err, "32 requests wait for it already")
+	wantError(t, err, "32 requests are already waiting")
 	for range acquired {
 		f.waiting.Release()
 	}

@@ -384,7 +384,7 @@ func TestExchangeConcurrencyLimit(t *testing.T) {
 		}
 	}
 	_, err := w.callback(values{"code": code, "state": state})
-	w.Fails(fsm.Unavailable, "32 requests wait for it already", err)
+	w.Fails(fsm.Unavailable, "32 requests are already waiting", err)
 	s.inFlight.Release()
 	if _, err := w.callback(values{"code": code, "state": state}); err != nil {
 		t.Errorf("after a slot was released: %v", err)

@@ -138,7 +138,7 @@ func (s *server) withSession(ctx context.Context, d *directory, servers int, f f
 	case s.inFlight <- struct{}{}:
 		defer func() { <-s.inFlight }()
 	default:
-		return &serverError{fmt.Sprintf("is slow, and %d logins wait for it already: try again later", maxConcurrent), true}
+		return &serverError{fmt.Sprintf("is slow, and %d logins are already waiting: try again later", maxConcurrent), true}
 	}
 	end, _ := ctx.Deadline()
 	share := time.Until(end) / time.Duration(servers)

@@ -125,7 +125,7 @@ func TestConcurrencyLimit(t *testing.T) {
 		time.Sleep(time.Millisecond) // wait for all connections
 	}
 	_, err = w.login("amy", "amys")
-	w.Fails(fsm.Unavailable, "32 logins wait for it already", err)
+	w.Fails(fsm.Unavailable, "32 logins are already waiting", err)
 	end()
 	all.Wait()
 	w.dir.Break(nil)

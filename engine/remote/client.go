@@ -78,7 +78,7 @@ func (s Semaphore) Acquire(name string) error {
 	case s <- struct{}{}:
 		return nil
 	default:
-		return engine.Unreachable("%s is slow, and %d requests wait for it already: try again later", name, cap(s))
+		return engine.Unreachable("%s is slow, and %d requests are already waiting: try again later", name, cap(s))
 	}
 }
 

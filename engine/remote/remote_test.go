@@ -116,7 +116,7 @@ func TestFailures(t *testing.T) {
 	t.Cleanup(plain.Close)
 	for _, tt := range []struct{ name, base, ca, path, text string }{
 		{"500", base, ca, "/500", "status 500"},
-		{"no JSON", base, ca, "/text", "something else than the JSON"},
+		{"no JSON", base, ca, "/text", "not answer with the expected JSON"},
 		{"oversized", base, ca, "/long", "more than 2097152 bytes"},
 		{"cut off", base, ca, "/cut", "broke off"},
 		{"redirect to another server", base, ca, "/abroad", "redirects to another server"},
@@ -126,16 +126,14 @@ func TestFailures(t *testing.T) {
 		{"closed port", "https://" + enginetest.ClosedPort(t), ca, "/", "refuses connections"},
 		{"not trusted", base, "", "/", "certificate that is not trusted"},
 		{"no TLS", "https://" + plain.Listener.Addr().String(), ca, "/", "does not speak TLS"},
-		{"no such name", "https://s3cret.invalid.example.", ca, "/", ""},
+		// The resolver rejects an empty label without sending a query.
+		{"no such name", "https://s3cret..invalid", ca, "/", "cannot be resolved"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			wait := time.Minute
-			switch tt.name {
-			case "slow":
+			if tt.name == "slow" {
 				wait = 50 * time.Millisecond
-			case "no such name":
-				wait = 5 * time.Second // DNS may hang without a network
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), wait)
 			defer cancel()
@@ -178,7 +176,7 @@ func TestConcurrencyLimit(t *testing.T) {
 		time.Sleep(time.Millisecond) // wait for all calls to arrive
 	}
 	_, err := s.Do(t.Context(), call)
-	wantUnavailable(t, err, "32 requests wait for it already")
+	wantUnavailable(t, err, "32 requests are already waiting")
 	close(open)
 	all.Wait()
 	if _, err := s.Do(t.Context(), call); err != nil {

@@ -131,7 +131,7 @@ func (a *Answer) Decode(v any) error {
 		return engine.Unreachable("%s answers with status %d", a.name, a.Status)
 	}
 	if err := json.Unmarshal(a.body, v); err != nil {
-		return engine.Unreachable("%s answers with something else than the JSON that was asked for", a.name)
+		return engine.Unreachable("%s does not answer with the expected JSON", a.name)
 	}
 	return nil
 }

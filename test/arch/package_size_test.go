@@ -13,13 +13,16 @@ const (
 	maxPackageFiles = 25
 	maxFields       = 12
 	maxMethods      = 40
-	maxWideFields   = 16 // of the types in wideStructs
 )
 
-// wideStructs may have up to maxWideFields fields, each for the given reason.
+// wideStructs are exempt from maxFields, because an external format defines their fields.
 var wideStructs = map[string]string{
-	"fsm/token.Record": "a stored record with the fields of the token API",
-	"fsm/role.Role":    "a stored record with the fields of the role API",
+	"fsm/token.Record":     "the stored form of a token",
+	"fsm/role.Role":        "the stored form of a token role",
+	"fsm/lease.Lease":      "the stored form of a lease",
+	"engine.Login":         "Vault's token parameters and the identity of a login",
+	"engine/audit.Auth":    "Vault's audit format",
+	"engine/audit.Request": "Vault's audit format",
 }
 
 // typeSize holds the members that a type declares itself.
@@ -111,11 +114,9 @@ func oversized(files []*file) []string {
 	sizes := measureTypes(files)
 	for name := range sizes {
 		fields, methods := sizes.total(name)
-		limit := maxFields
-		if wideStructs[name] != "" {
-			limit = maxWideFields
+		if wideStructs[name] == "" {
+			report(name, fields, "fields", maxFields)
 		}
-		report(name, fields, "fields", limit)
 		report(name, methods, "methods", maxMethods)
 	}
 	slices.Sort(found)

@@ -109,7 +109,8 @@ var texts = sync.OnceValues(func() (map[string][]byte, error) {
 		switch {
 		case d.IsDir() && (rel == ".git" || rel == "dist"):
 			return filepath.SkipDir
-		case !d.Type().IsRegular() || rel == ".git" || rel == "go.sum" || ignored(rel): // in a worktree .git is a file
+		// in a worktree .git is a file
+		case !d.Type().IsRegular() || rel == ".git" || rel == "go.sum" || ignored(rel):
 			return nil
 		}
 		all[rel], err = os.ReadFile(name)

@@ -2,7 +2,7 @@
 // keep the promises of the product.
 //
 //	go run ./test/chaos -target=process -duration=1m -seed=7
-//	go run ./test/chaos -planted                 runs every planted bug, each of which must be found
+//	go run ./test/chaos -planted                 checks that every planted bug is found
 //	go run ./test/chaos -judge=FILE              checks a recorded history again
 //
 // The exit code is 0 if every promise was kept, 1 if one was broken, and 2 if the run itself

@@ -18,17 +18,17 @@ var leasePrefixes = []string{"hook/a", "hook/b/", "hook", "hook/none", ""}
 
 // modelLease is a lease of the model, from its intent until its revocation is finished.
 type modelLease struct {
-	id        string
-	owner     *modelToken
-	mount     string
-	state     lease.State
-	issued    token.Instant
-	expires   token.Instant
-	max       time.Duration
-	renewable bool
-	until     token.Instant // the deadline of an intent
-	canceled  bool
-	revocation
+	id         string
+	owner      *modelToken
+	mount      string
+	state      lease.State
+	issued     token.Instant
+	expires    token.Instant
+	max        time.Duration
+	renewable  bool
+	until      token.Instant // the deadline of an intent
+	canceled   bool
+	revocation revocation
 }
 
 // revocation is the progress of revoking a lease.
@@ -200,7 +200,7 @@ func (m *leaseModel) applyRevocation(c fsm.Command, at token.Instant) fsm.Code {
 			return fsm.NotFound
 		}
 		l.unpark()
-		l.forced = l.forced || c.Forced
+		l.revocation.forced = l.revocation.forced || c.Forced
 	case *fsm.FinishRevocation:
 		if l := m.queuedAs(c.ID, c.Turn, at); l != nil {
 			m.remove(l)
@@ -208,12 +208,12 @@ func (m *leaseModel) applyRevocation(c fsm.Command, at token.Instant) fsm.Code {
 	case *fsm.FailRevocation:
 		l := m.queuedAs(c.ID, c.Turn, at)
 		switch {
-		case l == nil || l.attempts != c.Attempts:
-		case l.forced:
+		case l == nil || l.revocation.attempts != c.Attempts:
+		case l.revocation.forced:
 			m.remove(l)
 		default:
-			l.attempts++
-			l.parked = c.Park
+			l.revocation.attempts++
+			l.revocation.parked = c.Park
 		}
 	}
 	return 0
@@ -244,13 +244,13 @@ func (m *leaseModel) remove(l *modelLease) {
 // revoke starts the revocation of the lease, unless it has already started.
 func (l *modelLease) revoke() {
 	if l.state != lease.Revoking {
-		*l = modelLease{id: l.id, owner: l.owner, mount: l.mount, state: lease.Revoking, revocation: revocation{forcing: l.forcing}}
+		*l = modelLease{id: l.id, owner: l.owner, mount: l.mount, state: lease.Revoking, revocation: revocation{forcing: l.revocation.forcing}}
 	}
 }
 
 func (l *modelLease) unpark() {
-	if l.parked {
-		l.parked, l.attempts = false, 0
+	if l.revocation.parked {
+		l.revocation.parked, l.revocation.attempts = false, 0
 	}
 }
 
@@ -315,9 +315,9 @@ func (m *leaseModel) revokeBelow(prefix string, forced bool) {
 		}
 		l.revoke()
 		if exact {
-			l.forced = forced
+			l.revocation.forced = forced
 		} else {
-			l.forcing = l.forcing || forced
+			l.revocation.forcing = l.revocation.forcing || forced
 		}
 	}
 }
@@ -325,9 +325,9 @@ func (m *leaseModel) revokeBelow(prefix string, forced bool) {
 // endEntry forces and expires leases, as the machine does after the commands of an entry.
 func (m *leaseModel) endEntry(at token.Instant) {
 	for _, l := range m.rows {
-		if l.forcing {
+		if l.revocation.forcing {
 			l.unpark()
-			l.forced, l.forcing = true, false
+			l.revocation.forced, l.revocation.forcing = true, false
 		}
 		if (l.state == lease.Intended && l.until <= at) || (l.state == lease.Active && l.expires <= at) {
 			l.revoke()
@@ -354,8 +354,8 @@ func (m *leaseModel) compare(machine *fsm.Machine, at token.Instant) error {
 		if l == nil {
 			return fmt.Errorf("unexpected revocation of %s, which is alive or already removed", r.ID)
 		}
-		if v := r.Revocation; v.Attempts != l.attempts || v.Parked != l.parked || v.Forced != l.forced || r.Mount.UUID != l.mount {
-			return fmt.Errorf("revocation of %s: %+v of mount %q, want %d attempts, parked %v, forced %v, mount %q", r.ID, v, r.Mount.UUID, l.attempts, l.parked, l.forced, l.mount)
+		if v := r.Revocation; v.Attempts != l.revocation.attempts || v.Parked != l.revocation.parked || v.Forced != l.revocation.forced || r.Mount.UUID != l.mount {
+			return fmt.Errorf("revocation of %s: %+v of mount %q, want %d attempts, parked %v, forced %v, mount %q", r.ID, v, r.Mount.UUID, l.revocation.attempts, l.revocation.parked, l.revocation.forced, l.mount)
 		}
 	}
 	if t := machine.CountRevocations(at); len(rows) != len(want) || t.Pending+t.Retrying+t.Parked != len(want) {

@@ -28,10 +28,15 @@ type Database struct {
 	// CA is the PEM certificate of the CA that certifies the server as 127.0.0.1 and db.example.
 	CA string
 
-	cert, key string    // file paths
-	quit      os.Signal // stops the server immediately; nil means os.Kill
-	cmd       *exec.Cmd
-	ended     chan struct{}
+	cert, key string // file paths
+	process   serverProcess
+}
+
+// serverProcess is the process of a database server.
+type serverProcess struct {
+	quit  os.Signal // stops the server immediately; nil means os.Kill
+	cmd   *exec.Cmd
+	ended chan struct{}
 }
 
 // Addr returns the address as host:port.
@@ -39,12 +44,12 @@ func (d *Database) Addr() string { return net.JoinHostPort(d.Host, strconv.Itoa(
 
 // Stop stops the server without a clean shutdown.
 func (d *Database) Stop() {
-	how := d.quit
+	how := d.process.quit
 	if how == nil {
 		how = os.Kill
 	}
-	d.cmd.Process.Signal(how) // fails if the server has already exited
-	<-d.ended
+	d.process.cmd.Process.Signal(how) // fails if the server has already exited
+	<-d.process.ended
 }
 
 // findProgram finds a program, or skips the test.
@@ -94,8 +99,8 @@ func (d *Database) start(t testing.TB, hello string, cmd *exec.Cmd) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	d.cmd, d.ended = cmd, make(chan struct{})
-	go func() { cmd.Wait(); close(d.ended) }()
+	d.process.cmd, d.process.ended = cmd, make(chan struct{})
+	go func() { cmd.Wait(); close(d.process.ended) }()
 	t.Cleanup(d.Stop)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -107,7 +112,7 @@ func (d *Database) start(t testing.TB, hello string, cmd *exec.Cmd) {
 		select {
 		case <-again.C:
 			continue
-		case <-d.ended:
+		case <-d.process.ended:
 		case <-ctx.Done():
 		}
 		text, _ := os.ReadFile(log.Name()) // only for the failure message

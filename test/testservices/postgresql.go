@@ -31,7 +31,7 @@ func NewPostgreSQL(t testing.TB) *PostgreSQL {
 	t.Helper()
 	p := &PostgreSQL{t: t, Database: newDatabase(t)}
 	// SIGQUIT is the immediate shutdown, which also stops the child processes.
-	p.quit = syscall.SIGQUIT
+	p.process.quit = syscall.SIGQUIT
 	// Debian installs each version in its own directory, outside PATH.
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if path, e := exec.LookPath("postgres"); e == nil {

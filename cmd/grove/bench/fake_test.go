@@ -73,7 +73,8 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.tokens[child] = fakeToken{parent: id, uses: in.NumUses}
 		fmt.Fprintf(w, `{"auth": {"client_token": %q, "accessor": "a%d"}}`, child, f.made)
 	case "GET " + pathLookupSelf, "POST " + pathRenewSelf:
-		fmt.Fprintf(w, `{"data":{"id":%q,"path":%q}}`, id, strings.Repeat("x", 3000)) // forces chunking
+		// forces chunking
+		fmt.Fprintf(w, `{"data":{"id":%q,"path":%q}}`, id, strings.Repeat("x", 3000))
 	case "POST " + pathRevoke:
 		f.revoke(in.Token)
 		w.WriteHeader(http.StatusNoContent)

@@ -20,7 +20,8 @@ func resolveTemplates(addrs ...*string) error {
 			return fmt.Errorf("address %q: %w", *a, err)
 		}
 		found := strings.Fields(text)
-		if len(found) != 1 || strings.HasPrefix(found[0], ":") { // ":port" would bind all interfaces
+		// ":port" would bind all interfaces
+		if len(found) != 1 || strings.HasPrefix(found[0], ":") {
 			return fmt.Errorf("address %q is %q on this machine: want one address", *a, text)
 		}
 		*a = found[0]

@@ -57,7 +57,8 @@ func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
 	}
 	var hangup <-chan os.Signal
 	if env.NotifyHangup != nil {
-		hangup = env.NotifyHangup() // register now, or a SIGHUP during startup would kill the process
+		// register now, or a SIGHUP during startup would kill the process
+		hangup = env.NotifyHangup()
 	}
 	switch {
 	case f.dev && len(f.config) > 0:
