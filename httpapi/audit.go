@@ -131,7 +131,7 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 	rq := t.rq
 	c := &rq.Caller
 	if c.Hash.IsZero() {
-		out := audit.Nobody()
+		out := audit.Anonymous()
 		if rq.Auth.Decision.Allowed { // a login needs no policy
 			out.PolicyResults = &audit.PolicyResults{Allowed: true}
 		}

@@ -139,7 +139,7 @@ func (b *Broker) Probe(d table.Device, request string) error {
 		return err
 	}
 	defer probe.writer.close()
-	r := &Record{Entry: Entry{Type: "request", Auth: Nobody(), Request: &Request{
+	r := &Record{Entry: Entry{Type: "request", Auth: Anonymous(), Request: &Request{
 		ID: request, Operation: "update", Path: "sys/audit/test", Namespace: &Namespace{ID: "root"},
 	}}}
 	if err := b.write(&deviceSet{table: &table.Table{}, devices: []*device{probe}}, r); err != nil {

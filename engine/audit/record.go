@@ -26,8 +26,8 @@ type Auth struct {
 	Issue
 }
 
-// Nobody returns the Auth of a request without a token.
-func Nobody() *Auth {
+// Anonymous returns the Auth of a request without a token.
+func Anonymous() *Auth {
 	a := new(Auth)
 	a.TokenType = "default"
 	return a
