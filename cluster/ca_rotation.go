@@ -58,7 +58,7 @@ const (
 
 // agreedTrust returns the CAs in the replicated state.
 func (ca *caManager) agreedTrust() (t fsm.Trust) {
-	ca.replica.View(func(m *fsm.Machine) { t = m.Trust() })
+	ca.replica.View(func(m *fsm.Machine) { t = m.Membership().Trust() })
 	return t
 }
 

@@ -176,7 +176,7 @@ func (ca *caManager) useJoinToken(ctx context.Context, st tls.ConnectionState, n
 	}
 	c := &fsm.UseJoinToken{Hash: pki.HashKey(key), Node: node}
 	known := false
-	ca.replica.View(func(m *fsm.Machine) { _, known = m.JoinToken(c.Hash, token.InstantOf(ca.cfg.Now())) })
+	ca.replica.View(func(m *fsm.Machine) { _, known = m.Membership().JoinToken(c.Hash, token.InstantOf(ca.cfg.Now())) })
 	if !known { // an unknown token must not cause a log entry
 		return rpc.RefusedError(fsm.UnknownJoinToken)
 	}

@@ -22,7 +22,7 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 		var next, lease token.Instant
 		var pending bool
 		l.replica.View(func(m *fsm.Machine) {
-			next, lease, pending = m.NextDeadline(), m.NextLeaseDeadline(), m.ReclaimPending()
+			next, lease, pending = m.Tokens().NextDeadline(), m.Leases().NextDeadline(), m.ReclaimPending()
 		})
 		now := token.InstantOf(l.cfg.Now())
 		wait := min(timeUntil(next, now), timeUntil(lease, now))

@@ -53,7 +53,7 @@ func TestJoinRemoveStepDown(t *testing.T) {
 	c.AwaitVoters(4)
 	harness.Await(t, "all four are announced", func() bool {
 		n := 0
-		c.Nodes[0].View(func(m *fsm.Machine) { n = len(m.Members()) })
+		c.Nodes[0].View(func(m *fsm.Machine) { n = len(m.Membership().All()) })
 		return n == 4
 	})
 	harness.Await(t, "a step-down that is asked of a follower", func() bool {
@@ -175,7 +175,7 @@ func TestMoved(t *testing.T) {
 	})
 	harness.Await(t, "the new address is in the log", func() bool {
 		var m fsm.Member
-		c.Leader().View(func(mc *fsm.Machine) { m, _ = mc.Member(n.Name) })
+		c.Leader().View(func(mc *fsm.Machine) { m, _ = mc.Membership().Get(n.Name) })
 		return m.ClusterAddr == n.Addr() && m.ClusterAddr != old
 	})
 }

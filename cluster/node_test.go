@@ -82,7 +82,7 @@ func TestExpiryIsSwept(t *testing.T) {
 	harness.Await(t, "the leader sweeps what expired", func() bool {
 		var next token.Instant
 		var pending bool
-		c.Nodes[0].View(func(m *fsm.Machine) { next, pending = m.NextDeadline(), m.ReclaimPending() })
+		c.Nodes[0].View(func(m *fsm.Machine) { next, pending = m.Tokens().NextDeadline(), m.ReclaimPending() })
 		return next == 0 && !pending
 	})
 }

@@ -90,8 +90,8 @@ func TestRestore(t *testing.T) {
 			t.Errorf("%s has another content than the snapshot", n.Name)
 		}
 		n.View(func(m *fsm.Machine) {
-			if len(m.Members()) != 3 || m.LastRestore().StoreEpoch != 1 || m.Check() != nil {
-				t.Errorf("%s: members %v, lineage %+v, check %v", n.Name, m.Members(), m.LastRestore(), m.Check())
+			if len(m.Membership().All()) != 3 || m.Maintenance().LastRestore().StoreEpoch != 1 || m.Check() != nil {
+				t.Errorf("%s: members %v, lineage %+v, check %v", n.Name, m.Membership().All(), m.Maintenance().LastRestore(), m.Check())
 			}
 		})
 	}
@@ -137,8 +137,8 @@ func TestRestoreElsewhere(t *testing.T) {
 			t.Errorf("%s does not have the token", n.Name)
 		}
 		n.View(func(m *fsm.Machine) {
-			if m.Identity().ClusterID != before.ClusterID || len(m.Members()) != 3 {
-				t.Errorf("%s became %v with members %v", n.Name, m.Identity(), m.Members())
+			if m.Identity().ClusterID != before.ClusterID || len(m.Membership().All()) != 3 {
+				t.Errorf("%s became %v with members %v", n.Name, m.Identity(), m.Membership().All())
 			}
 		})
 		if nodeDigest(t, n) != nodeDigest(t, a.Nodes[0]) {

@@ -33,7 +33,7 @@ func (s *scheduledCluster) put(to fsm.Schedule) {
 }
 
 func (s *scheduledCluster) status() (found fsm.Schedule) {
-	s.c.Nodes[0].View(func(m *fsm.Machine) { found, _ = m.Schedule("often") })
+	s.c.Nodes[0].View(func(m *fsm.Machine) { found, _ = m.Maintenance().Schedule("often") })
 	return found
 }
 

@@ -37,7 +37,7 @@ func newSingleNode(t *testing.T) *Node {
 	}
 	// After this the leader writes no entries on its own.
 	waitForCondition(t, "the leader has noted itself", func() (noted bool) {
-		n.View(func(m *fsm.Machine) { _, noted = m.Member(n.ID()) })
+		n.View(func(m *fsm.Machine) { _, noted = m.Membership().Get(n.ID()) })
 		return noted && n.admin.members.IncarnationOf(n.ID()) != ""
 	})
 	return n

@@ -53,7 +53,7 @@ func (n *Node) Status() fsm.ClusterStatus {
 func (n *Node) leaderMember(id raft.ServerID, addr raft.ServerAddress) (leader fsm.Member) {
 	n.View(func(m *fsm.Machine) {
 		if id != "" {
-			leader, _ = m.Member(string(id))
+			leader, _ = m.Membership().Get(string(id))
 			leader.ID, leader.ClusterAddr = string(id), string(addr)
 		}
 	})

@@ -273,6 +273,6 @@ func TestAuditedHeaders(t *testing.T) {
 
 // deaths returns the dead tokens that are not audited yet.
 func (r *auditedServer) deaths() (dead []fsm.TokenDeath) {
-	r.store.View(func(m *fsm.Machine) { dead = m.PendingDeaths(1 << 20).Dead })
+	r.store.View(func(m *fsm.Machine) { dead = m.Tokens().PendingDeaths(1 << 20).Dead })
 	return dead
 }

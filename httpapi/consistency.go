@@ -70,7 +70,7 @@ func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.State.Identity = m.Identity()
-		limited = m.Limited(rq.CallerHash())
+		limited = m.Tokens().Limited(rq.CallerHash())
 	})
 	return limited
 }

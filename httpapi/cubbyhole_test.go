@@ -79,7 +79,7 @@ func TestCubbyholeOfLimitedTokens(t *testing.T) {
 	s.get(a, "cubbyhole/x").want(200).is("data", obj{"a": "b"})
 	s.get(a, "cubbyhole/x").want(403)
 	s.store.View(func(m *fsm.Machine) {
-		if n, _ := m.Cubbyholes(); n != 0 {
+		if n, _ := m.CubbyholeStore().Usage(); n != 0 {
 			t.Errorf("%d cubbyholes are left of no token", n)
 		}
 	})

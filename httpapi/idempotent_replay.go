@@ -46,7 +46,7 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 		return nil, true, err
 	}
 	caller := rq.Hash(rq.Input.Token)
-	rq.Node.Store.View(func(m *fsm.Machine) { old, known = m.Answer(caller, k.Key, rq.State.Now) })
+	rq.Node.Store.View(func(m *fsm.Machine) { old, known = m.Deduplication().Answer(caller, k.Key, rq.State.Now) })
 	switch {
 	case !known || !engine.AddressAllowed(old.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
 		err := k.Reset(rq.Node.Rand)

@@ -92,7 +92,7 @@ func newLeaseServer(t *testing.T) (*server, *fakeLeaseEngine) {
 // revocationQueue returns the leases that await revocation.
 func (s *server) revocationQueue() (ids []string) {
 	s.store.View(func(m *fsm.Machine) {
-		for _, r := range m.Revocations("", 1000, token.InstantOf(s.clock), func(*lease.Lease) bool { return true }) {
+		for _, r := range m.Leases().Revocations("", 1000, token.InstantOf(s.clock), func(*lease.Lease) bool { return true }) {
 			ids = append(ids, r.ID)
 		}
 	})
@@ -390,7 +390,7 @@ func TestRevocationsAreShownRetriedAndForced(t *testing.T) {
 }
 
 func (s *server) rowOf(id string) (r fsm.LeaseRevocation, ok bool) {
-	s.store.View(func(m *fsm.Machine) { r, ok = m.Revocation(id) })
+	s.store.View(func(m *fsm.Machine) { r, ok = m.Leases().Revocation(id) })
 	return r, ok
 }
 

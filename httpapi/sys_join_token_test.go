@@ -62,7 +62,7 @@ func TestJoinTokens(t *testing.T) {
 	s.post(strong, "sys/grove/join-token", nil).refused(403, "permission denied")
 	open := 0
 	for n := range byte(10) {
-		if _, ok := s.store.leader.JoinToken(fsm.JoinHash{n}, 0); ok {
+		if _, ok := s.store.leader.Membership().JoinToken(fsm.JoinHash{n}, 0); ok {
 			open++
 		}
 	}

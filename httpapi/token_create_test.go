@@ -123,7 +123,7 @@ func TestCreateTokenRefused(t *testing.T) {
 
 // count is the number of tokens that live.
 func (s *server) count() (n uint64) {
-	s.store.View(func(m *fsm.Machine) { n = m.TokenCount(0) })
+	s.store.View(func(m *fsm.Machine) { n = m.Tokens().Count(0) })
 	return n
 }
 

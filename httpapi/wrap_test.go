@@ -29,7 +29,7 @@ func (s *server) unwrap(id, wrapping string) *answer {
 
 // tokenCount counts tokens.
 func (s *server) tokenCount() (n int) {
-	s.store.View(func(m *fsm.Machine) { n = int(m.TokenCount(m.Now(0))) })
+	s.store.View(func(m *fsm.Machine) { n = int(m.Tokens().Count(m.Now(0))) })
 	return n
 }
 

@@ -211,7 +211,7 @@ func sampleLeases(t testing.TB) *builder {
 		&fsm.RenewLease{Step: step("hook/", sampleRoot), ID: "hook/a/alive", Expires: sampleTime.Add(time.Hour)})
 	for _, id := range []string{"hook/a/failed", "hook/a/parked"} {
 		b.apply(fsm.Group{}, &fsm.RevokeLease{Caller: b.caller(), ID: id})
-		r, _ := b.machine.Revocation(id)
+		r, _ := b.machine.Leases().Revocation(id)
 		b.apply(fsm.Group{}, &fsm.FailRevocation{ID: id, Turn: r.Revocation.Turn, Error: "no answer", Wait: time.Second, Park: id == "hook/a/parked"})
 	}
 	var many []fsm.Command

@@ -167,7 +167,7 @@ func (bm *Manager) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepor
 
 // checkRestorable returns an error if m must not replace the current state, now.
 func checkRestorable(m, now *fsm.Machine, force bool) error {
-	switch why := m.OriginMismatch(now); {
+	switch why := fsm.OriginMismatch(m, now); {
 	case !m.Initialized():
 		return rpc.RefusedError("the snapshot is not restored: " + why)
 	case why != "" && !force:
@@ -176,7 +176,7 @@ func checkRestorable(m, now *fsm.Machine, force bool) error {
 	if m.ClusterVersion() > now.ClusterVersion() {
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is of cluster version %d, and this cluster is at version %d until all its servers run a newer release", m.ClusterVersion(), now.ClusterVersion()))
 	}
-	if n := m.CountUnrevocableLeases(now); n > 0 {
+	if n := fsm.CountUnrevocableLeases(m, now); n > 0 {
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, so leases of this cluster (%d) could never be revoked: "+
 			"revoke them first, and wait until `sys/grove/revocations` is empty", n))
 	}

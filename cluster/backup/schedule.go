@@ -32,7 +32,7 @@ func (bm *Manager) RunSchedules(ctx context.Context) {
 	defer bm.scheduleMu.Unlock()
 	for ctx.Err() == nil {
 		var all []fsm.Schedule
-		bm.cfg.Replica.View(func(m *fsm.Machine) { all = m.Schedules() })
+		bm.cfg.Replica.View(func(m *fsm.Machine) { all = m.Maintenance().Schedules() })
 		for _, s := range all {
 			if ctx.Err() == nil && token.InstantOf(bm.cfg.Now()) >= s.Next() {
 				bm.takeScheduledSnapshot(ctx, s)

@@ -200,7 +200,7 @@ func (gp *Pool) joinMembers() {
 		g := gp.running()
 		var peers []string
 		gp.cfg.Replica.View(func(m *fsm.Machine) {
-			for _, mb := range m.Members() {
+			for _, mb := range m.Membership().All() {
 				if host, port, err := Addr(mb.ClusterAddr); err == nil && mb.ID != gp.cfg.Raft.ID() {
 					peers = append(peers, net.JoinHostPort(host, strconv.Itoa(port)))
 				}

@@ -84,7 +84,7 @@ func (mm *Manager) addServer(ctx context.Context, r *raft.Raft, in nodeinfo.Info
 func (mm *Manager) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error {
 	id, addr := raft.ServerID(in.Member.ID), raft.ServerAddress(in.Member.ClusterAddr)
 	var trust fsm.Trust
-	mm.cfg.Replica.View(func(m *fsm.Machine) { trust = m.Trust() })
+	mm.cfg.Replica.View(func(m *fsm.Machine) { trust = m.Membership().Trust() })
 	switch {
 	case known && mm.IncarnationOf(in.Member.ID) != "" && in.Incarnation != mm.IncarnationOf(in.Member.ID):
 		return rpc.RefusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", id))

@@ -54,7 +54,7 @@ func (p *Autopilot) AutopilotConfig() *autopilot.Config {
 
 func (p *Autopilot) config() fsm.Autopilot {
 	var a fsm.Autopilot
-	p.manager.cfg.Replica.View(func(m *fsm.Machine) { a = m.Autopilot() })
+	p.manager.cfg.Replica.View(func(m *fsm.Machine) { a = m.Membership().Autopilot() })
 	return a
 }
 

@@ -28,7 +28,7 @@ const incarnationTakeoverDelay = 3 * time.Second
 // may be the leader that delivers it.
 func (mm *Manager) CheckIncarnation(name pki.Name) (err error) {
 	var gone bool
-	mm.cfg.Replica.View(func(m *fsm.Machine) { gone = m.IncarnationReplaced(name.Node, name.Incarnation) })
+	mm.cfg.Replica.View(func(m *fsm.Machine) { gone = m.Membership().IncarnationReplaced(name.Node, name.Incarnation) })
 	if gone {
 		return rpc.RefusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", name.Node))
 	}
@@ -37,7 +37,7 @@ func (mm *Manager) CheckIncarnation(name pki.Name) (err error) {
 
 // IncarnationOf returns the recorded incarnation of a node, or "".
 func (mm *Manager) IncarnationOf(node string) (incarnation string) {
-	mm.cfg.Replica.View(func(m *fsm.Machine) { incarnation = m.Incarnation(node) })
+	mm.cfg.Replica.View(func(m *fsm.Machine) { incarnation = m.Membership().Incarnation(node) })
 	return incarnation
 }
 

@@ -53,7 +53,7 @@ func (mm *Manager) pollMember(ctx context.Context, r *raft.Raft, s raft.Server) 
 	last := r.LastIndex()
 	mm.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: last - min(last, in.Applied)})
 	var known fsm.Member
-	mm.cfg.Replica.View(func(m *fsm.Machine) { known, _ = m.Member(in.Member.ID) })
+	mm.cfg.Replica.View(func(m *fsm.Machine) { known, _ = m.Membership().Get(in.Member.ID) })
 	if known != in.Member {
 		if _, err := mm.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: in.Member}); err != nil {
 			mm.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)
@@ -77,13 +77,13 @@ func (mm *Manager) forgetRemoved(ctx context.Context, servers []raft.Server) {
 	mm.reports.retain(in)
 	var gone []fsm.Member
 	mm.cfg.Replica.View(func(m *fsm.Machine) {
-		for _, mb := range m.Members() {
+		for _, mb := range m.Membership().All() {
 			if !in[mb.ID] {
 				gone = append(gone, mb)
 			}
 		}
-		for _, b := range m.Incarnations() {
-			if _, announced := m.Member(b.Node); !in[b.Node] && !announced {
+		for _, b := range m.Membership().Incarnations() {
+			if _, announced := m.Membership().Get(b.Node); !in[b.Node] && !announced {
 				gone = append(gone, fsm.Member{ID: b.Node})
 			}
 		}

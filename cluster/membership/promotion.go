@@ -77,6 +77,6 @@ func (mm *Manager) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID, 
 }
 
 func (mm *Manager) maxTrailingLogs() (entries uint64) {
-	mm.cfg.Replica.View(func(m *fsm.Machine) { entries = m.Autopilot().MaxTrailingLogs })
+	mm.cfg.Replica.View(func(m *fsm.Machine) { entries = m.Membership().Autopilot().MaxTrailingLogs })
 	return entries
 }

@@ -54,7 +54,7 @@ func (mm *Manager) ServeLeave(ctx context.Context, arg []byte) ([]byte, error) {
 	mm.changeMu.Lock()
 	defer mm.changeMu.Unlock()
 	least := minVotersAfterLeave
-	mm.cfg.Replica.View(func(m *fsm.Machine) { least = max(least, int(m.Autopilot().MinQuorum)) })
+	mm.cfg.Replica.View(func(m *fsm.Machine) { least = max(least, int(m.Membership().Autopilot().MinQuorum)) })
 	s, ok := localraft.FindServer(r, raft.ServerID(id))
 	switch voters := localraft.CountVoters(r); {
 	case !ok:

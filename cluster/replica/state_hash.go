@@ -39,10 +39,10 @@ const (
 
 // onApplied is called after each entry, on the goroutine that applies.
 func (h *stateHasher) onApplied(m *fsm.Machine) {
-	if m.Checkpoint() == m.Index() && m.Index() > 0 {
+	if m.Maintenance().Checkpoint() == m.Index() && m.Index() > 0 {
 		h.startHash(m)
 	}
-	if v := m.MajorityHash(); v.Index != 0 {
+	if v := m.Maintenance().MajorityHash(); v.Index != 0 {
 		h.addVerdict(v)
 	}
 }

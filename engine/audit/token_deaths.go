@@ -89,7 +89,7 @@ func (d *DeathRecorder) recordBatch(ctx context.Context) (more bool) {
 	var next fsm.PendingDeaths
 	d.Store.View(func(m *fsm.Machine) {
 		if devices = m.Audit(); len(devices.Devices) > 0 {
-			next = m.PendingDeaths(1)
+			next = m.Tokens().PendingDeaths(1)
 		}
 	})
 	switch {
@@ -104,7 +104,7 @@ func (d *DeathRecorder) recordBatch(ctx context.Context) (more bool) {
 		return false
 	}
 	if d.written.Steps == 0 || d.written.After != next.After {
-		d.Store.View(func(m *fsm.Machine) { next = m.PendingDeaths(deathsBatch) })
+		d.Store.View(func(m *fsm.Machine) { next = m.Tokens().PendingDeaths(deathsBatch) })
 		if err := d.write(next.Dead); errors.Is(err, errClosed) {
 			return true // the devices have changed
 		} else if err != nil {

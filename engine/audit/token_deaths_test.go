@@ -116,7 +116,7 @@ func (r *replica) revoke(request string, h token.Hash) {
 }
 
 func (r *replica) waiting() (n int) {
-	r.View(func(m *fsm.Machine) { n = len(m.PendingDeaths(1 << 20).Dead) })
+	r.View(func(m *fsm.Machine) { n = len(m.Tokens().PendingDeaths(1 << 20).Dead) })
 	return n
 }
 
@@ -149,7 +149,7 @@ func TestDeaths(t *testing.T) {
 	r := newReplica(t, d)
 	r.startRecorder(Config{}, true, time.Hour)
 	eventually(t, "the first purge", func() (begun bool) {
-		r.View(func(m *fsm.Machine) { begun = m.PendingDeaths(0).Begun })
+		r.View(func(m *fsm.Machine) { begun = m.Tokens().PendingDeaths(0).Begun })
 		return begun
 	})
 	const n = 3000 // more than a batch

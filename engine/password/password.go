@@ -109,8 +109,8 @@ type Store interface {
 
 func policyStorage(s Store) (store storage.Store) {
 	s.View(func(m *fsm.Machine) {
-		if mt, ok := m.Mount(Mount); ok {
-			store = m.Storage(mt.UUID)
+		if mt, ok := m.MountTable().Get(Mount); ok {
+			store = m.MountTable().Storage(mt.UUID)
 		}
 	})
 	return store

@@ -81,7 +81,7 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 	defer tick.Stop()
 	for {
 		var mounts []mount.Mount
-		s.View(func(m *fsm.Machine) { mounts = m.Mounts() })
+		s.View(func(m *fsm.Machine) { mounts = m.MountTable().All() })
 		for _, mt := range mounts {
 			e, ok := w.cfg.Engines[mt.Type].(engine.Periodic)
 			if !ok || mt.Auth() || !w.acquire(mt.UUID) {
@@ -180,7 +180,7 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 	var restored engine.Restore
 	now := token.InstantOf(w.cfg.Now())
 	s.View(func(m *fsm.Machine) {
-		store, epoch, now = m.Storage(mt.UUID), m.Epoch(), m.Now(now)
+		store, epoch, now = m.MountTable().Storage(mt.UUID), m.Epoch(), m.Now(now)
 		restored.At, restored.Foreign = m.Restored()
 	})
 	return &engine.Request{
@@ -198,7 +198,9 @@ const leaseScanBatch = 4096
 // hasLeasesBefore implements engine.Request.HasLeasesBefore for one mount.
 func hasLeasesBefore(s Store, uuid string, before token.Instant) (found bool) {
 	for after, more := "", true; more && !found; {
-		s.View(func(m *fsm.Machine) { found, after, more = m.LeasesIssuedBefore(uuid, before, after, leaseScanBatch) })
+		s.View(func(m *fsm.Machine) {
+			found, after, more = m.Leases().IssuedBefore(uuid, before, after, leaseScanBatch)
+		})
 	}
 	return found
 }

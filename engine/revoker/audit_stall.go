@@ -26,11 +26,11 @@ func (w *Worker) endLeases(ctx context.Context, s Store) {
 		waitForChange(ctx, s)
 		var dead []token.Hash
 		s.View(func(m *fsm.Machine) {
-			if d := m.PendingDeaths(1); d.Steps == 0 || d.After != purged {
+			if d := m.Tokens().PendingDeaths(1); d.Steps == 0 || d.After != purged {
 				purged, since = d.After, time.Now()
 			}
 			if time.Since(since) >= auditStallTimeout {
-				dead, after = m.DeadOwners(token.InstantOf(w.cfg.Now()), after, ownerScanBatch)
+				dead, after = m.Leases().DeadOwners(token.InstantOf(w.cfg.Now()), after, ownerScanBatch)
 			}
 		})
 		if len(dead) == 0 {

@@ -132,7 +132,7 @@ func (p *testReplica) enqueue(mt, name, resource string) {
 }
 
 func (p *testReplica) counts() (t lease.RevocationCounts) {
-	p.View(func(m *fsm.Machine) { t = m.CountRevocations(0) })
+	p.View(func(m *fsm.Machine) { t = m.Leases().CountRevocations(0) })
 	return t
 }
 

@@ -203,7 +203,7 @@ func (w *Worker) failureCommand(r *fsm.LeaseRevocation, err error) fsm.Command {
 // Without this check, a forced lease could be dropped because an earlier attempt failed.
 func (w *Worker) retryRequested(s Store, r *fsm.LeaseRevocation) (requested bool) {
 	s.View(func(m *fsm.Machine) {
-		now, ok := m.Revocation(r.ID)
+		now, ok := m.Leases().Revocation(r.ID)
 		requested = ok && now.Revocation != r.Revocation
 	})
 	return requested
@@ -253,7 +253,7 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 func (w *Worker) request(s Store, r *fsm.LeaseRevocation) *engine.Request {
 	var store storage.Store
 	now := token.InstantOf(w.cfg.Now())
-	s.View(func(m *fsm.Machine) { store, now = m.Storage(r.Lease.Mount), m.Now(now) })
+	s.View(func(m *fsm.Machine) { store, now = m.MountTable().Storage(r.Lease.Mount), m.Now(now) })
 	mt := &r.Mount
 	return &engine.Request{
 		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,

@@ -45,7 +45,7 @@ func TestFailuresAreRetriedAndParked(t *testing.T) {
 		p.waitUntil("tried", func() bool { return len(f.called()) == n+1 })
 		var r fsm.LeaseRevocation
 		p.waitUntil("noted", func() bool {
-			p.View(func(m *fsm.Machine) { r, _ = m.Revocation("a/x") })
+			p.View(func(m *fsm.Machine) { r, _ = m.Leases().Revocation("a/x") })
 			return int(r.Revocation.Attempts) == n+1
 		})
 		text := map[int]string{0: "failure 1", 1: "panicked: odd", 2: "failure 3"}[n]
@@ -278,7 +278,7 @@ func TestDeadlineOfAnAttempt(t *testing.T) {
 	p.start(f, Limits{Deadline: time.Millisecond})
 	p.waitUntil("retrying", func() bool { return p.counts() == lease.RevocationCounts{Retrying: 1} })
 	p.View(func(m *fsm.Machine) {
-		if r, _ := m.Revocation("a/x"); !strings.Contains(r.Revocation.Error, "no answer within 1ms") {
+		if r, _ := m.Leases().Revocation("a/x"); !strings.Contains(r.Revocation.Error, "no answer within 1ms") {
 			t.Errorf("the error is %q", r.Revocation.Error)
 		}
 	})
@@ -328,7 +328,7 @@ func TestRetryLater(t *testing.T) {
 	p.waitUntil("noted", func() bool { return p.counts().Retrying == len(waits) })
 	for id, most := range map[string]time.Duration{"a/short": time.Second, "a/asked": time.Minute, "a/long": time.Hour} {
 		p.View(func(m *fsm.Machine) {
-			r, _ := m.Revocation(id)
+			r, _ := m.Leases().Revocation(id)
 			if got := r.Revocation.Next.Sub(p.at); got > most || got < most*8/10 || r.Revocation.Error != "busy" {
 				t.Errorf("%s is tried again in %s because of %q, want %s", id, got, r.Revocation.Error, most)
 			}

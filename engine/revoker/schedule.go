@@ -63,7 +63,7 @@ func (w *Worker) scanDue(s Store, limit int) (rows, unknown []fsm.LeaseRevocatio
 	}
 	scanned, now := map[string]int{}, token.InstantOf(w.cfg.Now())
 	s.View(func(m *fsm.Machine) {
-		m.DueRevocations(now, func(r fsm.LeaseRevocation) bool {
+		m.Leases().DueRevocations(now, func(r fsm.LeaseRevocation) bool {
 			scanned[r.Lease.Mount]++
 			if _, ok := w.inFlight[r.ID]; ok {
 				return true

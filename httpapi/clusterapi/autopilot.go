@@ -24,7 +24,7 @@ var autopilotFields = engine.Fields{
 // readAutopilot returns the autopilot configuration.
 func readAutopilot(rq *request.Context) (*wire.Response, error) {
 	var a fsm.Autopilot
-	rq.Node.Store.View(func(m *fsm.Machine) { a = m.Autopilot() })
+	rq.Node.Store.View(func(m *fsm.Machine) { a = m.Membership().Autopilot() })
 	return &wire.Response{Data: map[string]any{
 		"cleanup_dead_servers": a.CleanupDeadServers, "last_contact_threshold": a.LastContactThreshold.String(),
 		"dead_server_last_contact_threshold": a.DeadServerLastContactThreshold.String(), "max_trailing_logs": a.MaxTrailingLogs,

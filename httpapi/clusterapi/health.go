@@ -147,7 +147,7 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 func (a *API) haStatus(rq *request.Context) (*wire.Response, error) {
 	st := a.Cluster.Status()
 	var members []fsm.Member
-	rq.Node.Store.View(func(m *fsm.Machine) { members = m.Members() })
+	rq.Node.Store.View(func(m *fsm.Machine) { members = m.Membership().All() })
 	nodes := []map[string]any{}
 	for _, mb := range members {
 		nodes = append(nodes, map[string]any{

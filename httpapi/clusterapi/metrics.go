@@ -86,7 +86,7 @@ const maxDeadToScan = 10_000
 // cleanup, as after revoking a large tree, it counts in a frozen copy without holding the lock.
 func CountLiveTokens(store request.Store, now token.Instant, maxDead int) (n uint64, err error) {
 	var known bool
-	store.View(func(m *fsm.Machine) { n, known = m.TokenCountWithin(now, maxDead) })
+	store.View(func(m *fsm.Machine) { n, known = m.Tokens().CountWithin(now, maxDead) })
 	if known {
 		return n, nil
 	}

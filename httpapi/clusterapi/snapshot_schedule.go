@@ -58,7 +58,7 @@ func deleteSchedule(rq *request.Context) (*wire.Response, error) {
 func listSchedules(rq *request.Context) (*wire.Response, error) {
 	var names []string
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, s := range m.Schedules() {
+		for _, s := range m.Maintenance().Schedules() {
 			names = append(names, s.Name)
 		}
 	})
@@ -67,7 +67,7 @@ func listSchedules(rq *request.Context) (*wire.Response, error) {
 
 func findSchedule(rq *request.Context) (s fsm.Schedule, err error) {
 	var ok bool
-	rq.Node.Store.View(func(m *fsm.Machine) { s, ok = m.Schedule(rq.Fields.Text("name")) })
+	rq.Node.Store.View(func(m *fsm.Machine) { s, ok = m.Maintenance().Schedule(rq.Fields.Text("name")) })
 	if !ok {
 		return s, apierror.ErrNotFound
 	}

@@ -140,7 +140,7 @@ func finishBatchLogin(rq *request.Context, l *engine.Login, rec *token.Record) (
 	var at revokedpath.Version
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		at, rq.State.Now = m.StateVersion(), m.Now(rq.Node.LocalInstant())
-		failed = l.CountedAs != "" && m.Failed(s.Entry.UUID, l.CountedAs)
+		failed = l.CountedAs != "" && m.Lockouts().HasFailures(s.Entry.UUID, l.CountedAs)
 	})
 	rq.CapBatchTTL(rec)
 	rec.Created, rec.Renewable, rec.Period, rec.ExplicitMax = rq.State.Now, false, 0, 0

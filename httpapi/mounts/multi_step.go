@@ -46,7 +46,7 @@ func reloadMount(rq *request.Context, index uint64) error {
 		return apierror.AsUnavailable(err)
 	}
 	s := rq.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { s.Storage, s.Epoch = m.Storage(s.Entry.UUID), m.Epoch() })
+	rq.Node.Store.View(func(m *fsm.Machine) { s.Storage, s.Epoch = m.MountTable().Storage(s.Entry.UUID), m.Epoch() })
 	s.Request = nil
 	return nil
 }

@@ -19,8 +19,8 @@ func issuingMount(rq *request.Context, path, uuid string) *request.Mount {
 	s := &request.Mount{}
 	found := false
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		s.Entry, found = m.MountOf(path)
-		s.Storage, s.Epoch = m.Storage(s.Entry.UUID), min(rq.State.Epoch, m.Epoch())
+		s.Entry, found = m.MountTable().Containing(path)
+		s.Storage, s.Epoch = m.MountTable().Storage(s.Entry.UUID), min(rq.State.Epoch, m.Epoch())
 	})
 	s.Engine = rq.Node.Engines.Of(&s.Entry)
 	if !found || s.Entry.UUID != uuid || s.Engine == nil {

@@ -104,8 +104,8 @@ func FindRoute(rq *request.Context) *request.Route {
 	found := false
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
-		if s.Entry, found = m.MountOf(rq.Path); found {
-			s.Storage, s.Epoch = m.Storage(s.Entry.UUID), m.Epoch()
+		if s.Entry, found = m.MountTable().Containing(rq.Path); found {
+			s.Storage, s.Epoch = m.MountTable().Storage(s.Entry.UUID), m.Epoch()
 			s.Restore.At, s.Restore.Foreign = m.Restored()
 		}
 	})

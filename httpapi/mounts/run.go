@@ -137,7 +137,7 @@ func readsStillValid(rq *request.Context) (valid bool) {
 		return false // a lockout may have ended, and checking again is cheap
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		valid = m.MountUnchanged(s.Entry.Path, s.Entry.UUID, s.Epoch) && s.Request.Storage.StillValid(m.Storage(s.Entry.UUID))
+		valid = m.MountTable().Unchanged(s.Entry.Path, s.Entry.UUID, s.Epoch) && s.Request.Storage.StillValid(m.MountTable().Storage(s.Entry.UUID))
 	})
 	return valid
 }
@@ -154,7 +154,7 @@ func (c callbacks) waitForCPU(ctx context.Context) (release func(), err error) {
 // lockedOut checks the user lockout on the local replica, which may lag. Apply checks it again.
 func (c callbacks) lockedOut(alias string) (locked bool) {
 	rq := c.rq
-	rq.Node.Store.View(func(m *fsm.Machine) { locked = m.LockedOut(&rq.Mount.Entry, alias, rq.State.Now) })
+	rq.Node.Store.View(func(m *fsm.Machine) { locked = m.Lockouts().LockedOut(&rq.Mount.Entry, alias, rq.State.Now) })
 	rq.Mount.LockedOut = rq.Mount.LockedOut || locked
 	return locked
 }

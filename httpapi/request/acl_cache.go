@@ -34,7 +34,7 @@ func (c *aclCache) get(m *fsm.Machine, names []string, anyCase int) *acl.ACL {
 	defer c.mu.Unlock()
 	found, ok := c.acls[string(key)]
 	switch {
-	case !ok || m.PoliciesChanged(names, found.epoch):
+	case !ok || m.Rules().PoliciesChanged(names, found.epoch):
 		return nil
 	case found.epoch != m.Epoch(): // other policies have changed
 		found.epoch = m.Epoch()
@@ -81,7 +81,7 @@ func loadPolicies(m *fsm.Machine, names []string) policySet {
 		case policy.Wrapping:
 			p.list = append(p.list, acl.WrappingPolicy())
 		default:
-			if one, ok := m.Policy(n); ok {
+			if one, ok := m.Rules().Policy(n); ok {
 				p.list = append(p.list, one)
 			}
 		}

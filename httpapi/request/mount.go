@@ -31,7 +31,7 @@ func (n *Node) MountOf(path string) (found mount.Mount) {
 			return mt
 		}
 	}
-	n.Store.View(func(m *fsm.Machine) { found, _ = m.MountOf(path) })
+	n.Store.View(func(m *fsm.Machine) { found, _ = m.MountTable().Containing(path) })
 	return found
 }
 

@@ -62,7 +62,7 @@ func SanitizePolicies(ps []string, addDefault bool) []string {
 // MountTTLs returns the effective default and maximum TTL of the mount at path.
 func (rq *Context) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
 	var mt mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { mt, _ = m.Mount(path) })
+	rq.Node.Store.View(func(m *fsm.Machine) { mt, _ = m.MountTable().Get(path) })
 	return EffectiveTTLs(&mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
 }
 

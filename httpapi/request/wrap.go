@@ -106,7 +106,7 @@ func withPendingWrap(rq *Context, c fsm.Command) (fsm.Command, *wrappedResponse,
 func (rq *Context) CheckWrapCapacity() error {
 	full := false
 	if rq.Input.WrapTTL > 0 {
-		rq.Node.Store.View(func(m *fsm.Machine) { full = m.CubbyholesFull() })
+		rq.Node.Store.View(func(m *fsm.Machine) { full = m.CubbyholeStore().Full() })
 	}
 	if full {
 		return errCubbyholesFull

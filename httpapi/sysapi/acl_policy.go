@@ -21,7 +21,7 @@ var (
 
 func policyNames(rq *request.Context) []string {
 	var names []string
-	rq.Node.Store.View(func(m *fsm.Machine) { names = append(m.PolicyNames(), policy.Root) })
+	rq.Node.Store.View(func(m *fsm.Machine) { names = append(m.Rules().PolicyNames(), policy.Root) })
 	slices.Sort(names)
 	return names
 }
@@ -50,7 +50,7 @@ func findPolicy(rq *request.Context) (policy.Policy, error) {
 	}
 	var p policy.Policy
 	var ok bool
-	rq.Node.Store.View(func(m *fsm.Machine) { p, ok = m.Policy(name) })
+	rq.Node.Store.View(func(m *fsm.Machine) { p, ok = m.Rules().Policy(name) })
 	if !ok {
 		return p, apierror.ErrNotFound
 	}

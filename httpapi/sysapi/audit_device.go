@@ -92,7 +92,7 @@ func enableAudit(rq *request.Context) (*wire.Response, error) {
 // a device is enabled, so that no record is missed.
 func startDeathRecords(rq *request.Context) error {
 	var begun bool
-	rq.Node.Store.View(func(m *fsm.Machine) { begun = m.PendingDeaths(0).Begun })
+	rq.Node.Store.View(func(m *fsm.Machine) { begun = m.Tokens().PendingDeaths(0).Begun })
 	if begun {
 		return nil
 	}

@@ -43,7 +43,7 @@ func findLeaseToken(rq *request.Context, id string) (token.Record, bool) {
 
 // findLease looks up a lease of a secrets engine.
 func findLease(rq *request.Context, id string) (l lease.Lease, ok bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { l, ok = m.Lease(id, rq.State.Now) })
+	rq.Node.Store.View(func(m *fsm.Machine) { l, ok = m.Leases().Get(id, rq.State.Now) })
 	return l, ok
 }
 
@@ -134,7 +134,7 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 	counts := map[string]int{}
 	switch kind := strings.ToLower(rq.Fields.Text("type")); kind {
 	case "":
-		rq.Node.Store.View(func(m *fsm.Machine) { counts = m.CountLeases(rq.State.Now) })
+		rq.Node.Store.View(func(m *fsm.Machine) { counts = m.Leases().CountByMount(rq.State.Now) })
 	case "irrevocable":
 		for _, r := range parkedRevocations(rq, fsm.MaxRevocations) {
 			counts[r.Mount.Path]++

@@ -78,7 +78,7 @@ func showRevokedPrefix(rq *request.Context, r *fsm.Result, err error) (*wire.Res
 func warnNothingRevoked(rq *request.Context, prefix string) {
 	mounted := false
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.Mounts() {
+		for _, mt := range m.MountTable().All() {
 			mounted = mounted || mt.Path != request.TokenMount && (strings.HasPrefix(mt.Path, prefix+"/") || strings.HasPrefix(prefix+"/", mt.Path))
 		}
 	})
@@ -144,6 +144,6 @@ func awaitRevoked(rq *request.Context, name, prefix string) error {
 
 // countUnrevoked counts the queued revocations under prefix, and returns the error of a failed one.
 func countUnrevoked(rq *request.Context, prefix string) (left int, failed string) {
-	rq.Node.Store.View(func(m *fsm.Machine) { left, failed = m.Unrevoked(prefix, rq.State.Now) })
+	rq.Node.Store.View(func(m *fsm.Machine) { left, failed = m.Leases().Unrevoked(prefix, rq.State.Now) })
 	return left, failed
 }

@@ -19,11 +19,11 @@ func listLockedUsers(rq *request.Context) (*wire.Response, error) {
 	total := 0
 	mounts := []any{}
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.Mounts() {
+		for _, mt := range m.MountTable().All() {
 			if only != "" && mt.Accessor != only {
 				continue
 			}
-			if names := m.LockedUsers(&mt, rq.State.Now); len(names) > 0 {
+			if names := m.Lockouts().LockedUsers(&mt, rq.State.Now); len(names) > 0 {
 				total += len(names)
 				mounts = append(mounts, map[string]any{"mount_accessor": mt.Accessor, "counts": len(names), "alias_identifiers": names})
 			}
@@ -42,7 +42,7 @@ func unlockUser(rq *request.Context) (*wire.Response, error) {
 	found := false
 	c := &fsm.UnlockUser{Caller: rq.CommandCaller(), Alias: rq.Fields.Text("alias_identifier")}
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		mt, ok := m.MountByAccessor(accessor)
+		mt, ok := m.MountTable().ByAccessor(accessor)
 		c.UUID, found = mt.UUID, ok
 	})
 	if !found {

@@ -87,7 +87,7 @@ func listMounts(rq *request.Context) (*wire.Response, error) {
 // showMounts renders the mounts of a class, keyed by path.
 func showMounts(rq *request.Context, c *mountClass) map[string]any {
 	var all []mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { all = m.Mounts() })
+	rq.Node.Store.View(func(m *fsm.Machine) { all = m.MountTable().All() })
 	data := map[string]any{}
 	for _, mt := range all {
 		if c.includes(&mt) {
@@ -111,7 +111,7 @@ func findNamedMount(rq *request.Context, c *mountClass) (mt mount.Mount, ok bool
 			return mt, true
 		}
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { mt, ok = m.Mount(path) })
+	rq.Node.Store.View(func(m *fsm.Machine) { mt, ok = m.MountTable().Get(path) })
 	return mt, ok
 }
 

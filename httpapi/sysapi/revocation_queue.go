@@ -17,14 +17,14 @@ var (
 
 // findRevocation looks up a queued revocation on the local replica.
 func findRevocation(rq *request.Context, id string) (r fsm.LeaseRevocation, ok bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { r, ok = m.Revocation(id) })
+	rq.Node.Store.View(func(m *fsm.Machine) { r, ok = m.Leases().Revocation(id) })
 	return r, ok
 }
 
 // parkedRevocations returns revocations that are no longer retried.
 func parkedRevocations(rq *request.Context, limit int) (rows []fsm.LeaseRevocation) {
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		rows = m.Revocations("", limit, rq.State.Now, func(l *lease.Lease) bool { return l.Revocation.Parked })
+		rows = m.Leases().Revocations("", limit, rq.State.Now, func(l *lease.Lease) bool { return l.Revocation.Parked })
 	})
 	return rows
 }
@@ -42,8 +42,8 @@ func listRevocations(rq *request.Context) (*wire.Response, error) {
 	var rows []fsm.LeaseRevocation
 	var t lease.RevocationCounts
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		t = m.CountRevocations(rq.State.Now)
-		rows = m.Revocations(rq.Fields.Text("after"), limit, rq.State.Now, func(l *lease.Lease) bool { return state == "" || revocationState(l) == state })
+		t = m.Leases().CountRevocations(rq.State.Now)
+		rows = m.Leases().Revocations(rq.Fields.Text("after"), limit, rq.State.Now, func(l *lease.Lease) bool { return state == "" || revocationState(l) == state })
 	})
 	shown := []any{}
 	for i := range rows {

@@ -47,7 +47,7 @@ func listVisibleMounts(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	var all []mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { all = m.Mounts() })
+	rq.Node.Store.View(func(m *fsm.Machine) { all = m.MountTable().All() })
 	auth, secret := map[string]any{}, map[string]any{}
 	for _, mt := range append(all, request.BuiltinMounts...) {
 		if mt.Visibility != "unauth" && !(known && mayUse(rq, &mt)) {

@@ -55,7 +55,7 @@ func findWrapped(rq *request.Context) (id token.ID, rec token.Record, sealed []b
 	found := false
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
-		rec, sealed, found = m.Wrapped(rq.Hash(id), rq.State.Now)
+		rec, sealed, found = m.CubbyholeStore().Wrapped(rq.Hash(id), rq.State.Now)
 	})
 	if !found {
 		return id, rec, nil, errNotWrapping

@@ -23,7 +23,7 @@ func cubbyholeEntries(rq *request.Context) (storage.Store, error) {
 		return s, errBatchCubbyhole
 	}
 	var alive bool
-	rq.Node.Store.View(func(m *fsm.Machine) { s, alive = m.Cubbyhole(rq.Caller.Hash, rq.State.Now) })
+	rq.Node.Store.View(func(m *fsm.Machine) { s, alive = m.CubbyholeStore().Get(rq.Caller.Hash, rq.State.Now) })
 	if !alive {
 		return s, apierror.ErrInvalidToken
 	}
@@ -39,7 +39,7 @@ func cubbyholeKey(rq *request.Context) string {
 
 // cubbyholeEntryExists distinguishes create from update.
 func cubbyholeEntryExists(rq *request.Context, m *fsm.Machine) bool {
-	s, _ := m.Cubbyhole(rq.Caller.Hash, rq.State.Now)
+	s, _ := m.CubbyholeStore().Get(rq.Caller.Hash, rq.State.Now)
 	return s.Find(strings.TrimPrefix(rq.Path, request.CubbyholeMount)).Version != 0
 }
 

@@ -44,20 +44,20 @@ func (ro *tokenRole) cidrs() []string {
 }
 
 func roleExists(rq *request.Context, m *fsm.Machine) bool {
-	_, ok := m.Role(mux.Vars(rq.Input.HTTP)["role_name"])
+	_, ok := m.Rules().Role(mux.Vars(rq.Input.HTTP)["role_name"])
 	return ok
 }
 
 // findRole reads a role from the local replica.
 func findRole(rq *request.Context, name string) (ro *tokenRole, ok bool) {
 	ro = new(tokenRole)
-	rq.Node.Store.View(func(m *fsm.Machine) { ro.Role, ok = m.Role(name) })
+	rq.Node.Store.View(func(m *fsm.Machine) { ro.Role, ok = m.Rules().Role(name) })
 	return ro, ok
 }
 
 func listRoles(rq *request.Context) (*wire.Response, error) {
 	var names []string
-	rq.Node.Store.View(func(m *fsm.Machine) { names = m.RoleNames() })
+	rq.Node.Store.View(func(m *fsm.Machine) { names = m.Rules().RoleNames() })
 	return wire.List(names, "token")
 }
 

@@ -144,7 +144,7 @@ func (w *testCluster) register(id, resource, name string) string {
 // queueLength returns the number of unfinished revocations on a node.
 func (w *testCluster) queueLength(n *harness.Node) (left int) {
 	n.View(func(m *fsm.Machine) {
-		t := m.CountRevocations(token.InstantOf(time.Now()))
+		t := m.Leases().CountRevocations(token.InstantOf(time.Now()))
 		left = t.Pending + t.Retrying + t.Parked
 	})
 	return left

@@ -91,7 +91,7 @@ func TestRestart(t *testing.T) {
 		t.Errorf("delivered %q", got)
 	}
 	n.View(func(m *fsm.Machine) {
-		if _, ok := m.Lease(kept, 0); !ok {
+		if _, ok := m.Leases().Get(kept, 0); !ok {
 			t.Error("a lease of a live token is gone")
 		}
 	})
@@ -101,7 +101,7 @@ func TestRestart(t *testing.T) {
 		t.Errorf("disabling the mount delivered %q", got)
 	}
 	n.View(func(m *fsm.Machine) {
-		if left := m.Revocations("", 10, token.Instant(0), func(*lease.Lease) bool { return true }); len(left) > 0 {
+		if left := m.Leases().Revocations("", 10, token.Instant(0), func(*lease.Lease) bool { return true }); len(left) > 0 {
 			t.Errorf("left are %+v", left)
 		}
 	})

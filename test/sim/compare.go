@@ -82,7 +82,7 @@ func (r *run) compareTokens() error {
 			return err
 		}
 	}
-	if n := r.machine.TokenCount(r.model.at); n != live {
+	if n := r.machine.Tokens().Count(r.model.at); n != live {
 		return fmt.Errorf("%d tokens counted, want %d", n, live)
 	}
 	return nil
@@ -91,7 +91,7 @@ func (r *run) compareTokens() error {
 // compareRequests checks which idempotent requests can be replayed.
 func (r *run) compareRequests() error {
 	for _, k := range r.model.requests {
-		if _, ok := r.machine.Answer(k.caller.rec.Hash, k.key, r.model.at); ok != r.model.replayable(k) {
+		if _, ok := r.machine.Deduplication().Answer(k.caller.rec.Hash, k.key, r.model.at); ok != r.model.replayable(k) {
 			return fmt.Errorf("request of %s with key %x: replayable %v, want %v", k.caller.rec.Hash, k.key[0], ok, !ok)
 		}
 	}

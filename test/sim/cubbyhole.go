@@ -48,7 +48,7 @@ func staleCubbyhole(c fsm.Command, n *modelToken) bool {
 
 // compareCubbyhole checks the cubbyhole of a token against the model.
 func compareCubbyhole(m *fsm.Machine, h token.Hash, n *modelToken, alive bool, at token.Instant) error {
-	held, found := m.Cubbyhole(h, at)
+	held, found := m.CubbyholeStore().Get(h, at)
 	if found != alive || (alive && held.Len() != len(n.cubbyhole)) || (!alive && held.Len() > 0) {
 		return fmt.Errorf("cubbyhole of %s: found %v, %d entries, want %v and %d", h, found, held.Len(), alive, len(n.cubbyhole))
 	}

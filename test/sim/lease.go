@@ -340,7 +340,7 @@ func (m *leaseModel) endEntry(at token.Instant) {
 func (m *leaseModel) compare(machine *fsm.Machine, at token.Instant) error {
 	want := map[string]*modelLease{}
 	for _, l := range m.rows {
-		got, ok := machine.Lease(l.id, at)
+		got, ok := machine.Leases().Get(l.id, at)
 		if alive := l.usable(at); ok != alive || (ok && got.Expires != l.expires) {
 			return fmt.Errorf("lease %s alive %v until %d, want %v until %d", l.id, ok, got.Expires, alive, l.expires)
 		}
@@ -348,7 +348,7 @@ func (m *leaseModel) compare(machine *fsm.Machine, at token.Instant) error {
 			want[l.id] = l
 		}
 	}
-	rows := machine.Revocations("", 1<<20, at, func(*lease.Lease) bool { return true })
+	rows := machine.Leases().Revocations("", 1<<20, at, func(*lease.Lease) bool { return true })
 	for _, r := range rows {
 		l := want[r.ID]
 		if l == nil {
@@ -358,7 +358,7 @@ func (m *leaseModel) compare(machine *fsm.Machine, at token.Instant) error {
 			return fmt.Errorf("revocation of %s: %+v of mount %q, want %d attempts, parked %v, forced %v, mount %q", r.ID, v, r.Mount.UUID, l.revocation.attempts, l.revocation.parked, l.revocation.forced, l.mount)
 		}
 	}
-	if t := machine.CountRevocations(at); len(rows) != len(want) || t.Pending+t.Retrying+t.Parked != len(want) {
+	if t := machine.Leases().CountRevocations(at); len(rows) != len(want) || t.Pending+t.Retrying+t.Parked != len(want) {
 		return fmt.Errorf("%d revocations, counted %+v, want %d", len(rows), t, len(want))
 	}
 	return checkRevocationOrder(machine, at)
@@ -367,13 +367,13 @@ func (m *leaseModel) compare(machine *fsm.Machine, at token.Instant) error {
 // checkRevocationOrder checks that only the first revocation of each resource is due.
 func checkRevocationOrder(machine *fsm.Machine, at token.Instant) (mismatch error) {
 	first := map[string]uint64{}
-	for _, r := range machine.Revocations("", 1<<20, at, func(l *lease.Lease) bool { return l.Revocation.Turn > 0 && !l.Revocation.Parked }) {
+	for _, r := range machine.Leases().Revocations("", 1<<20, at, func(l *lease.Lease) bool { return l.Revocation.Turn > 0 && !l.Revocation.Parked }) {
 		key := r.Lease.Mount + " " + r.Resource
 		if r.Resource != "" && (first[key] == 0 || r.Revocation.Turn < first[key]) {
 			first[key] = r.Revocation.Turn
 		}
 	}
-	machine.DueRevocations(at, func(r fsm.LeaseRevocation) bool {
+	machine.Leases().DueRevocations(at, func(r fsm.LeaseRevocation) bool {
 		if key := r.Lease.Mount + " " + r.Resource; r.Resource != "" && first[key] != r.Revocation.Turn {
 			mismatch = fmt.Errorf("revocation %d of resource %s is due, the first is %d", r.Revocation.Turn, key, first[key])
 		}

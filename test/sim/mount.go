@@ -280,7 +280,7 @@ func (m *mountModel) write(uuid string, writes []fsm.Write) {
 
 // compare checks the machine's mounts, storage and failed logins against the model.
 func (m *mountModel) compare(machine *fsm.Machine) error {
-	mounts := machine.Mounts()
+	mounts := machine.MountTable().All()
 	if len(mounts) != len(m.uuid) {
 		return fmt.Errorf("%d mounts, want %d", len(mounts), len(m.uuid))
 	}
@@ -288,7 +288,7 @@ func (m *mountModel) compare(machine *fsm.Machine) error {
 		if m.uuid[mt.Path] != mt.UUID {
 			return fmt.Errorf("mount %s is %s, want %s", mt.Path, mt.UUID, m.uuid[mt.Path])
 		}
-		s, want := machine.Storage(mt.UUID), m.storage[mt.UUID]
+		s, want := machine.MountTable().Storage(mt.UUID), m.storage[mt.UUID]
 		if s.Len() != len(want) {
 			return fmt.Errorf("mount %s keeps %d entries, want %d", mt.Path, s.Len(), len(want))
 		}
@@ -298,7 +298,7 @@ func (m *mountModel) compare(machine *fsm.Machine) error {
 			}
 		}
 	}
-	failures := machine.Failures()
+	failures := machine.Lockouts().Failures()
 	if len(failures) != len(m.failed) {
 		return fmt.Errorf("%d users have failures, want %d", len(failures), len(m.failed))
 	}

@@ -39,7 +39,7 @@ const recordsEvery = 5
 func Run(seed uint64, steps int) (int, error) {
 	m := newModel()
 	r := &run{machine: fsm.New(), model: m, gen: newGenerator(seed, m)}
-	m.leases.machineRevocation, r.gen.deaths = r.machine.Revocation, r.machine.PendingDeaths
+	m.leases.machineRevocation, r.gen.deaths = r.machine.Leases().Revocation, r.machine.Tokens().PendingDeaths
 	if err := r.start(); err != nil {
 		return 0, fmt.Errorf("seed %d: start: %w", seed, err)
 	}

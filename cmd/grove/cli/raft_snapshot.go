@@ -169,7 +169,7 @@ func (s *session) inspectSnapshot(file string) error {
 	all := map[string]any{
 		"id": fmt.Sprintf("%s-%d", h.ClusterID, h.Index), "size": st.Size(), "index": h.Index, "version": info.Version, "rows": info.Rows,
 		"time": h.At.Time().UTC().Format(time.RFC3339Nano), "cluster_id": h.ClusterID, "cluster_name": h.ClusterName,
-		"counts": counts, "live_tokens": m.TokenCount(h.At), "sha256": fmt.Sprintf("%x", info.SHA256),
+		"counts": counts, "live_tokens": m.Tokens().Count(h.At), "sha256": fmt.Sprintf("%x", info.SHA256),
 		"state_hash": fmt.Sprintf("%x", portable), "replica_hash": fmt.Sprintf("%x", whole),
 	}
 	var rows []output.Row
