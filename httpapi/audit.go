@@ -34,12 +34,30 @@ type auditTrail struct {
 	requestRecord      *audit.Record // nil until it is written
 	recordedEvaluation int           // rq.Auth.Evaluations at the time of requestRecord
 	usesLeft           uint32        // of the caller, before this request was charged
+	declaredErr        error         // of enableDeclaredDevices; final for this request
+}
+
+// enableDeclaredDevices ensures that the devices of the node's configuration record this request.
+func (t *auditTrail) enableDeclaredDevices() error {
+	rq := t.rq
+	if !rq.Node.Audit.HasDeclared() || t.requestRecord != nil || t.declaredErr != nil {
+		return t.declaredErr
+	}
+	var err error
+	if rq.State.AuditTable, err = rq.Node.Audit.EnableDeclared(rq.Ctx, rq.Node.Store); err != nil {
+		rq.Node.Log.Error("cannot enable the declared audit devices", "error", err)
+		t.declaredErr = apierror.New(http.StatusServiceUnavailable, "the audit devices of this node's configuration cannot be enabled: see its log")
+	}
+	return t.declaredErr
 }
 
 // recordRequest writes the request record once, before the request has any effect. err is the
 // reason if the request is refused.
 func (t *auditTrail) recordRequest(err error) error {
 	rq := t.rq
+	if e := t.enableDeclaredDevices(); e != nil {
+		return e
+	}
 	if t.requestRecord != nil || !rq.IsAudited() {
 		return nil
 	}
@@ -63,6 +81,9 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	rq := t.rq
 	if rq.Node.Audit == nil {
 		return rs, err
+	}
+	if e := t.enableDeclaredDevices(); e != nil {
+		return nil, e
 	}
 	if rq.State.AuditTable == nil {
 		rq.Node.Store.View(func(m *fsm.Machine) { rq.State.AuditTable = m.Audit() })

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -69,9 +70,10 @@ type Config struct {
 
 // Engines lists the auth methods and secrets engines that can be mounted.
 type Engines struct {
-	Methods map[string]engine.Method      // by type
-	Secrets map[string]engine.LeaseEngine // by type
-	Sealer  engine.Sealer
+	Methods  map[string]engine.Method      // by type
+	Secrets  map[string]engine.LeaseEngine // by type
+	Sealer   engine.Sealer
+	Lockouts map[string]mount.Lockout // defaults for mounts, by type of auth method
 }
 
 // defaultSystemTTL is Vault's default of both TTLs.

@@ -195,5 +195,8 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	if err := p.audit.recordRequest(nil); err != nil {
 		return nil, err
 	}
+	if err := mounts.StoreLockoutDefaults(rq); err != nil {
+		return nil, err
+	}
 	return rq.WrapIfRequested(op.Run(rq))
 }

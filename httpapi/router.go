@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
@@ -56,6 +57,7 @@ func New(cfg Config) (http.Handler, error) {
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) { cluster.CollectMetrics(node, yield) })
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots
+	node.Engines.Lockouts, node.Engines.LockoutWarned = cfg.Engines.Lockouts, new(sync.Map)
 
 	routes := routeTable(cluster, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)

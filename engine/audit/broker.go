@@ -22,6 +22,9 @@ type Config struct {
 	Syslog string           // path of the syslog socket; "": the standard paths
 	// Permissions restricts the devices that Probe accepts. nil accepts all.
 	Permissions *Permissions
+	// Declared are the devices of the node's configuration. Permissions do not apply to them. On
+	// this node, their settings override those in the table.
+	Declared []table.Device
 }
 
 // Broker sends records to the audit devices of a node. It is safe for concurrent use.
@@ -29,6 +32,9 @@ type Broker struct {
 	cfg     Config
 	mu      sync.Mutex // serializes Sync
 	current atomic.Pointer[deviceSet]
+
+	enabling   sync.Mutex  // serializes the proposals of EnableDeclared
+	reconciled atomic.Bool // EnableDeclared has succeeded once
 }
 
 // deviceSet holds the running devices for one version of the audit table.
@@ -70,6 +76,9 @@ func (b *Broker) Sync(read func() *table.Table) {
 	next := &deviceSet{table: want}
 	kept := map[*device]bool{}
 	for _, d := range want.Devices {
+		if own, ok := b.Declared(d.Path); ok {
+			d.Type, d.Options = own.Type, own.Options
+		}
 		if k := old.find(&d); k != nil {
 			next.devices, kept[k] = append(next.devices, k), true
 			continue
@@ -125,9 +134,13 @@ func (b *Broker) Close() { b.Sync(func() *table.Table { return &table.Table{} })
 // checks them against Config.Permissions. Unless skip_test is set, it then opens d temporarily and,
 // like Vault, writes a test record with the given request ID.
 func (b *Broker) Probe(d table.Device, request string) error {
+	return b.probe(d, request, b.cfg.Permissions)
+}
+
+func (b *Broker) probe(d table.Device, request string, p *Permissions) error {
 	o, err := b.cfg.parse(&d)
 	if err == nil {
-		err = b.cfg.Permissions.check(&o)
+		err = p.check(&o)
 	}
 	if err != nil || o.skipTest {
 		return err
@@ -176,6 +189,9 @@ func (b *Broker) Write(r *Record) error {
 
 func (b *Broker) write(s *deviceSet, r *Record) error {
 	if len(s.devices) == 0 {
+		if len(s.broken) == 0 && b.HasDeclared() {
+			return errDeclaredDisabled
+		}
 		return errors.Join(s.broken...)
 	}
 	if r.heads == nil {

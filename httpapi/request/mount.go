@@ -3,6 +3,7 @@ package request
 import (
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -53,6 +54,9 @@ type Engines struct {
 	Sealer           engine.Sealer
 	CPUSlots         *limit.Concurrency // for expensive work such as password hashing
 	Version          string             // reported as the running plugin version
+
+	Lockouts      map[string]mount.Lockout // the user_lockout settings, by type of auth method
+	LockoutWarned *sync.Map                // UUIDs of mounts that were logged as overriding them
 }
 
 // Of returns the type of a mount, nil if this build does not know it.

@@ -101,6 +101,9 @@ func startDeathRecords(rq *request.Context) error {
 }
 
 func disableAudit(rq *request.Context) (*wire.Response, error) {
+	if d, ok := rq.Node.Audit.Declared(auditPath(rq)); ok {
+		return nil, apierror.BadRequest("audit device %q is declared in the configuration: remove its audit block and restart the nodes, then disable it", d.Path)
+	}
 	return nil, changeAudit(rq, &fsm.DisableAudit{Caller: rq.CommandCaller(), Path: auditPath(rq)})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -183,6 +184,7 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 	if m.Err != nil {
 		return nil, m.Err
 	}
+	mt.Tuning.Lockout = mounts.LockoutWithDefaults(rq.Node, &mt)
 	if err := configureMount(rq, &mt); err != nil {
 		return nil, err
 	}

@@ -116,6 +116,7 @@ func tuneMount(rq *request.Context, c *mountClass) (*wire.Response, error) {
 	if err := checkVersion(rq, &mt, rq.Fields.Text("plugin_version")); err != nil {
 		return nil, err
 	}
+	mt.Tuning.Lockout = mounts.LockoutWithDefaults(rq.Node, &mt)
 	if err := tune(&mt, rq.Fields); err != nil {
 		return nil, err
 	}

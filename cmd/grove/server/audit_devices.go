@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"hash/crc32"
-	"io"
 	"time"
 
 	"github.com/tokengrove/grove/engine/audit"
@@ -16,8 +15,8 @@ import (
 const auditSyncInterval = time.Second
 
 // newAuditBroker returns a broker without devices that logs device failures and recoveries.
-func (in *instance) newAuditBroker(stdout io.Writer, p *audit.Permissions) *audit.Broker {
-	return audit.New(audit.Config{Stdout: stdout, Permissions: p, Report: func(path string, err error) {
+func (in *instance) newAuditBroker(c *nodeConfig) *audit.Broker {
+	return audit.New(audit.Config{Stdout: c.stdout, Permissions: c.permissions, Declared: c.auditDevices, Report: func(path string, err error) {
 		if err != nil {
 			in.log.Error("audit device failed", "device", path, "error", err)
 			return

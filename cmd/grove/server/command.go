@@ -85,6 +85,9 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	if err != nil {
 		return err
 	}
+	if err := c.checkProtections(); err != nil {
+		return err
+	}
 	limitMemory(log)
 	nc.cluster.Now = clock(env, log)
 	nc.cluster.Advertise.Version = env.Version

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
 )
 
@@ -33,12 +34,15 @@ type processOptions struct {
 	PIDFile          string
 	LeaveOnTerminate bool
 	Audit            auditOptions
+	Lockouts         []item   // user_lockout blocks
+	Unsupported      []string // messages about security blocks that Grove cannot honor
 }
 
-// auditOptions restrict audit devices that are enabled through the API.
+// auditOptions hold the declared audit devices and restrict those enabled through the API.
 type auditOptions struct {
 	Directory   string
 	Raw, Prefix bool
+	Devices     []table.Device
 }
 
 // defaultAuditDirectory is the default of audit_directory, which holds the files of audit devices.
@@ -121,6 +125,9 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 		}
 		for _, w := range ws {
 			warnings = append(warnings, file+":"+w)
+			if i := slices.Index(c.Process.Unsupported, w); i >= 0 {
+				c.Process.Unsupported[i] = file + ":" + w
+			}
 		}
 	}
 	c.applyEnvironment(env)

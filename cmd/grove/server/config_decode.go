@@ -48,7 +48,7 @@ func (d *decoder) decode(items []item) error {
 				return it.errorf("option %q: %v", key, err)
 			}
 		case slices.Contains(d.ignored, key):
-			*d.warnings = append(*d.warnings, it.errorf("option %q%s has no effect in Grove%s", key, d.location(), ignoredOptionHints[key]).Error())
+			*d.warnings = append(*d.warnings, it.errorf("option %q%s has no effect in Grove", key, d.location()).Error())
 		default:
 			return it.errorf("unknown option %q%s", key, d.location())
 		}

@@ -3,21 +3,22 @@ package server
 import (
 	"fmt"
 
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi"
 )
 
 // Vault and OpenBao options that have no effect in Grove. They are accepted with a warning.
 var (
 	ignoredTop = []string{
-		"disable_mlock", "ui", "enable_ui", "telemetry", "seal", "kms", "hsm", "raw_storage_endpoint", "disable_cache", "cache_size",
+		"disable_mlock", "ui", "enable_ui", "telemetry", "raw_storage_endpoint", "disable_cache", "cache_size",
 		"plugin_directory", "plugin_tmpdir", "plugin_file_uid", "plugin_file_permissions", "introspection_endpoint",
 		"enable_response_header_hostname", "enable_response_header_raft_node_id", "service_registration", "entropy", "license_path",
 		"disable_clustering", "disable_performance_standby", "disable_sealwrap", "disable_indexing", "disable_printable_check",
-		"disable_sentinel_trace", "user_lockout", "log_file", "log_rotate_bytes", "log_rotate_duration", "log_rotate_max_files",
+		"disable_sentinel_trace", "log_file", "log_rotate_bytes", "log_rotate_duration", "log_rotate_max_files",
 		"log_requests_level", "detect_deadlocks", "imprecise_lease_role_tracking", "experiments", "enable_unauthenticated_access",
 		"administrative_namespace_path", "reporting", "unsafe_cross_namespace_identity", "cluster_cipher_suites", "ha_storage",
 		"default_max_request_duration", "enable_post_unseal_trace", "post_unseal_trace_directory",
-		"request_limiter", "adaptive_overload_protection", "initialize", "audit", "observations", "remove_irrevocable_lease_after",
+		"request_limiter", "adaptive_overload_protection", "observations", "remove_irrevocable_lease_after",
 		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior", "plugin_oci_auth", "ha_backend", "cloud",
 	}
 	ignoredListener = []string{
@@ -41,15 +42,6 @@ var (
 	ignoredJoin = []string{"auto_join_scheme", "auto_join_port"}
 )
 
-// ignoredOptionHints extend the warnings for ignored security options with the consequence or an
-// alternative.
-var ignoredOptionHints = map[string]string{
-	"seal":         ": keys are stored in the data directory, which has to be on an encrypted disk",
-	"audit":        ": nothing is recorded until `grove audit enable` is run on the cluster",
-	"initialize":   ": run `grove operator init`",
-	"user_lockout": ": the defaults apply, and `grove auth tune -user-lockout-…` changes them for a login method",
-}
-
 // topLevelDecoder returns the decoder for the top level of a file.
 func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 	d := &decoder{ignored: ignoredTop, warnings: warnings, values: map[string]any{
@@ -65,6 +57,14 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 		"listener": func(it item) error { return c.decodeListener(it, warnings) },
 		"storage":  storage,
 		"backend":  storage,
+		"audit":    func(it item) error { return c.Process.Audit.decodeAudit(it, warnings) },
+		"user_lockout": func(it item) error {
+			c.Process.Lockouts = append(c.Process.Lockouts, it)
+			return decodeLockout(it, new(mount.Lockout), warnings)
+		},
+	}
+	for _, name := range []string{"seal", "kms", "hsm", "initialize"} {
+		d.blocks[name] = func(it item) error { return c.Process.decodeUnsupported(it, warnings) }
 	}
 	return d
 }

@@ -87,6 +87,7 @@ func TestVaultConfiguration(t *testing.T) {
 			{APIAddr: "https://b.example:8200", ServerName: "b", CAFile: "/tls/ca.pem"}, {APIAddr: "https://c.example:8200"},
 		}, Snapshots: snapshotOptions{Threshold: 8192, Trailing: 10000, Interval: 2 * time.Minute}, ClockSkew: 5 * time.Second, CheckInterval: 90 * time.Second},
 	}
+	want.Process.Unsupported = warnings[len(warnings)-1:] // the seal block
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}

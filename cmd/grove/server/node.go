@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/engine/periodic"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/revoker"
+	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
 )
 
@@ -31,7 +32,8 @@ type nodeConfig struct {
 	listeners []listenerConfig
 	stdout    io.Writer // for audit devices; nil: discarded
 	// permissions restrict audit devices that are enabled through the API; nil allows everything.
-	permissions *audit.Permissions
+	permissions  *audit.Permissions
+	auditDevices []table.Device // declared in the configuration
 	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
 	// the cluster.
 	transferLeadership, leave bool
@@ -89,7 +91,7 @@ func startNode(c nodeConfig) (*instance, error) {
 // newHandler connects the HTTP API to the open node, its audit devices and the engines.
 func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEngine) (http.Handler, error) {
 	c.api.Now = in.node.Now
-	in.auditBroker = in.newAuditBroker(c.stdout, c.permissions)
+	in.auditBroker = in.newAuditBroker(c)
 	c.api.Audit = in.auditBroker
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
 	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)

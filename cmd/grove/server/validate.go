@@ -21,6 +21,9 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := c.refuseUnsupported(); err != nil {
+				return err
+			}
 			if _, err := c.nodeConfig(hclog.NewNullLogger()); err != nil {
 				return err
 			}
