@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
@@ -34,7 +35,10 @@ func newAuditList(env *process.Env) *cobra.Command {
 		}
 		var list []any
 		for _, path := range slices.Sorted(maps.Keys(devices)) {
-			list = append(list, devices[path])
+			if d, ok := devices[path].(map[string]any); ok {
+				d["options"] = output.Pairs(d["options"])
+				list = append(list, d)
+			}
 		}
 		return s.printColumns(list, cs)
 	})

@@ -70,6 +70,8 @@ ttl                 1h1m1s
 		"field data of data":         {args: "read a -field=data", body: `{"data":{"data":"v"}}`, out: "v"},
 		"field data of a token":      {args: "token create -field=data", body: `{"data":null,"auth":{"client_token":"x"}}`, errOut: "Field \"data\" is not in the response\n", wantCode: 1},
 		"list -detailed":             {args: "list -detailed a", body: `{"data":{"keys":["b","a/"],"key_info":{"b":{"n":1,"of":"x"}}}}`, out: "Keys    n      of\n----    -      --\na/      n/a    n/a\nb       1      x\n"},
+		"revocations":                {args: "read sys/grove/revocations", body: `{"data":{"revocations":[{"a":1,"b":"x y","c":null}]}}`, out: "Key           Value\n---           -----\nrevocation    a=1 b=\"x y\"\n"},
+		"audit options":              {args: "audit list -detailed", body: `{"data":{"a/":{"path":"a/","type":"file","description":"","local":false,"options":{"k":"v"}}}}`, out: "Path    Type    Description    Local    Options\n----    ----    -----------    -----    -------\na/      file    n/a            false    k=v\n"},
 		"list -detailed of names":    {args: "list -detailed a", body: `{"data":{"keys":["b"]}}`, out: "Keys\n----\nb\n"},
 		"nothing as JSON":            {args: "list a -format=json", status: 404, body: `{"errors":[]}`, out: "{}\n", wantCode: 2},
 		"no keys as JSON":            {args: "list a -format=json", body: `{"data":{"k":"v"}}`, out: "{}\n", wantCode: 2},

@@ -174,7 +174,11 @@ func (s *session) inspectSnapshot(file string) error {
 	}
 	var rows []output.Row
 	for _, key := range []string{"id", "size", "index", "version", "time", "cluster_id", "cluster_name", "rows", "live_tokens", "counts", "sha256", "state_hash", "replica_hash"} {
-		rows = append(rows, output.Row{Key: key, Value: all[key]})
+		value := all[key]
+		if key == "counts" {
+			value = output.Pairs(counts)
+		}
+		rows = append(rows, output.Row{Key: key, Value: value})
 	}
 	return s.print.Object(all, rows)
 }

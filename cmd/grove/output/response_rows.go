@@ -24,12 +24,23 @@ func responseRows(a *client.Response) []Row {
 	}
 	for _, k := range slices.Sorted(maps.Keys(data)) {
 		v := data[k]
+		if list, _ := v.([]any); k == "revocations" && len(list) > 0 && isObject(list[0]) {
+			for _, e := range list { // of sys/grove/revocations, which has no layout in Vault
+				rows = append(rows, Row{"revocation", Pairs(e)})
+			}
+			continue
+		}
 		if isDuration(k) {
 			v = formatSeconds(v)
 		}
 		rows = append(rows, Row{k, v})
 	}
 	return rows
+}
+
+func isObject(v any) bool {
+	_, ok := v.(map[string]any)
+	return ok
 }
 
 // bareFields returns raw if the response has no standard envelope, like sys/health, and otherwise

@@ -87,6 +87,23 @@ func Text(v any) string {
 	return fmt.Sprint(v)
 }
 
+// Pairs formats an object as sorted key=value pairs. It quotes values with spaces and omits nulls.
+func Pairs(v any) string {
+	object, _ := v.(map[string]any)
+	var parts []string
+	for k, e := range object {
+		text := Text(e)
+		if strings.ContainsFunc(text, unicode.IsSpace) {
+			text = strconv.Quote(text)
+		}
+		if e != nil {
+			parts = append(parts, k+"="+text)
+		}
+	}
+	sort.Strings(parts)
+	return strings.Join(parts, " ")
+}
+
 // quotedList formats a list with each element quoted.
 func quotedList(v any) string {
 	list, _ := v.([]any)
