@@ -22,12 +22,12 @@ import (
 // adminServices holds the components behind the operator API. They do most of their work on the
 // leader, and the other nodes reach them by RPC.
 type adminServices struct {
-	members  *membership.Manager
+	members  *membership.Service
 	transfer *leaderTransfer
-	backup   *backup.Manager
+	backup   *backup.Service
 	checker  *consistency.Checker
-	ca       *caManager
-	keys     *dataKeyManager
+	ca       *caService
+	keys     *dataKeyRotator
 }
 
 // startLeaderLoops starts the background work of the services. ctx ends with the leadership.
@@ -40,13 +40,13 @@ func (a *adminServices) startLeaderLoops(ctx context.Context, tasks *task.Group,
 }
 
 // SaveSnapshot exports a state that contains every write acknowledged before the call. See
-// backup.Manager.Save.
+// backup.Service.Save.
 func (n *Node) SaveSnapshot(ctx context.Context) (fsm.SnapshotExport, error) {
 	return n.admin.backup.Save(ctx)
 }
 
 // RestoreSnapshot replaces the state of the whole cluster with a snapshot. After an Invalid or
-// Unavailable error nothing was restored. See backup.Manager.Restore.
+// Unavailable error nothing was restored. See backup.Service.Restore.
 func (n *Node) RestoreSnapshot(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
 	return n.admin.backup.Restore(ctx, body, force)
 }

@@ -35,15 +35,15 @@ import (
 // server that is down blocks the rotation until it returns or is removed, because it would be
 // locked out otherwise.
 
-// caManager rotates the cluster's certificate authority (CA), and issues and renews certificates.
-type caManager struct {
+// caService rotates the cluster's certificate authority (CA), and issues and renews certificates.
+type caService struct {
 	cfg      *Config
 	tasks    *task.Group
 	replica  *replica.Replica
 	peers    *peerNetwork
 	raft     *localraft.Handle
 	leader   *leadership.Tracker
-	members  *membership.Manager
+	members  *membership.Service
 	proposer *propose.Proposer
 
 	enrollSem task.Semaphore // limits concurrent enrollments
@@ -57,13 +57,13 @@ const (
 )
 
 // agreedTrust returns the CAs in the replicated state.
-func (ca *caManager) agreedTrust() (t fsm.Trust) {
+func (ca *caService) agreedTrust() (t fsm.Trust) {
 	ca.replica.View(func(m *fsm.Machine) { t = m.Membership().Trust() })
 	return t
 }
 
 // serveRotate proposes the first step of a rotation.
-func (ca *caManager) serveRotate(ctx context.Context, _ []byte) ([]byte, error) {
+func (ca *caService) serveRotate(ctx context.Context, _ []byte) ([]byte, error) {
 	if _, err := ca.leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (ca *caManager) serveRotate(ctx context.Context, _ []byte) ([]byte, error) 
 // addAuthority generates a CA and proposes to trust it in addition to the signing one. The key is
 // only in memory until the leader has completed that step. If the leader crashes before, the next
 // leader generates another CA. The caller holds the join lock.
-func (ca *caManager) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.State) error {
+func (ca *caService) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.State) error {
 	a, err := pki.NewAuthority(ca.cfg.Rand, s.Name.Cluster, ca.cfg.Now())
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (ca *caManager) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.S
 }
 
 // proposeTrust proposes one step of a rotation.
-func (ca *caManager) proposeTrust(ctx context.Context, t fsm.Trust) error {
+func (ca *caService) proposeTrust(ctx context.Context, t fsm.Trust) error {
 	_, err := ca.proposer.Apply(ctx, &fsm.PutTrust{Trust: t})
 	var refused *fsm.Error
 	if errors.As(err, &refused) {
@@ -104,7 +104,7 @@ func (ca *caManager) proposeTrust(ctx context.Context, t fsm.Trust) error {
 
 // advanceRotation proposes the next step of a rotation if every server is ready for it, and starts
 // a rotation if the CA expires soon. It runs on the leader. seen holds the latest reports.
-func (ca *caManager) advanceRotation(ctx context.Context, r *raft.Raft, seen map[raft.ServerID]nodeinfo.Info) {
+func (ca *caService) advanceRotation(ctx context.Context, r *raft.Raft, seen map[raft.ServerID]nodeinfo.Info) {
 	if !ca.members.JoinLock().TryLock() {
 		return // a node is joining and may not be ready
 	}
@@ -131,7 +131,7 @@ func (ca *caManager) advanceRotation(ctx context.Context, r *raft.Raft, seen map
 	ca.logRetry(ca.proposeTrust(ctx, next))
 }
 
-func (ca *caManager) logRetry(err error) {
+func (ca *caService) logRetry(err error) {
 	if err != nil {
 		ca.cfg.Logger.Debug("CA rotation step failed, will retry", "error", err)
 	}
@@ -151,7 +151,7 @@ func laggingServers(t fsm.Trust, s *peertls.State, servers []raft.Server, seen m
 }
 
 // serveTrust returns the progress of a rotation and the servers that block it.
-func (ca *caManager) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
+func (ca *caService) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 	r, err := ca.raft.Leading()
 	if err != nil {
 		return nil, err
@@ -176,7 +176,7 @@ func (ca *caManager) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 
 // followRotation keeps the node's credentials in line with the replicated CAs until the node
 // closes.
-func (ca *caManager) followRotation() {
+func (ca *caService) followRotation() {
 	tick := time.NewTicker(rotationPollInterval)
 	defer tick.Stop()
 	for last := ""; ; {
@@ -194,7 +194,7 @@ func (ca *caManager) followRotation() {
 }
 
 // followRotationStep completes the latest rotation step on this node.
-func (ca *caManager) followRotationStep() error {
+func (ca *caService) followRotationStep() error {
 	t, s := ca.agreedTrust(), ca.peers.tls.Current()
 	if t.Version <= s.Bundle.Version {
 		return nil
@@ -226,7 +226,7 @@ var errAuthorityKeyLost = errors.New("no member holds the key of the new CA")
 
 // fetchAuthorityKey asks the members for a CA's key. If all answer that they lack it, the key was
 // lost with the leader that generated it, and the current leader generates another CA.
-func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Authority) (pki.Authority, error) {
+func (ca *caService) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Authority) (pki.Authority, error) {
 	if pending, ok := ca.peers.tls.FindPendingAuthority(a.Fingerprint()); ok {
 		return pending, nil
 	}
@@ -255,7 +255,7 @@ func (ca *caManager) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Auth
 var errAllRefused = errors.New("all other members refused")
 
 // callMembers calls the other members in turn and returns the first successful result.
-func (ca *caManager) callMembers(ctx context.Context, kind byte, arg []byte) ([]byte, error) {
+func (ca *caService) callMembers(ctx context.Context, kind byte, arg []byte) ([]byte, error) {
 	lastErr := errAllRefused
 	for _, sv := range ca.raft.Servers() {
 		if string(sv.ID) == ca.raft.ID() {
@@ -274,7 +274,7 @@ func (ca *caManager) callMembers(ctx context.Context, kind byte, arg []byte) ([]
 }
 
 // serveAuthority returns a CA's private key to a member.
-func (ca *caManager) serveAuthority(ctx context.Context, arg []byte) ([]byte, error) {
+func (ca *caService) serveAuthority(ctx context.Context, arg []byte) ([]byte, error) {
 	if from := rpc.CallerOf(ctx); !ca.raft.HasServer(from) {
 		return nil, rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
 	}
@@ -293,7 +293,7 @@ const certificateCheckInterval = 10 * time.Second
 
 // renewCertificates renews the node's certificate before it expires. Every member holds the key of
 // the signing CA, so renewal needs no other node.
-func (ca *caManager) renewCertificates() {
+func (ca *caService) renewCertificates() {
 	tick := time.NewTicker(min(certificateCheckInterval, ca.cfg.Tune.CertificateLife/10))
 	defer tick.Stop()
 	for {

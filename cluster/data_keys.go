@@ -13,8 +13,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// dataKeyManager rotates the data keys and checks that this node can decrypt them.
-type dataKeyManager struct {
+// dataKeyRotator rotates the data keys and checks that this node can decrypt them.
+type dataKeyRotator struct {
 	cfg      *Config
 	tasks    *task.Group
 	replica  *replica.Replica
@@ -30,68 +30,68 @@ const dataKeyCheckInterval = time.Second
 
 // rotateDataKeys adds a data key when the last one is too old, or is sealed under another seal key,
 // as after restoring another cluster's snapshot. It runs while this node leads.
-func (km *dataKeyManager) rotateDataKeys(ctx context.Context) {
+func (kr *dataKeyRotator) rotateDataKeys(ctx context.Context) {
 	for ctx.Err() == nil {
-		if why := km.newDataKeyReason(); why != "" {
-			if err := km.addDataKey(ctx); err == nil {
-				km.cfg.Logger.Info("the cluster has a new data key", "reason", why, "term", km.dataKeys().Last().Term)
+		if why := kr.newDataKeyReason(); why != "" {
+			if err := kr.addDataKey(ctx); err == nil {
+				kr.cfg.Logger.Info("the cluster has a new data key", "reason", why, "term", kr.dataKeys().Last().Term)
 			} else if ctx.Err() == nil {
-				km.cfg.Logger.Warn("failed to add a data key, will retry", "reason", why, "error", err)
+				kr.cfg.Logger.Warn("failed to add a data key, will retry", "reason", why, "error", err)
 			}
 		}
 		task.Sleep(ctx, dataKeyCheckInterval)
 	}
 }
 
-func (km *dataKeyManager) dataKeys() (r *keyring.Ring) {
-	km.replica.View(func(m *fsm.Machine) { r = m.Keyring() })
+func (kr *dataKeyRotator) dataKeys() (r *keyring.Ring) {
+	kr.replica.View(func(m *fsm.Machine) { r = m.Keyring() })
 	return r
 }
 
 // newDataKeyReason returns why a new key is due, or "" if none is.
-func (km *dataKeyManager) newDataKeyReason() string {
+func (kr *dataKeyRotator) newDataKeyReason() string {
 	var made bool
-	km.replica.View(func(m *fsm.Machine) { made = m.Initialized() })
-	r := km.dataKeys()
+	kr.replica.View(func(m *fsm.Machine) { made = m.Initialized() })
+	r := kr.dataKeys()
 	switch {
-	case !made || km.peers.tls.SealKey().IsZero():
+	case !made || kr.peers.tls.SealKey().IsZero():
 		return ""
 	case len(r.Keys) == 0:
 		return "the keyring is empty"
-	case r.Last().Seal != km.peers.tls.SealKey().ID():
+	case r.Last().Seal != kr.peers.tls.SealKey().ID():
 		return "the last key is sealed under another seal key"
-	case r.Due(token.InstantOf(km.cfg.Now())):
+	case r.Due(token.InstantOf(kr.cfg.Now())):
 		return "the last key is older than the rotation interval"
 	}
 	return ""
 }
 
 // addDataKey generates a key and proposes it on the leader.
-func (km *dataKeyManager) addDataKey(ctx context.Context) error {
-	k, err := km.keyring.Mint()
+func (kr *dataKeyRotator) addDataKey(ctx context.Context) error {
+	k, err := kr.keyring.Mint()
 	if err != nil {
 		return err
 	}
-	_, err = km.proposer.Apply(ctx, &fsm.AddKey{Key: k})
+	_, err = kr.proposer.Apply(ctx, &fsm.AddKey{Key: k})
 	return err
 }
 
 // monitorSealKey logs an error when the keyring changes and this node cannot decrypt all of its
 // keys. It runs until the node closes.
-func (km *dataKeyManager) monitorSealKey() {
+func (kr *dataKeyRotator) monitorSealKey() {
 	tick := time.NewTicker(dataKeyCheckInterval)
 	defer tick.Stop()
 	var seen *keyring.Ring
 	for {
-		if r := km.dataKeys(); r != seen {
+		if r := kr.dataKeys(); r != seen {
 			seen = r
-			if err := km.keyring.Check(); err != nil {
-				km.cfg.Logger.Error("this node cannot open all data keys: login methods and batch tokens that need them are refused here", "error", err)
+			if err := kr.keyring.Check(); err != nil {
+				kr.cfg.Logger.Error("this node cannot open all data keys: login methods and batch tokens that need them are refused here", "error", err)
 			}
 		}
 		select {
 		case <-tick.C:
-		case <-km.tasks.Done():
+		case <-kr.tasks.Done():
 			return
 		}
 	}

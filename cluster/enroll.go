@@ -113,7 +113,7 @@ func (j *joiner) fetchGrant(ctx context.Context, addr string, token *pki.JoinTok
 }
 
 // serveEnrollment answers a node that asks for a certificate.
-func (ca *caManager) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
+func (ca *caService) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
 	defer conn.Close()
 	if !ca.enrollSem.TryAcquire() {
 		rpc.WriteOutcome(conn, nil, rpc.ErrBusy)
@@ -132,7 +132,7 @@ func (ca *caManager) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
 
 // issueCertificate returns the grant for a new node. Only the leader issues grants, because it
 // knows the current members.
-func (ca *caManager) issueCertificate(ctx context.Context, r io.Reader, st tls.ConnectionState) ([]byte, error) {
+func (ca *caService) issueCertificate(ctx context.Context, r io.Reader, st tls.ConnectionState) ([]byte, error) {
 	tag, der, err := rpc.ReadFrame(bufio.NewReader(r))
 	if err != nil || tag != tagCertificateRequest {
 		return nil, rpc.RefusedError("malformed request for a certificate")
@@ -169,7 +169,7 @@ func (ca *caManager) issueCertificate(ctx context.Context, r io.Reader, st tls.C
 
 // useJoinToken consumes the token that the peer presented, and binds it to the hash of the node's
 // key.
-func (ca *caManager) useJoinToken(ctx context.Context, st tls.ConnectionState, node [32]byte) error {
+func (ca *caService) useJoinToken(ctx context.Context, st tls.ConnectionState, node [32]byte) error {
 	key, err := pki.KeyOf(st.PeerCertificates[0])
 	if err != nil {
 		return rpc.RefusedError(err.Error())

@@ -25,7 +25,7 @@ type joiner struct {
 	peers    *peerNetwork
 	raft     *localraft.Handle
 	leader   *leadership.Tracker
-	members  *membership.Manager
+	members  *membership.Service
 	identity *identityStore
 	runner   *raftRunner
 	votes    *voteGuard

@@ -26,7 +26,7 @@ func (p *peerNetwork) close() {
 }
 
 // serve serves an accepted connection according to its ALPN protocol.
-func (p *peerNetwork) serve(conn *tls.Conn, ca *caManager) {
+func (p *peerNetwork) serve(conn *tls.Conn, ca *caService) {
 	switch st := conn.ConnectionState(); st.NegotiatedProtocol {
 	case peertls.ProtoCalls, peertls.ProtoMux:
 		peer, err := pki.NameOf(st.PeerCertificates[0])

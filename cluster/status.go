@@ -69,7 +69,7 @@ type infoReporter struct {
 	replica  *replica.Replica
 	peers    *peerNetwork
 	raft     *localraft.Handle
-	members  *membership.Manager
+	members  *membership.Service
 	identity *identityStore
 	votes    *voteGuard
 }

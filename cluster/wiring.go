@@ -147,29 +147,29 @@ func (n *Node) wireAdmin(id *identityStore, proposer *propose.Proposer) {
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
 		proposer: proposer,
 	}
-	n.admin.backup = n.newBackupManager(proposer)
+	n.admin.backup = n.newBackupService(proposer)
 	n.admin.checker = consistency.New(consistency.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer,
 		CheckInterval: n.cfg.Tune.CheckInterval,
 	})
-	n.admin.ca = &caManager{
+	n.admin.ca = &caService{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
 		leader: n.leader, members: n.admin.members, proposer: proposer,
 		enrollSem: make(task.Semaphore, maxEnrollments),
 	}
-	n.admin.keys = &dataKeyManager{
+	n.admin.keys = &dataKeyRotator{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, proposer: proposer,
 		keyring: seal.New(n.View, n.peers.tls.SealKey, n.cfg.Rand),
 	}
 }
 
-func (n *Node) newBackupManager(proposer *propose.Proposer) *backup.Manager {
+func (n *Node) newBackupService(proposer *propose.Proposer) *backup.Service {
 	return backup.New(backup.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer, DataDir: n.cfg.DataDir,
 		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
-		MembershipLock: n.admin.members.ChangeLock(), TransferLock: &n.admin.transfer.mu,
+		Locks: backup.Locks{Membership: n.admin.members.ChangeLock(), Transfer: &n.admin.transfer.mu},
 	})
 }
 

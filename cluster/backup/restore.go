@@ -20,35 +20,35 @@ import (
 
 // restoreOnLeader restores a snapshot file on this node, which must be the leader. If
 // rpc.NotApplied is true for the error, nothing was restored.
-func (bm *Manager) restoreOnLeader(ctx context.Context, file *os.File, force bool) (fsm.RestoreReport, error) {
-	if !bm.restoreSem.TryAcquire() {
+func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bool) (fsm.RestoreReport, error) {
+	if !svc.restoreSem.TryAcquire() {
 		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: try again when that is done")
 	}
-	defer bm.restoreSem.Release()
+	defer svc.restoreSem.Release()
 	m, err := readSnapshot(file)
 	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
 	// A configuration entry written during the restore would be newer than the merged state. The
 	// lock is taken before the pause, because its holder may need to propose.
-	bm.cfg.MembershipLock.Lock()
-	defer bm.cfg.MembershipLock.Unlock()
-	r, err := bm.cfg.Raft.Leading()
+	svc.cfg.Locks.Membership.Lock()
+	defer svc.cfg.Locks.Membership.Unlock()
+	r, err := svc.cfg.Raft.Leading()
 	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
-	if _, err := bm.cfg.ConfirmLeadership(ctx); err != nil {
+	if _, err := svc.cfg.ConfirmLeadership(ctx); err != nil {
 		return fsm.RestoreReport{}, rpc.ErrNotLeader
 	}
-	if !bm.cfg.TransferLock.TryLock() {
+	if !svc.cfg.Locks.Transfer.TryLock() {
 		return fsm.RestoreReport{}, rpc.ErrBusy
 	}
-	defer bm.cfg.TransferLock.Unlock()
+	defer svc.cfg.Locks.Transfer.Unlock()
 	// From here on the restore continues even if the client disconnects.
 	ctx = context.WithoutCancel(ctx)
-	resume := bm.cfg.Proposer.Pause(ctx)
+	resume := svc.cfg.Proposer.Pause(ctx)
 	defer resume()
-	return bm.replaceState(ctx, r, m, force, resume)
+	return svc.replaceState(ctx, r, m, force, resume)
 }
 
 // readSnapshot decodes and verifies a whole file.
@@ -65,60 +65,60 @@ func readSnapshot(file *os.File) (*fsm.Machine, error) {
 
 // replaceState makes m the state of the cluster. The caller has paused the proposer and blocked
 // configuration changes.
-func (bm *Manager) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machine, force bool, resume context.CancelFunc) (fsm.RestoreReport, error) {
-	leader, _, _ := bm.cfg.Leader.Current() // all entries of earlier terms are applied
-	c, image, err := bm.mergeRestored(m, force)
+func (svc *Service) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machine, force bool, resume context.CancelFunc) (fsm.RestoreReport, error) {
+	leader, _, _ := svc.cfg.Leader.Current() // all entries of earlier terms are applied
+	c, image, err := svc.mergeRestored(m, force)
 	if err != nil {
 		return c, err
 	}
-	file, size, err := bm.spoolState(image)
+	file, size, err := svc.spoolState(image)
 	if err != nil {
 		return c, rpc.RefusedError(fmt.Sprintf("the state to restore could not be written, and nothing was changed: %v", err))
 	}
 	defer closeAndRemove(file)
-	bm.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster, "snapshot_time", c.At.Time(),
+	svc.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster, "snapshot_time", c.At.Time(),
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost, "store_epoch", c.StoreEpoch)
 	begin := time.Now()
-	if err := bm.restoreInRaft(r, file, size, leader.Term); err != nil {
+	if err := svc.restoreInRaft(r, file, size, leader.Term); err != nil {
 		return c, err
 	}
 	resume()
 	// The Tick advances the state machine to the commit index, so that reads continue.
 	ctx, cancel := context.WithTimeout(ctx, rpc.RequestTimeout)
 	defer cancel()
-	res, err := bm.cfg.Proposer.Apply(ctx, &fsm.Tick{})
+	res, err := svc.cfg.Proposer.Apply(ctx, &fsm.Tick{})
 	if err != nil {
-		bm.cfg.Logger.Debug("failed to propose the first entry after a restore", "error", err)
+		svc.cfg.Logger.Debug("failed to propose the first entry after a restore", "error", err)
 	}
 	c.Applied = res.Index
-	bm.cfg.Logger.Warn("a snapshot was restored", "store_epoch", c.StoreEpoch, "took", time.Since(begin))
+	svc.cfg.Logger.Warn("a snapshot was restored", "store_epoch", c.StoreEpoch, "took", time.Since(begin))
 	return c, nil
 }
 
 // restoreInRaft passes the merged state to Raft as the next entry of term, and makes it visible
 // once it is committed.
-func (bm *Manager) restoreInRaft(r *raft.Raft, file io.Reader, size int64, term uint64) error {
+func (svc *Service) restoreInRaft(r *raft.Raft, file io.Reader, size int64, term uint64) error {
 	end := raftlog.Position{Index: r.LastIndex() + 1, Term: term}
-	if err := bm.cfg.Replica.MarkUncommitted(end.Index); err != nil {
+	if err := svc.cfg.Replica.MarkUncommitted(end.Index); err != nil {
 		return rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
 	}
-	bm.cfg.Replica.PinView()
-	err := bm.cfg.Raft.WaitForFuture(futureFunc(func() error {
+	svc.cfg.Replica.PinView()
+	err := svc.cfg.Raft.WaitForFuture(futureFunc(func() error {
 		// No timeout: Raft's timer starts before the restore. Once it has expired, Raft can report
 		// a completed restore as failed.
-		return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, TermGuardReader{bufio.NewReaderSize(file, 1<<20), bm.cfg.Raft, end}, 0)
+		return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, TermGuardReader{bufio.NewReaderSize(file, 1<<20), svc.cfg.Raft, end}, 0)
 	}))
 	switch {
-	case err != nil && bm.cfg.Replica.WasReplaced():
+	case err != nil && svc.cfg.Replica.WasReplaced():
 		// The next leader decides, as for any uncommitted entry. Until then this node shows the
 		// previous state.
 		return fmt.Errorf("the leader changed during the restore, and whether the cluster has the snapshot is unknown: %w", err)
 	case err != nil:
-		bm.cfg.Replica.UnpinView()
-		bm.cfg.Replica.OnRestoreRefused(end, nil)
+		svc.cfg.Replica.UnpinView()
+		svc.cfg.Replica.OnRestoreRefused(end, nil)
 		return rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
 	}
-	bm.cfg.Replica.CommitRestore()
+	svc.cfg.Replica.CommitRestore()
 	return nil
 }
 
@@ -146,8 +146,8 @@ type futureFunc func() error
 func (f futureFunc) Error() error { return f() }
 
 // mergeRestored checks that m may be restored, and merges the cluster's own state into it.
-func (bm *Manager) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreReport, f *fsm.Frozen, err error) {
-	bm.cfg.Replica.View(func(now *fsm.Machine) {
+func (svc *Service) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreReport, f *fsm.Frozen, err error) {
+	svc.cfg.Replica.View(func(now *fsm.Machine) {
 		if err = checkRestorable(m, now, force); err != nil {
 			return
 		}
@@ -184,8 +184,8 @@ func checkRestorable(m, now *fsm.Machine, force bool) error {
 }
 
 // spoolState writes an image to a temporary file and rewinds the file.
-func (bm *Manager) spoolState(image *fsm.Frozen) (*os.File, int64, error) {
-	f, err := os.CreateTemp(bm.cfg.DataDir, SpoolPattern)
+func (svc *Service) spoolState(image *fsm.Frozen) (*os.File, int64, error) {
+	f, err := os.CreateTemp(svc.cfg.DataDir, SpoolPattern)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -39,7 +39,7 @@ type Node interface {
 	Propose(context.Context, fsm.Command) (fsm.Result, error)
 }
 
-// Config holds the dependencies of a Manager. All fields are required.
+// Config holds the dependencies of a Service. All fields are required.
 type Config struct {
 	Logger   hclog.Logger
 	Tasks    *task.Group
@@ -53,14 +53,17 @@ type Config struct {
 	Now      func() time.Time
 	// ConfirmLeadership returns a read index once a majority has confirmed this leader.
 	ConfirmLeadership func(context.Context) (uint64, error)
-	// MembershipLock blocks changes of the Raft configuration.
-	MembershipLock sync.Locker
-	// TransferLock blocks leadership transfers.
-	TransferLock *sync.Mutex
+	Locks             Locks
 }
 
-// Manager saves and restores snapshots for operators.
-type Manager struct {
+// Locks belong to the operations that must not overlap with a restore.
+type Locks struct {
+	Membership sync.Locker // changes of the Raft configuration
+	Transfer   *sync.Mutex // leadership transfers
+}
+
+// Service saves and restores snapshots for operators.
+type Service struct {
 	cfg        Config
 	saveSem    task.Semaphore // concurrent saves
 	uploadSem  task.Semaphore // uploads from clients
@@ -69,9 +72,9 @@ type Manager struct {
 	scheduleMu sync.Mutex     // held while this node takes automatic snapshots
 }
 
-// New returns a Manager.
-func New(cfg Config) *Manager {
-	return &Manager{cfg: cfg,
+// New returns a Service.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg,
 		saveSem: make(task.Semaphore, maxSaves), uploadSem: make(task.Semaphore, 2),
 		relaySem: make(task.Semaphore, 1), restoreSem: make(task.Semaphore, 1),
 	}
@@ -87,29 +90,29 @@ const maxSaves = 2
 //
 // Save also proposes a Tick. A batch token records the index at which it was issued, so tokens
 // issued after the call must get a later index than the snapshot.
-func (bm *Manager) Save(ctx context.Context) (fsm.SnapshotExport, error) {
-	if err := bm.cfg.Node.Barrier(ctx); err != nil {
+func (svc *Service) Save(ctx context.Context) (fsm.SnapshotExport, error) {
+	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return fsm.SnapshotExport{}, err
 	}
-	if !bm.saveSem.TryAcquire() {
+	if !svc.saveSem.TryAcquire() {
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "%d snapshots are being saved at this node already: try again later", maxSaves)
 	}
-	f, err := bm.cfg.Node.Freeze()
+	f, err := svc.cfg.Node.Freeze()
 	if err != nil {
-		bm.saveSem.Release()
+		svc.saveSem.Release()
 		return fsm.SnapshotExport{}, err
 	}
-	if _, err := bm.cfg.Node.Propose(ctx, &fsm.Tick{}); err != nil {
-		bm.saveSem.Release()
+	if _, err := svc.cfg.Node.Propose(ctx, &fsm.Tick{}); err != nil {
+		svc.saveSem.Release()
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "nothing was saved, try again: %v", err)
 	}
-	release := sync.OnceFunc(bm.saveSem.Release)
+	release := sync.OnceFunc(svc.saveSem.Release)
 	context.AfterFunc(ctx, release) // the caller may never call Write
 	h := f.Header()
 	return fsm.SnapshotExport{ID: snapshotID(h), Index: h.Index, At: h.At, Write: func(w io.Writer) error {
 		defer release()
 		return snapshot.Pack(w, h.At.Time(), func(w io.Writer) error {
-			return snapshot.Write(snapshotstore.NewThrottledWriter(w, bm.cfg.Tasks.Done()), f)
+			return snapshot.Write(snapshotstore.NewThrottledWriter(w, svc.cfg.Tasks.Done()), f)
 		})
 	}}, nil
 }

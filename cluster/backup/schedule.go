@@ -27,15 +27,15 @@ const (
 )
 
 // RunSchedules takes the automatic snapshots, one at a time, while this node leads.
-func (bm *Manager) RunSchedules(ctx context.Context) {
-	bm.scheduleMu.Lock() // the loop of an earlier term may still be writing
-	defer bm.scheduleMu.Unlock()
+func (svc *Service) RunSchedules(ctx context.Context) {
+	svc.scheduleMu.Lock() // the loop of an earlier term may still be writing
+	defer svc.scheduleMu.Unlock()
 	for ctx.Err() == nil {
 		var all []fsm.Schedule
-		bm.cfg.Replica.View(func(m *fsm.Machine) { all = m.Maintenance().Schedules() })
+		svc.cfg.Replica.View(func(m *fsm.Machine) { all = m.Maintenance().Schedules() })
 		for _, s := range all {
-			if ctx.Err() == nil && token.InstantOf(bm.cfg.Now()) >= s.Next() {
-				bm.takeScheduledSnapshot(ctx, s)
+			if ctx.Err() == nil && token.InstantOf(svc.cfg.Now()) >= s.Next() {
+				svc.takeScheduledSnapshot(ctx, s)
 			}
 		}
 		task.Sleep(ctx, scheduleCheckInterval)
@@ -43,27 +43,27 @@ func (bm *Manager) RunSchedules(ctx context.Context) {
 }
 
 // takeScheduledSnapshot takes one snapshot and replicates the outcome.
-func (bm *Manager) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
-	run := fsm.SnapshotRun{Start: token.InstantOf(bm.cfg.Now()), Node: bm.cfg.Raft.ID()}
-	err := bm.writeScheduledSnapshot(ctx, s, &run)
+func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
+	run := fsm.SnapshotRun{Start: token.InstantOf(svc.cfg.Now()), Node: svc.cfg.Raft.ID()}
+	err := svc.writeScheduledSnapshot(ctx, s, &run)
 	if ctx.Err() != nil {
 		return // the next leader takes it
 	}
-	if run.End = token.InstantOf(bm.cfg.Now()); err != nil {
+	if run.End = token.InstantOf(svc.cfg.Now()); err != nil {
 		run.File, run.Error = "", err.Error()
-		bm.cfg.Logger.Error("automatic snapshot failed, will retry", "name", s.Name, "folder", s.PathPrefix, "error", err)
+		svc.cfg.Logger.Error("automatic snapshot failed, will retry", "name", s.Name, "folder", s.PathPrefix, "error", err)
 	} else {
-		bm.cfg.Logger.Info("took an automatic snapshot", "name", s.Name, "file", run.File, "index", run.Index)
+		svc.cfg.Logger.Info("took an automatic snapshot", "name", s.Name, "file", run.File, "index", run.Index)
 	}
-	if _, err := bm.cfg.Proposer.Apply(ctx, &fsm.RecordSnapshot{Name: s.Name, Run: run}); err != nil {
-		bm.cfg.Logger.Warn("failed to record the result of an automatic snapshot", "name", s.Name, "error", err)
+	if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.RecordSnapshot{Name: s.Name, Run: run}); err != nil {
+		svc.cfg.Logger.Warn("failed to record the result of an automatic snapshot", "name", s.Name, "error", err)
 	}
 }
 
 // writeScheduledSnapshot writes, verifies and renames one file, and then deletes the files beyond
 // the retention.
-func (bm *Manager) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
-	folder, err := bm.prepareFolder(s)
+func (svc *Service) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
+	folder, err := svc.prepareFolder(s)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (bm *Manager) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, r
 	}
 	defer closeAndRemove(f)
 	quota := &quotaWriter{ctx: ctx, file: f, room: folder.room, used: folder.used, limited: s.MaxSpace > 0}
-	if err := bm.saveAndVerify(ctx, f, quota, run); err != nil {
+	if err := svc.saveAndVerify(ctx, f, quota, run); err != nil {
 		return err
 	}
 	run.File = filepath.Join(s.PathPrefix, fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix, run.Start.Time().UTC().Format(scheduleTimeFormat), run.Index, folder.tag))
@@ -84,21 +84,21 @@ func (bm *Manager) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, r
 	if err := disk.SyncDir(s.PathPrefix); err != nil {
 		return err
 	}
-	bm.deleteOldSnapshots(folder.tooMany)
+	svc.deleteOldSnapshots(folder.tooMany)
 	return nil
 }
 
-func (bm *Manager) deleteOldSnapshots(files []string) {
+func (svc *Service) deleteOldSnapshots(files []string) {
 	for _, old := range files {
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
-			bm.cfg.Logger.Warn("failed to delete an old automatic snapshot", "file", old, "error", err)
+			svc.cfg.Logger.Warn("failed to delete an old automatic snapshot", "file", old, "error", err)
 		}
 	}
 }
 
 // saveAndVerify writes a snapshot to f through quota, reads it back, and sets run.Index.
-func (bm *Manager) saveAndVerify(ctx context.Context, f *os.File, quota *quotaWriter, run *fsm.SnapshotRun) error {
-	image, err := bm.Save(ctx)
+func (svc *Service) saveAndVerify(ctx context.Context, f *os.File, quota *quotaWriter, run *fsm.SnapshotRun) error {
+	image, err := svc.Save(ctx)
 	if err != nil {
 		return err
 	}
@@ -126,11 +126,11 @@ type scheduleFolder struct {
 
 // prepareFolder creates the folder, deletes the schedule's unfinished files, and lists its
 // snapshots. Files without the schedule's tag are never deleted.
-func (bm *Manager) prepareFolder(s fsm.Schedule) (d scheduleFolder, err error) {
+func (svc *Service) prepareFolder(s fsm.Schedule) (d scheduleFolder, err error) {
 	if err := os.MkdirAll(s.PathPrefix, 0o700); err != nil {
 		return d, err
 	}
-	d.tag = bm.scheduleTag(s)
+	d.tag = svc.scheduleTag(s)
 	entries, err := os.ReadDir(s.PathPrefix) // sorted: oldest first
 	if err != nil {
 		return d, err
@@ -167,9 +167,9 @@ func (d *scheduleFolder) planRetention(s fsm.Schedule, files []os.DirEntry) {
 
 // scheduleTag returns the part of a file name that identifies the schedule and the cluster, so
 // several can share a folder.
-func (bm *Manager) scheduleTag(s fsm.Schedule) string {
+func (svc *Service) scheduleTag(s fsm.Schedule) string {
 	var cluster string
-	bm.cfg.Replica.View(func(m *fsm.Machine) { cluster = m.Identity().ClusterID })
+	svc.cfg.Replica.View(func(m *fsm.Machine) { cluster = m.Identity().ClusterID })
 	sum := sha256.Sum256([]byte(cluster + "\x00" + s.Name))
 	return fmt.Sprintf("%x", sum[:6])
 }

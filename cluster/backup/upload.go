@@ -42,57 +42,57 @@ type restoreHeader struct {
 // Restore replaces the state of the running cluster with a snapshot. It works on any member. It
 // first reads all of body, without a timeout, and the leader verifies the whole file before
 // restoring it. After an Invalid or Unavailable error nothing was restored.
-func (bm *Manager) Restore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
-	if bm.cfg.Raft.Get() == nil {
+func (svc *Service) Restore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
+	if svc.cfg.Raft.Get() == nil {
 		return fsm.RestoreReport{}, localraft.NoClusterError()
 	}
-	if !bm.uploadSem.TryAcquire() {
+	if !svc.uploadSem.TryAcquire() {
 		return fsm.RestoreReport{}, fsm.Errorf(fsm.Unavailable, "another snapshot is being restored through this node: try again later")
 	}
-	defer bm.uploadSem.Release()
+	defer svc.uploadSem.Release()
 	// Unpack here, because leaders of an earlier release cannot read archives.
-	file, size, err := bm.spoolUpload(snapshot.Unpack(body))
+	file, size, err := svc.spoolUpload(snapshot.Unpack(body))
 	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
 	defer closeAndRemove(file)
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
-	return bm.restoreWithRetry(ctx, file, size, force)
+	return svc.restoreWithRetry(ctx, file, size, force)
 }
 
 // restoreWithRetry passes the file to the leader, and retries as long as attempts have no effect.
-func (bm *Manager) restoreWithRetry(ctx context.Context, file *os.File, size int64, force bool) (fsm.RestoreReport, error) {
+func (svc *Service) restoreWithRetry(ctx context.Context, file *os.File, size int64, force bool) (fsm.RestoreReport, error) {
 	start := time.Now()
 	for {
-		t, leaderCtx, err := bm.cfg.Leader.Wait(ctx, start)
+		t, leaderCtx, err := svc.cfg.Leader.Wait(ctx, start)
 		if err != nil {
 			return fsm.RestoreReport{}, err
 		}
 		var c fsm.RestoreReport
 		if t.Local {
-			c, err = bm.restoreOnLeader(ctx, file, force)
+			c, err = svc.restoreOnLeader(ctx, file, force)
 		} else {
-			c, err = bm.sendRestore(ctx, t.Addr, file, restoreHeader{size, force})
+			c, err = svc.sendRestore(ctx, t.Addr, file, restoreHeader{size, force})
 		}
 		var refused rpc.RefusedError
 		switch {
 		case err == nil:
-			return c, bm.cfg.Node.WaitIndex(ctx, c.Applied)
+			return c, svc.cfg.Node.WaitIndex(ctx, c.Applied)
 		case errors.As(err, &refused):
 			return c, fsm.Errorf(fsm.Invalid, "%s", refused)
 		case !rpc.NotApplied(err):
 			return c, fsm.Errorf(fsm.OutcomeUnknown, "%v; whether the snapshot was restored is unknown", err)
 		}
-		if bm.cfg.Leader.WaitForChange(ctx, leaderCtx); errors.Is(err, rpc.ErrBusy) {
+		if svc.cfg.Leader.WaitForChange(ctx, leaderCtx); errors.Is(err, rpc.ErrBusy) {
 			task.Sleep(ctx, restoreRetryInterval)
 		}
 	}
 }
 
 // spoolUpload copies r to a temporary file in the data directory.
-func (bm *Manager) spoolUpload(r io.Reader) (*os.File, int64, error) {
-	f, err := os.CreateTemp(bm.cfg.DataDir, SpoolPattern)
+func (svc *Service) spoolUpload(r io.Reader) (*os.File, int64, error) {
+	f, err := os.CreateTemp(svc.cfg.DataDir, SpoolPattern)
 	if err != nil {
 		return nil, 0, fmt.Errorf("storing the uploaded snapshot: %w", err)
 	}
@@ -117,7 +117,7 @@ func closeAndRemove(f *os.File) {
 }
 
 // sendRestore sends the file to the leader at addr.
-func (bm *Manager) sendRestore(ctx context.Context, addr string, file *os.File, in restoreHeader) (fsm.RestoreReport, error) {
+func (svc *Service) sendRestore(ctx context.Context, addr string, file *os.File, in restoreHeader) (fsm.RestoreReport, error) {
 	var c fsm.RestoreReport
 	head, err := json.Marshal(in)
 	if err != nil {
@@ -126,7 +126,7 @@ func (bm *Manager) sendRestore(ctx context.Context, addr string, file *os.File, 
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return c, err
 	}
-	st, err := bm.cfg.RPC.OpenStream(ctx, addr)
+	st, err := svc.cfg.RPC.OpenStream(ctx, addr)
 	if err != nil {
 		return c, rpc.NotSentError{Err: err}
 	}
@@ -179,33 +179,33 @@ func (p stallTimeoutStream) Write(b []byte) (int, error) {
 
 // ServeRestoreStream is the leader's side of sendRestore. The file begins with the bytes buffered
 // in in.
-func (bm *Manager) ServeRestoreStream(ctx context.Context, st net.Conn, in *bufio.Reader, arg []byte) {
+func (svc *Service) ServeRestoreStream(ctx context.Context, st net.Conn, in *bufio.Reader, arg []byte) {
 	st.SetDeadline(time.Time{})
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
-	take := bm.cfg.Raft.RequireMember(func(ctx context.Context, arg []byte) ([]byte, error) {
-		return bm.serveRestore(ctx, io.MultiReader(io.LimitReader(in, int64(in.Buffered())), stallTimeoutStream{st}), arg)
+	take := svc.cfg.Raft.RequireMember(func(ctx context.Context, arg []byte) ([]byte, error) {
+		return svc.serveRestore(ctx, io.MultiReader(io.LimitReader(in, int64(in.Buffered())), stallTimeoutStream{st}), arg)
 	})
 	out, err := take(ctx, arg)
 	st.SetWriteDeadline(time.Now().Add(pieceTimeout))
 	rpc.WriteOutcome(st, out, err)
 }
 
-func (bm *Manager) serveRestore(ctx context.Context, r io.Reader, arg []byte) ([]byte, error) {
+func (svc *Service) serveRestore(ctx context.Context, r io.Reader, arg []byte) ([]byte, error) {
 	var in restoreHeader
 	if err := json.Unmarshal(arg, &in); err != nil || in.Size < 0 {
 		return nil, rpc.RefusedError("malformed restore")
 	}
 	r = io.LimitReader(r, in.Size)
 	defer io.Copy(io.Discard, r) // the sender reads the outcome only after sending everything
-	if _, err := bm.cfg.Leader.WaitUntilReady(ctx); err != nil {
+	if _, err := svc.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	if !bm.relaySem.TryAcquire() {
+	if !svc.relaySem.TryAcquire() {
 		return nil, rpc.ErrBusy
 	}
-	defer bm.relaySem.Release()
-	file, size, err := bm.spoolUpload(r)
+	defer svc.relaySem.Release()
+	file, size, err := svc.spoolUpload(r)
 	if err != nil {
 		return nil, rpc.ErrBusy // nothing was restored, and the sender can retry
 	}
@@ -213,7 +213,7 @@ func (bm *Manager) serveRestore(ctx context.Context, r io.Reader, arg []byte) ([
 	if size != in.Size {
 		return nil, rpc.ErrBusy
 	}
-	c, err := bm.restoreOnLeader(ctx, file, in.Force)
+	c, err := svc.restoreOnLeader(ctx, file, in.Force)
 	if err != nil {
 		return nil, err
 	}

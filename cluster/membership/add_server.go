@@ -19,7 +19,7 @@ import (
 
 // ServeJoin adds a node as a non-voter, or updates a member's address. It returns the leader's last
 // index.
-func (mm *Manager) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
+func (svc *Service) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
 	var in nodeinfo.Info
 	if err := json.Unmarshal(arg, &in); err != nil || in.Member.ID == "" || in.Member.ClusterAddr == "" {
 		return nil, rpc.RefusedError("malformed join request")
@@ -27,74 +27,74 @@ func (mm *Manager) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
 	if from := rpc.CallerOf(ctx); from != "" && from != in.Member.ID {
 		return nil, rpc.RefusedError(fmt.Sprintf("node %s sent a join request for node %s", from, in.Member.ID))
 	}
-	if own := mm.cfg.ClusterID(); in.Cluster != own {
+	if own := svc.cfg.ClusterID(); in.Cluster != own {
 		return nil, rpc.RefusedError(fmt.Sprintf("this is cluster %s, not %s", own, in.Cluster))
 	}
-	if _, err := mm.cfg.Leader.WaitUntilReady(ctx); err != nil {
+	if _, err := svc.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	r, err := mm.cfg.Raft.Leading()
+	r, err := svc.cfg.Raft.Leading()
 	if err != nil {
 		return nil, err
 	}
-	mm.joinMu.RLock()
-	defer mm.joinMu.RUnlock()
-	mm.changeMu.Lock()
-	defer mm.changeMu.Unlock()
-	if err := mm.addServer(ctx, r, in); err != nil {
+	svc.joinMu.RLock()
+	defer svc.joinMu.RUnlock()
+	svc.changeMu.Lock()
+	defer svc.changeMu.Unlock()
+	if err := svc.addServer(ctx, r, in); err != nil {
 		return nil, err
 	}
 	return binary.BigEndian.AppendUint64(nil, r.LastIndex()), nil
 }
 
 // addServer adds the node to the configuration or updates its address. The caller holds changeMu.
-func (mm *Manager) addServer(ctx context.Context, r *raft.Raft, in nodeinfo.Info) error {
-	if err := mm.refuseOldBuild(in); err != nil {
+func (svc *Service) addServer(ctx context.Context, r *raft.Raft, in nodeinfo.Info) error {
+	if err := svc.refuseOldBuild(in); err != nil {
 		return err
 	}
 	id, addr := raft.ServerID(in.Member.ID), raft.ServerAddress(in.Member.ClusterAddr)
 	if in.Empty {
-		if err := mm.DemoteVoter(r, id); err != nil {
+		if err := svc.DemoteVoter(r, id); err != nil {
 			return err
 		}
 	}
 	s, known := localraft.FindServer(r, id)
-	if err := mm.checkJoin(in, s, known); err != nil {
+	if err := svc.checkJoin(in, s, known); err != nil {
 		return err
 	}
-	if err := mm.reclaimAddress(r, addr, id, known); err != nil {
+	if err := svc.reclaimAddress(r, addr, id, known); err != nil {
 		return err
 	}
-	if err := mm.recordIncarnation(ctx, in.Member.ID, in.Incarnation); err != nil {
+	if err := svc.recordIncarnation(ctx, in.Member.ID, in.Incarnation); err != nil {
 		return err
 	}
 	switch {
 	case known && s.Address == addr:
 		return nil
 	case known && s.Suffrage == raft.Voter:
-		mm.cfg.Logger.Info("a node has moved", "id", id, "from", s.Address, "to", addr)
-		return membershipError(mm.cfg.Raft.WaitForFuture(r.AddVoter(id, addr, 0, ChangeTimeout)))
+		svc.cfg.Logger.Info("a node has moved", "id", id, "from", s.Address, "to", addr)
+		return membershipError(svc.cfg.Raft.WaitForFuture(r.AddVoter(id, addr, 0, ChangeTimeout)))
 	}
-	mm.cfg.Logger.Info("a node joins", "id", id, "address", addr)
-	return membershipError(mm.cfg.Raft.WaitForFuture(r.AddNonvoter(id, addr, 0, ChangeTimeout)))
+	svc.cfg.Logger.Info("a node joins", "id", id, "address", addr)
+	return membershipError(svc.cfg.Raft.WaitForFuture(r.AddNonvoter(id, addr, 0, ChangeTimeout)))
 }
 
 // checkJoin refuses a node that was replaced or removed, has outdated credentials, or already runs
 // elsewhere. s is its entry in the configuration if known is true.
-func (mm *Manager) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error {
+func (svc *Service) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error {
 	id, addr := raft.ServerID(in.Member.ID), raft.ServerAddress(in.Member.ClusterAddr)
 	var trust fsm.Trust
-	mm.cfg.Replica.View(func(m *fsm.Machine) { trust = m.Membership().Trust() })
+	svc.cfg.Replica.View(func(m *fsm.Machine) { trust = m.Membership().Trust() })
 	switch {
-	case known && mm.IncarnationOf(in.Member.ID) != "" && in.Incarnation != mm.IncarnationOf(in.Member.ID):
+	case known && svc.IncarnationOf(in.Member.ID) != "" && in.Incarnation != svc.IncarnationOf(in.Member.ID):
 		return rpc.RefusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", id))
 	case in.Returning && !known:
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster (any more)", id))
 	case !known && in.Trust.Version < trust.Version:
 		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s predate a rotation of the cluster's CA: join with a new join token", id))
 	}
-	if known && s.Address != addr && id != raft.ServerID(mm.cfg.Raft.ID()) {
-		if conn, err := mm.cfg.Port.Dial(peertls.ProtoCalls, string(s.Address), peertls.DialTimeout); err == nil {
+	if known && s.Address != addr && id != raft.ServerID(svc.cfg.Raft.ID()) {
+		if conn, err := svc.cfg.Port.Dial(peertls.ProtoCalls, string(s.Address), peertls.DialTimeout); err == nil {
 			conn.Close()
 			return rpc.RefusedError(fmt.Sprintf("node %s runs at %s: another process must not use a copy of its data directory", id, s.Address))
 		}
@@ -110,14 +110,14 @@ func (mm *Manager) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error 
 //
 // While the other server may still be alive, the error is not a refusal, so claimant retries. The
 // caller holds changeMu.
-func (mm *Manager) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claimant raft.ServerID, member bool) error {
+func (svc *Service) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claimant raft.ServerID, member bool) error {
 	servers := r.GetConfiguration().Configuration().Servers
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Address == addr && s.ID != claimant })
 	if i < 0 {
 		return nil
 	}
 	old := servers[i].ID
-	conn, err := mm.cfg.Port.Dial(peertls.ProtoCalls, string(addr), peertls.DialTimeout)
+	conn, err := svc.cfg.Port.Dial(peertls.ProtoCalls, string(addr), peertls.DialTimeout)
 	switch {
 	case err == nil:
 		conn.Close()
@@ -125,19 +125,19 @@ func (mm *Manager) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claiman
 	case !errors.Is(err, peertls.ErrOtherNode):
 		return fmt.Errorf("address %s belongs to node %s, and no other node answers there: %v", addr, old, err)
 	case member:
-		mm.cfg.Logger.Info("a member took over the address of another member, which must announce a new one", "id", claimant, "address", addr, "other", old)
+		svc.cfg.Logger.Info("a member took over the address of another member, which must announce a new one", "id", claimant, "address", addr, "other", old)
 		// For an existing voter, AddNonvoter changes only the address.
-		return membershipError(mm.cfg.Raft.WaitForFuture(r.AddNonvoter(old, unreachableAddress(old), 0, ChangeTimeout)))
+		return membershipError(svc.cfg.Raft.WaitForFuture(r.AddNonvoter(old, unreachableAddress(old), 0, ChangeTimeout)))
 	}
-	if mm.timeSinceContact(string(old)) < mm.cfg.AddressTakeoverDelay {
+	if svc.timeSinceContact(string(old)) < svc.cfg.AddressTakeoverDelay {
 		return fmt.Errorf("address %s belongs to node %s, which was seen recently and may have moved", addr, old)
 	}
 	// With two voters, the leader could otherwise commit the removal alone.
-	if err := mm.cfg.ConfirmLeadership(); err != nil {
+	if err := svc.cfg.ConfirmLeadership(); err != nil {
 		return fmt.Errorf("no majority answers: %w", err)
 	}
-	mm.cfg.Logger.Warn("a new node replaces the member that had its address", "id", claimant, "address", addr, "other", old)
-	return membershipError(mm.cfg.Raft.WaitForFuture(r.RemoveServer(old, 0, ChangeTimeout)))
+	svc.cfg.Logger.Warn("a new node replaces the member that had its address", "id", claimant, "address", addr, "other", old)
+	return membershipError(svc.cfg.Raft.WaitForFuture(r.RemoveServer(old, 0, ChangeTimeout)))
 }
 
 // unreachableAddress returns an address that cannot be dialed. It contains id because Raft requires

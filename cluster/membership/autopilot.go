@@ -26,19 +26,19 @@ const nodeNonVoter autopilot.NodeType = "non-voter"
 type Autopilot struct {
 	*autopilot.StablePromoter
 	*autopilot.Autopilot
-	manager *Manager
+	service *Service
 	raft    *raft.Raft
 	started time.Time
 }
 
 // runAutopilot runs the autopilot until ctx ends.
-func (mm *Manager) runAutopilot(ctx context.Context, r *raft.Raft) {
-	p := &Autopilot{manager: mm, raft: r, started: time.Now()}
-	pause := mm.cfg.Raft.Scale(autopilotInterval)
-	p.Autopilot = autopilot.New(guardedRaft{r, mm, ctx}, p, autopilot.WithLogger(mm.cfg.Logger.Named("autopilot")), autopilot.WithPromoter(p),
+func (svc *Service) runAutopilot(ctx context.Context, r *raft.Raft) {
+	p := &Autopilot{service: svc, raft: r, started: time.Now()}
+	pause := svc.cfg.Raft.Scale(autopilotInterval)
+	p.Autopilot = autopilot.New(guardedRaft{r, svc, ctx}, p, autopilot.WithLogger(svc.cfg.Logger.Named("autopilot")), autopilot.WithPromoter(p),
 		autopilot.WithUpdateInterval(pause), autopilot.WithReconcileInterval(pause))
 	p.Start(ctx)
-	mm.autopilot.Store(p)
+	svc.autopilot.Store(p)
 	<-ctx.Done()
 	<-p.Stop()
 }
@@ -54,7 +54,7 @@ func (p *Autopilot) AutopilotConfig() *autopilot.Config {
 
 func (p *Autopilot) config() fsm.Autopilot {
 	var a fsm.Autopilot
-	p.manager.cfg.Replica.View(func(m *fsm.Machine) { a = m.Membership().Autopilot() })
+	p.service.cfg.Replica.View(func(m *fsm.Machine) { a = m.Membership().Autopilot() })
 	return a
 }
 
@@ -71,8 +71,8 @@ func (p *Autopilot) KnownServers() map[raft.ServerID]*autopilot.Server {
 		if s.Suffrage == raft.Voter {
 			sv.NodeType = autopilot.NodeVoter
 		}
-		sv.IsLeader = string(s.ID) == p.manager.cfg.Raft.ID()
-		if reported, ok := p.manager.reports.get(string(s.ID)); ok {
+		sv.IsLeader = string(s.ID) == p.service.cfg.Raft.ID()
+		if reported, ok := p.service.reports.get(string(s.ID)); ok {
 			sv.Version = reported.info.Member.Version
 		}
 		if !sv.IsLeader && p.timeSinceContact(string(s.ID)) > dead {
@@ -85,7 +85,7 @@ func (p *Autopilot) KnownServers() map[raft.ServerID]*autopilot.Server {
 
 // timeSinceContact returns the time since a server last answered this leader.
 func (p *Autopilot) timeSinceContact(id string) time.Duration {
-	last := p.manager.reports.LastSeen(id)
+	last := p.service.reports.LastSeen(id)
 	if last.Before(p.started) {
 		last = p.started
 	}
@@ -99,7 +99,7 @@ func (p *Autopilot) FetchServerStats(_ context.Context, servers map[raft.ServerI
 	stats := map[raft.ServerID]*autopilot.ServerStats{}
 	last := p.raft.LastIndex()
 	for id, s := range servers {
-		reported, ok := p.manager.reports.get(string(id))
+		reported, ok := p.service.reports.get(string(id))
 		if !ok || reported.info.MayNotVote {
 			stats[id] = &autopilot.ServerStats{LastContact: p.timeSinceContact(string(id))}
 			continue
@@ -115,9 +115,9 @@ func (p *Autopilot) FetchServerStats(_ context.Context, servers map[raft.ServerI
 
 // RemoveFailedServer implements autopilot.ApplicationIntegration.
 func (p *Autopilot) RemoveFailedServer(s *autopilot.Server) {
-	p.manager.cfg.Tasks.Go(func() {
-		if err := p.manager.RemoveDeadServer(p, s.ID); err != nil {
-			p.manager.cfg.Logger.Warn("failed to remove a dead node", "id", s.ID, "error", err)
+	p.service.cfg.Tasks.Go(func() {
+		if err := p.service.RemoveDeadServer(p, s.ID); err != nil {
+			p.service.cfg.Logger.Warn("failed to remove a dead node", "id", s.ID, "error", err)
 		}
 	})
 }
@@ -126,7 +126,7 @@ func (p *Autopilot) RemoveFailedServer(s *autopilot.Server) {
 func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[raft.ServerID]autopilot.NodeType {
 	types := map[raft.ServerID]autopilot.NodeType{}
 	for id, sv := range s.Servers { // order: a map as well
-		reported, _ := p.manager.reports.get(string(id))
+		reported, _ := p.service.reports.get(string(id))
 		types[id] = autopilot.NodeVoter
 		if !sv.HasVotingRights() && reported.info.NonVoter {
 			types[id] = nodeNonVoter
@@ -140,18 +140,18 @@ func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[ra
 func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	changes := p.StablePromoter.CalculatePromotionsAndDemotions(c, s)
 	changes.Promotions = slices.DeleteFunc(changes.Promotions, func(id raft.ServerID) bool {
-		reported, ok := p.manager.reports.get(string(id))
+		reported, ok := p.service.reports.get(string(id))
 		return !ok || reported.info.NonVoter || reported.info.MayNotVote
 	})
 	return changes
 }
 
 // ServeAutopilot returns the autopilot's state on the leader.
-func (mm *Manager) ServeAutopilot(ctx context.Context, _ []byte) ([]byte, error) {
-	if _, err := mm.cfg.Leader.WaitUntilReady(ctx); err != nil {
+func (svc *Service) ServeAutopilot(ctx context.Context, _ []byte) ([]byte, error) {
+	if _, err := svc.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	p := mm.autopilot.Load()
+	p := svc.autopilot.Load()
 	if p == nil {
 		return nil, rpc.ErrNotLeader
 	}

@@ -26,9 +26,9 @@ const incarnationTakeoverDelay = 3 * time.Second
 // CheckIncarnation returns an error if the incarnation in a peer's certificate was replaced.
 // Unknown incarnations are accepted: the local state may predate the peer's admission, and the peer
 // may be the leader that delivers it.
-func (mm *Manager) CheckIncarnation(name pki.Name) (err error) {
+func (svc *Service) CheckIncarnation(name pki.Name) (err error) {
 	var gone bool
-	mm.cfg.Replica.View(func(m *fsm.Machine) { gone = m.Membership().IncarnationReplaced(name.Node, name.Incarnation) })
+	svc.cfg.Replica.View(func(m *fsm.Machine) { gone = m.Membership().IncarnationReplaced(name.Node, name.Incarnation) })
 	if gone {
 		return rpc.RefusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", name.Node))
 	}
@@ -36,22 +36,22 @@ func (mm *Manager) CheckIncarnation(name pki.Name) (err error) {
 }
 
 // IncarnationOf returns the recorded incarnation of a node, or "".
-func (mm *Manager) IncarnationOf(node string) (incarnation string) {
-	mm.cfg.Replica.View(func(m *fsm.Machine) { incarnation = m.Membership().Incarnation(node) })
+func (svc *Service) IncarnationOf(node string) (incarnation string) {
+	svc.cfg.Replica.View(func(m *fsm.Machine) { incarnation = m.Membership().Incarnation(node) })
 	return incarnation
 }
 
 // CheckMemberGone refuses a new node if a member with its ID is reachable or was seen recently.
-func (mm *Manager) CheckMemberGone(ctx context.Context, r *raft.Raft, node pki.Name) error {
+func (svc *Service) CheckMemberGone(ctx context.Context, r *raft.Raft, node pki.Name) error {
 	s, ok := localraft.FindServer(r, raft.ServerID(node.Node))
 	if !ok {
 		return nil
 	}
-	if incarnation := mm.IncarnationOf(node.Node); incarnation != "" && incarnation == node.Incarnation {
+	if incarnation := svc.IncarnationOf(node.Node); incarnation != "" && incarnation == node.Incarnation {
 		return nil // the same node retries after a lost response
 	}
-	if node.Node != mm.cfg.Raft.ID() && mm.timeSinceContact(node.Node) > mm.cfg.Raft.Scale(incarnationTakeoverDelay) {
-		if in, err := mm.cfg.Info.Fetch(ctx, node.Node, string(s.Address)); err != nil || in.Member.ID != node.Node {
+	if node.Node != svc.cfg.Raft.ID() && svc.timeSinceContact(node.Node) > svc.cfg.Raft.Scale(incarnationTakeoverDelay) {
+		if in, err := svc.cfg.Info.Fetch(ctx, node.Node, string(s.Address)); err != nil || in.Member.ID != node.Node {
 			return nil
 		}
 	}
@@ -60,36 +60,36 @@ func (mm *Manager) CheckMemberGone(ctx context.Context, r *raft.Raft, node pki.N
 
 // timeSinceContact returns the time since a member last answered, at most the time since this node
 // became the leader.
-func (mm *Manager) timeSinceContact(id string) time.Duration {
-	return min(time.Since(mm.reports.LastSeen(id)), time.Since(mm.cfg.Leader.LeaderSince()))
+func (svc *Service) timeSinceContact(id string) time.Duration {
+	return min(time.Since(svc.reports.LastSeen(id)), time.Since(svc.cfg.Leader.LeaderSince()))
 }
 
 // ReplaceIncarnation assigns a member's ID to a new incarnation. It demotes the member first, and
 // then records the incarnation, which locks out the old one.
-func (mm *Manager) ReplaceIncarnation(ctx context.Context, r *raft.Raft, node pki.Name) error {
-	mm.changeMu.Lock()
-	defer mm.changeMu.Unlock()
-	if err := mm.DemoteVoter(r, raft.ServerID(node.Node)); err != nil {
+func (svc *Service) ReplaceIncarnation(ctx context.Context, r *raft.Raft, node pki.Name) error {
+	svc.changeMu.Lock()
+	defer svc.changeMu.Unlock()
+	if err := svc.DemoteVoter(r, raft.ServerID(node.Node)); err != nil {
 		return err
 	}
-	return mm.recordIncarnation(ctx, node.Node, node.Incarnation)
+	return svc.recordIncarnation(ctx, node.Node, node.Incarnation)
 }
 
 // DemoteVoter demotes a node that has lost its log. The caller holds ChangeLock.
-func (mm *Manager) DemoteVoter(r *raft.Raft, id raft.ServerID) error {
+func (svc *Service) DemoteVoter(r *raft.Raft, id raft.ServerID) error {
 	s, ok := localraft.FindServer(r, id)
 	if !ok || s.Suffrage != raft.Voter {
 		return nil
 	}
-	mm.cfg.Logger.Warn("a node returned without its data: demoting it until it has caught up", "id", id)
-	return membershipError(mm.cfg.Raft.WaitForFuture(r.DemoteVoter(id, 0, ChangeTimeout)))
+	svc.cfg.Logger.Warn("a node returned without its data: demoting it until it has caught up", "id", id)
+	return membershipError(svc.cfg.Raft.WaitForFuture(r.DemoteVoter(id, 0, ChangeTimeout)))
 }
 
 // recordIncarnation replicates the current incarnation of a node ID.
-func (mm *Manager) recordIncarnation(ctx context.Context, node, incarnation string) error {
-	if incarnation == "" || mm.IncarnationOf(node) == incarnation {
+func (svc *Service) recordIncarnation(ctx context.Context, node, incarnation string) error {
+	if incarnation == "" || svc.IncarnationOf(node) == incarnation {
 		return nil
 	}
-	_, err := mm.cfg.Proposer.Apply(ctx, &fsm.AdmitNode{Node: fsm.Incarnation{Node: node, ID: incarnation}})
+	_, err := svc.cfg.Proposer.Apply(ctx, &fsm.AdmitNode{Node: fsm.Incarnation{Node: node, ID: incarnation}})
 	return err
 }

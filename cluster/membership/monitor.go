@@ -15,8 +15,8 @@ const memberPollInterval = 500 * time.Millisecond
 
 // Monitor polls the members and keeps the replicated member list current until ctx ends. It calls
 // afterPoll with the reports of each round, and starts the autopilot after the first.
-func (mm *Manager) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info)) {
-	mm.reports.reset()
+func (svc *Service) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info)) {
+	svc.reports.reset()
 	tick := time.NewTicker(memberPollInterval)
 	defer tick.Stop()
 	for first := true; ; first = false {
@@ -26,14 +26,14 @@ func (mm *Manager) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(con
 			if ctx.Err() != nil {
 				return
 			}
-			if in, ok := mm.pollMember(ctx, r, s); ok {
+			if in, ok := svc.pollMember(ctx, r, s); ok {
 				reported[s.ID] = in
 			}
 		}
-		mm.forgetRemoved(ctx, servers)
+		svc.forgetRemoved(ctx, servers)
 		afterPoll(ctx, r, reported)
 		if first {
-			mm.cfg.Tasks.Go(func() { mm.runAutopilot(ctx, r) })
+			svc.cfg.Tasks.Go(func() { svc.runAutopilot(ctx, r) })
 		}
 		select {
 		case <-tick.C:
@@ -45,38 +45,38 @@ func (mm *Manager) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(con
 
 // pollMember fetches and records the report of one server. It returns false if the server does not
 // answer.
-func (mm *Manager) pollMember(ctx context.Context, r *raft.Raft, s raft.Server) (nodeinfo.Info, bool) {
-	in, err := mm.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
+func (svc *Service) pollMember(ctx context.Context, r *raft.Raft, s raft.Server) (nodeinfo.Info, bool) {
+	in, err := svc.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
 	if err != nil || in.Member.ID != string(s.ID) { // another node may have its address now
 		return in, false
 	}
 	last := r.LastIndex()
-	mm.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: last - min(last, in.Applied)})
+	svc.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: last - min(last, in.Applied)})
 	var known fsm.Member
-	mm.cfg.Replica.View(func(m *fsm.Machine) { known, _ = m.Membership().Get(in.Member.ID) })
+	svc.cfg.Replica.View(func(m *fsm.Machine) { known, _ = m.Membership().Get(in.Member.ID) })
 	if known != in.Member {
-		if _, err := mm.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: in.Member}); err != nil {
-			mm.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)
+		if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: in.Member}); err != nil {
+			svc.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)
 		}
 	}
-	if mm.IncarnationOf(in.Member.ID) != "" {
+	if svc.IncarnationOf(in.Member.ID) != "" {
 		return in, true
 	}
-	if err := mm.recordIncarnation(ctx, in.Member.ID, in.Incarnation); err != nil {
-		mm.cfg.Logger.Debug("failed to record a member's incarnation", "id", s.ID, "error", err)
+	if err := svc.recordIncarnation(ctx, in.Member.ID, in.Incarnation); err != nil {
+		svc.cfg.Logger.Debug("failed to record a member's incarnation", "id", s.ID, "error", err)
 	}
 	return in, true
 }
 
 // forgetRemoved drops members that are no longer in the configuration.
-func (mm *Manager) forgetRemoved(ctx context.Context, servers []raft.Server) {
+func (svc *Service) forgetRemoved(ctx context.Context, servers []raft.Server) {
 	in := map[string]bool{}
 	for _, s := range servers {
 		in[string(s.ID)] = true
 	}
-	mm.reports.retain(in)
+	svc.reports.retain(in)
 	var gone []fsm.Member
-	mm.cfg.Replica.View(func(m *fsm.Machine) {
+	svc.cfg.Replica.View(func(m *fsm.Machine) {
 		for _, mb := range m.Membership().All() {
 			if !in[mb.ID] {
 				gone = append(gone, mb)
@@ -89,8 +89,8 @@ func (mm *Manager) forgetRemoved(ctx context.Context, servers []raft.Server) {
 		}
 	})
 	for _, mb := range gone {
-		if _, err := mm.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: mb, Removed: true}); err != nil {
-			mm.cfg.Logger.Debug("failed to remove a node from the member list", "id", mb.ID, "error", err)
+		if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: mb, Removed: true}); err != nil {
+			svc.cfg.Logger.Debug("failed to remove a node from the member list", "id", mb.ID, "error", err)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 // changes, rechecks their conditions, and stops waiting when the node closes.
 type guardedRaft struct {
 	*raft.Raft
-	manager *Manager
+	service *Service
 	ctx     context.Context
 }
 
@@ -30,7 +30,7 @@ func (resolvedFuture) Index() uint64 { return 0 }
 
 // AddVoter implements autopilot.Raft.
 func (s guardedRaft) AddVoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
-	return resolvedFuture{s.manager.Promote(s.ctx, s.Raft, id, addr)}
+	return resolvedFuture{s.service.Promote(s.ctx, s.Raft, id, addr)}
 }
 
 // RemoveServer implements autopilot.Raft. The autopilot calls it only for stale servers. There are
@@ -51,9 +51,9 @@ func (s guardedRaft) LeadershipTransferToServer(id raft.ServerID, _ raft.ServerA
 
 // Promote makes a non-voter a voter. It checks the server again, which may have been removed or
 // lost its data since the autopilot's decision.
-func (mm *Manager) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID, addr raft.ServerAddress) error {
-	mm.changeMu.Lock()
-	defer mm.changeMu.Unlock()
+func (svc *Service) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID, addr raft.ServerAddress) error {
+	svc.changeMu.Lock()
+	defer svc.changeMu.Unlock()
 	s, ok := localraft.FindServer(r, id)
 	if ok && s.Suffrage == raft.Voter && s.Address == addr {
 		return nil // already promoted
@@ -61,7 +61,7 @@ func (mm *Manager) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID, 
 	if !ok || s.Suffrage != raft.Nonvoter || s.Address != addr {
 		return fmt.Errorf("the server's configuration has changed: %+v", s)
 	}
-	in, err := mm.cfg.Info.Fetch(ctx, string(id), string(addr))
+	in, err := svc.cfg.Info.Fetch(ctx, string(id), string(addr))
 	switch {
 	case err != nil:
 		return fmt.Errorf("probing the server: %w", err)
@@ -69,14 +69,14 @@ func (mm *Manager) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID, 
 		return fmt.Errorf("node %s answers at its address", in.Member.ID)
 	case in.NonVoter || in.MayNotVote:
 		return fmt.Errorf("it does not want a vote, or has lost its log")
-	case in.Applied+mm.maxTrailingLogs() < r.LastIndex():
+	case in.Applied+svc.maxTrailingLogs() < r.LastIndex():
 		return fmt.Errorf("it is at entry %d, the leader at %d", in.Applied, r.LastIndex())
 	}
-	mm.cfg.Logger.Info("a node has caught up and gets a vote", "id", id)
-	return mm.cfg.Raft.WaitForFuture(r.AddVoter(id, addr, 0, ChangeTimeout))
+	svc.cfg.Logger.Info("a node has caught up and gets a vote", "id", id)
+	return svc.cfg.Raft.WaitForFuture(r.AddVoter(id, addr, 0, ChangeTimeout))
 }
 
-func (mm *Manager) maxTrailingLogs() (entries uint64) {
-	mm.cfg.Replica.View(func(m *fsm.Machine) { entries = m.Membership().Autopilot().MaxTrailingLogs })
+func (svc *Service) maxTrailingLogs() (entries uint64) {
+	svc.cfg.Replica.View(func(m *fsm.Machine) { entries = m.Membership().Autopilot().MaxTrailingLogs })
 	return entries
 }

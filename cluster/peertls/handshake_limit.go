@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
+// Limits of concurrent TLS handshakes, in total and from one host. Excess connections are closed
+// immediately. A flood from one host therefore neither locks out other hosts nor exhausts the file
+// descriptors that the log needs.
 const (
-	// maxHandshakes limits concurrent TLS handshakes, and MaxHandshakesPerHost limits those from
-	// one host. Excess connections are closed immediately. A flood from one host therefore neither
-	// locks out other hosts nor exhausts the file descriptors that the log needs.
 	maxHandshakes        = 1024
 	MaxHandshakesPerHost = 64
 )

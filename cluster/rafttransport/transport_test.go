@@ -100,7 +100,7 @@ func TestCommitIndexOfAnAppend(t *testing.T) {
 }
 
 // TestEntriesOfAFormerLeader: a follower does not apply entries of its log that no append of the
-// leader covers, whatever commit index the leader sends. A leader of an earlier release sends one
+// leader covers, regardless of the commit index. A leader of an earlier release sends one
 // that can be too high.
 func TestEntriesOfAFormerLeader(t *testing.T) {
 	t.Parallel()

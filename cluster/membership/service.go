@@ -28,7 +28,7 @@ import (
 // ChangeTimeout bounds one change of the configuration.
 const ChangeTimeout = 10 * time.Second
 
-// Config holds the dependencies of a Manager. All fields are required.
+// Config holds the dependencies of a Service. All fields are required.
 type Config struct {
 	Logger               hclog.Logger
 	Tasks                *task.Group
@@ -45,8 +45,8 @@ type Config struct {
 	ConfirmLeadership func() error
 }
 
-// Manager changes the Raft configuration while this node leads.
-type Manager struct {
+// Service changes the Raft configuration while this node leads.
+type Service struct {
 	cfg       Config
 	reports   Reports
 	autopilot atomic.Pointer[Autopilot] // of the last term in which this node led
@@ -58,22 +58,22 @@ type Manager struct {
 	changeMu sync.Mutex
 }
 
-// New returns a Manager.
-func New(cfg Config) *Manager {
-	return &Manager{cfg: cfg}
+// New returns a Service.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg}
 }
 
 // Reports returns the latest reports of the members.
-func (mm *Manager) Reports() *Reports { return &mm.reports }
+func (svc *Service) Reports() *Reports { return &svc.reports }
 
 // Autopilot returns the autopilot of the last term in which this node led, or nil.
-func (mm *Manager) Autopilot() *Autopilot { return mm.autopilot.Load() }
+func (svc *Service) Autopilot() *Autopilot { return svc.autopilot.Load() }
 
 // JoinLock returns the lock that blocks joins. Each step of a CA rotation holds it.
-func (mm *Manager) JoinLock() *sync.RWMutex { return &mm.joinMu }
+func (svc *Service) JoinLock() *sync.RWMutex { return &svc.joinMu }
 
 // ChangeLock returns the lock that blocks all changes of the configuration. A restore holds it.
-func (mm *Manager) ChangeLock() sync.Locker { return &mm.changeMu }
+func (svc *Service) ChangeLock() sync.Locker { return &svc.changeMu }
 
 // membershipError maps Raft's errors that guarantee no effect to rpc.ErrNotLeader.
 func membershipError(err error) error {
