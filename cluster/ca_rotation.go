@@ -51,7 +51,7 @@ type caService struct {
 
 const (
 	// rotationPollInterval is how often a node compares its CAs with the replicated ones.
-	rotationPollInterval = 300 * time.Millisecond
+	rotationPollInterval = 400 * time.Millisecond
 	// authorityMargin is how long before its expiry a CA is rotated automatically.
 	authorityMargin = 365 * 24 * time.Hour
 )
@@ -177,8 +177,6 @@ func (ca *caService) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 // followRotation keeps the node's credentials in line with the replicated CAs until the node
 // closes.
 func (ca *caService) followRotation() {
-	tick := time.NewTicker(rotationPollInterval)
-	defer tick.Stop()
 	for last := ""; ; {
 		err := ca.followRotationStep()
 		if err != nil && err.Error() != last {
@@ -186,7 +184,7 @@ func (ca *caService) followRotation() {
 			ca.cfg.Logger.Warn("failed to apply a CA rotation step", "error", err)
 		}
 		select {
-		case <-tick.C:
+		case <-task.Tick(rotationPollInterval):
 		case <-ca.tasks.Done():
 			return
 		}

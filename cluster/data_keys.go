@@ -39,7 +39,7 @@ func (kr *dataKeyRotator) rotateDataKeys(ctx context.Context) {
 				kr.cfg.Logger.Warn("failed to add a data key, will retry", "reason", why, "error", err)
 			}
 		}
-		task.Sleep(ctx, dataKeyCheckInterval)
+		task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval))
 	}
 }
 
@@ -79,8 +79,6 @@ func (kr *dataKeyRotator) addDataKey(ctx context.Context) error {
 // monitorSealKey logs an error when the keyring changes and this node cannot decrypt all of its
 // keys. It runs until the node closes.
 func (kr *dataKeyRotator) monitorSealKey() {
-	tick := time.NewTicker(dataKeyCheckInterval)
-	defer tick.Stop()
 	var seen *keyring.Ring
 	for {
 		if r := kr.dataKeys(); r != seen {
@@ -90,7 +88,7 @@ func (kr *dataKeyRotator) monitorSealKey() {
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-task.Tick(dataKeyCheckInterval):
 		case <-kr.tasks.Done():
 			return
 		}

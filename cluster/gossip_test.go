@@ -4,12 +4,15 @@ import (
 	"crypto/rand"
 	"io"
 	"net"
+	"runtime"
 	"strconv"
 	"testing"
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -47,4 +50,30 @@ func TestGossipIsSecret(t *testing.T) {
 	if n := c.Nodes[0].Gossips(); n > 2 { // The other member may briefly be considered dead.
 		t.Errorf("%d nodes gossip, want 2", n)
 	}
+}
+
+// TestGossipBindsRaftAddress checks that a host name does not make gossip listen on all interfaces.
+func TestGossipBindsRaftAddress(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("the test needs the address 127.0.0.2")
+	}
+	port, err := freeport.Get(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, err := cluster.Open(cluster.Config{DataDir: t.TempDir(), ClusterAddr: "localhost:" + strconv.Itoa(port)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	if err := n.Init(t.Context(), harness.Genesis("one")); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "gossip runs", func() bool { return n.Gossips() == 1 })
+	l, err := net.Listen("tcp", "127.0.0.2:"+strconv.Itoa(port+1))
+	if err != nil {
+		t.Fatalf("gossip occupies its port on another address: %v", err)
+	}
+	l.Close()
 }

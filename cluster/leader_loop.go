@@ -36,15 +36,13 @@ func (l *leaderLoop) watchLeadership(r *raft.Raft, notify <-chan bool) {
 	defer r.DeregisterObserver(o)
 	stop := func() {}
 	defer func() { stop() }()
-	// Raft drops observations when the channel is full. The ticker catches missed changes.
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
+	// Raft drops observations when the channel is full. The tick catches missed changes.
 	for {
 		select {
 		case <-l.tasks.Done():
 			return
 		case <-seen:
-		case <-tick.C:
+		case <-task.Tick(time.Second):
 		case leads := <-notify:
 			stop()
 			stop = func() {}

@@ -104,11 +104,9 @@ func (n *Node) wirePeers(l net.Listener) {
 		Raft: n.raft, RPC: n.peers.rpc, ProbeTimeout: n.cfg.Tune.ProbeTimeout,
 		Local: func() nodeinfo.Info { return n.joiner.reporter.localInfo() },
 	})
-	host, _, _ := net.SplitHostPort(n.cfg.ClusterAddr) // checked by Validate
-	_, port, _ := net.SplitHostPort(l.Addr().String())
 	n.peers.gossip = gossip.New(gossip.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, TLS: n.peers.tls,
-		Raft: n.raft, BindAddr: net.JoinHostPort(host, port),
+		Raft: n.raft, BindAddr: l.Addr().String(),
 	})
 }
 

@@ -38,7 +38,7 @@ func (svc *Service) RunSchedules(ctx context.Context) {
 				svc.takeScheduledSnapshot(ctx, s)
 			}
 		}
-		task.Sleep(ctx, scheduleCheckInterval)
+		task.Sleep(ctx, task.UntilTick(scheduleCheckInterval))
 	}
 }
 

@@ -22,8 +22,11 @@ import (
 const (
 	// DefaultLimit is the default for the largest skew that a leader may have.
 	DefaultLimit = 10 * time.Second
-	// clockCheckInterval is how often a node asks the other voters for their clocks.
+	// clockCheckInterval is how often a node compares its clock with the samples.
 	clockCheckInterval = 2 * time.Second
+	// agreedSampleInterval is how often the samples are renewed while all clocks agree. Otherwise
+	// each check renews them.
+	agreedSampleInterval = 15 * time.Second
 )
 
 // clockSample is a voter's clock reading minus the time since voterClocks.start, with its

@@ -84,10 +84,12 @@ func (cm *Monitor) Check() error {
 // Run samples the voters' clocks and logs skews until the node closes. It calls transferLeadership
 // while this node leads with a wrong clock.
 func (cm *Monitor) Run(transferLeadership func(context.Context) error) {
-	tick := time.NewTicker(clockCheckInterval)
-	defer tick.Stop()
+	var sampled time.Time
 	for {
-		cm.Sample(cm.cfg.Tasks.Context())
+		if time.Since(sampled) >= agreedSampleInterval || !cm.clocksAgree() {
+			sampled = time.Now()
+			cm.Sample(cm.cfg.Tasks.Context())
+		}
 		cm.voters.updateMedian(cm.cfg.Raft.ID(), cm.cfg.Raft.Servers())
 		cm.logClockSkew()
 		if _, err := cm.cfg.Raft.Leading(); err == nil && cm.Check() != nil {
@@ -96,12 +98,22 @@ func (cm *Monitor) Run(transferLeadership func(context.Context) error) {
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-task.Tick(clockCheckInterval):
 		case <-cm.wrongClock:
 		case <-cm.cfg.Tasks.Done():
 			return
 		}
 	}
+}
+
+// clocksAgree reports whether every voter has a sample, and no skew exceeds half of the limit.
+func (cm *Monitor) clocksAgree() bool {
+	for _, skew := range cm.SkewByNode(cm.cfg.Raft.Servers()) {
+		if skew.Abs() > cm.voters.limit/2 {
+			return false
+		}
+	}
+	return cm.Unsampled() == 0
 }
 
 // Sample queries the other voters concurrently. It returns early once a majority has answered and

@@ -31,7 +31,7 @@ type Config struct {
 	Replica *replica.Replica
 	TLS     *peertls.Store
 	Raft    *localraft.Handle
-	// BindAddr is the host:port on which the cluster port listens.
+	// BindAddr is the IP address and port on which the cluster port listens.
 	BindAddr string
 }
 
@@ -173,13 +173,13 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 	c := memberlist.DefaultLANConfig()
 	c.Name = gp.cfg.Raft.ID()
 	c.BindAddr, c.BindPort = host, gossipPort
-	if c.BindAddr == "" {
+	if net.ParseIP(host).IsUnspecified() {
+		// This form also binds all interfaces, but makes memberlist advertise a real address.
 		c.BindAddr = "0.0.0.0"
 	}
-	if adv, p, err := Addr(gp.cfg.Raft.Addr()); err == nil && net.ParseIP(adv) != nil {
-		c.AdvertiseAddr, c.AdvertisePort = adv, p
-	}
-	c.GossipInterval = time.Second // the default of 200 ms causes a fifth of an idle node's CPU use
+	c.AdvertiseAddr, c.AdvertisePort = advertisedAddr(gp.cfg.Raft.Addr())
+	// Raft detects failures, and joinMembers contacts new members directly, so gossip can be slow.
+	c.GossipInterval, c.ProbeInterval, c.PushPullInterval = 5*time.Second, 15*time.Second, time.Minute
 	c.Label = clusterID
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
 	if c.Keyring, err = gp.deriveKeys(); err != nil {
@@ -194,8 +194,6 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 
 // joinMembers periodically contacts the cluster's members while some are missing from the pool.
 func (gp *Pool) joinMembers() {
-	tick := time.NewTicker(2 * time.Second)
-	defer tick.Stop()
 	for {
 		g := gp.running()
 		var peers []string
@@ -212,7 +210,7 @@ func (gp *Pool) joinMembers() {
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-task.Tick(2 * time.Second):
 		case <-gp.cfg.Tasks.Done():
 			return
 		}
@@ -233,6 +231,16 @@ func (gp *Pool) Addresses() []string {
 		}
 	}
 	return addrs
+}
+
+// advertisedAddr returns the gossip address to publish for a cluster address. For a host name or a
+// wildcard it returns "", and memberlist derives the address from its listener.
+func advertisedAddr(cluster string) (host string, port int) {
+	host, port, err := Addr(cluster)
+	if ip := net.ParseIP(host); err != nil || ip == nil || ip.IsUnspecified() {
+		return "", 0
+	}
+	return host, port
 }
 
 // Addr returns the gossip address for a cluster address: the same host and the next port.

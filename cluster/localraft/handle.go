@@ -23,7 +23,7 @@ import (
 const (
 	HeartbeatTimeout   = 400 * time.Millisecond
 	ElectionTimeout    = 400 * time.Millisecond
-	LeaderLeaseTimeout = 300 * time.Millisecond
+	LeaderLeaseTimeout = 400 * time.Millisecond
 	CommitTimeout      = 200 * time.Millisecond // can be long: rafttransport sends commit indexes
 )
 

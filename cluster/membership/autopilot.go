@@ -34,9 +34,8 @@ type Autopilot struct {
 // runAutopilot runs the autopilot until ctx ends.
 func (svc *Service) runAutopilot(ctx context.Context, r *raft.Raft) {
 	p := &Autopilot{service: svc, raft: r, started: time.Now()}
-	pause := svc.cfg.Raft.Scale(autopilotInterval)
 	p.Autopilot = autopilot.New(guardedRaft{r, svc, ctx}, p, autopilot.WithLogger(svc.cfg.Logger.Named("autopilot")), autopilot.WithPromoter(p),
-		autopilot.WithUpdateInterval(pause), autopilot.WithReconcileInterval(pause))
+		autopilot.WithUpdateInterval(autopilotInterval), autopilot.WithReconcileInterval(autopilotInterval))
 	p.Start(ctx)
 	svc.autopilot.Store(p)
 	<-ctx.Done()

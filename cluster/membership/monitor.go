@@ -2,24 +2,28 @@ package membership
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
-// memberPollInterval is how often the leader polls the members.
-const memberPollInterval = 500 * time.Millisecond
+const (
+	// memberPollInterval is how often the leader polls the members.
+	memberPollInterval = 400 * time.Millisecond
+	// idlePollInterval replaces memberPollInterval while the members have nothing new to report.
+	idlePollInterval = 3 * time.Second
+)
 
 // Monitor polls the members and keeps the replicated member list current until ctx ends. It calls
 // afterPoll with the reports of each round, and starts the autopilot after the first.
 func (svc *Service) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info)) {
 	svc.reports.reset()
-	tick := time.NewTicker(memberPollInterval)
-	defer tick.Stop()
-	for first := true; ; first = false {
+	for first := true; ctx.Err() == nil; first = false {
 		servers := r.GetConfiguration().Configuration().Servers
 		reported := map[raft.ServerID]nodeinfo.Info{}
 		for _, s := range servers {
@@ -35,9 +39,26 @@ func (svc *Service) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(co
 		if first {
 			svc.cfg.Tasks.Go(func() { svc.runAutopilot(ctx, r) })
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		svc.waitForNextPoll(ctx, r, reported)
+	}
+}
+
+// waitForNextPoll waits for memberPollInterval, or longer while the last reports remain current.
+// The wait stays well below the autopilot's thresholds, which count from the last report.
+func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported map[raft.ServerID]nodeinfo.Info) {
+	var a fsm.Autopilot
+	var rotating bool
+	svc.cfg.Replica.View(func(m *fsm.Machine) {
+		a, rotating = m.Membership().Autopilot(), len(m.Membership().Trust().Authorities) > 1
+	})
+	end := time.Now().Add(min(idlePollInterval, a.LastContactThreshold/3, a.DeadServerLastContactThreshold/3))
+	behind := func(s raft.Server) bool {
+		in, ok := reported[s.ID]
+		return !ok || in.MayNotVote || in.LastIndex != r.LastIndex() || s.Suffrage != raft.Voter && !in.NonVoter
+	}
+	for ctx.Err() == nil {
+		task.Sleep(ctx, task.UntilTick(memberPollInterval))
+		if rotating || time.Now().After(end) || slices.ContainsFunc(svc.cfg.Raft.Servers(), behind) {
 			return
 		}
 	}

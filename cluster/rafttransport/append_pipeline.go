@@ -22,6 +22,7 @@ const maxQueuedResponses = 1024
 type appendPipeline struct {
 	raft.AppendPipeline
 	sender    *parallelSender // nil disables parallel sends
+	pacer     *idlePacer
 	responses chan raft.AppendFuture
 	closed    chan struct{}
 
@@ -35,7 +36,8 @@ type sentLog struct {
 	header          raft.RPCHeader // the same for all requests
 	term            uint64         // 0 before the first request
 	last            raftlog.Position
-	lastCommitIndex uint64 // the greatest commit index that was sent
+	lastCommitIndex uint64    // the greatest commit index that was sent
+	lastAppend      time.Time // when the last of Raft's own requests was sent
 }
 
 // inflightAppends tracks unanswered requests, and acknowledgements that Raft has not asked for yet.
@@ -123,11 +125,22 @@ func (p *appendPipeline) appendEntries(args *raft.AppendEntriesRequest, resp *ra
 			return f, p.respondWhenAcked(f)
 		}
 	}
+	if p.isRedundant(args) {
+		return &pendingAppend{time.Now(), args, resp}, nil // Raft does not wait for a response
+	}
+	p.sent.lastAppend = time.Now()
 	if p.sent.term == 0 || end.Index > p.sent.last.Index {
 		p.sent.last = end
 	}
 	p.sent.header, p.sent.term = args.RPCHeader, args.Term
 	return p.sendRequest(args, resp, appendRequest{false, entriesSize(args.Entries)})
+}
+
+// isRedundant reports whether an idle leader can skip an append, because it only repeats the commit
+// index. The caller holds p.sent.mu.
+func (p *appendPipeline) isRedundant(args *raft.AppendEntriesRequest) bool {
+	return len(args.Entries) == 0 && args.LeaderCommitIndex <= p.sent.lastCommitIndex &&
+		time.Since(p.sent.lastAppend) < idleAppendInterval && p.pacer.idle() && !p.inflight.rejected()
 }
 
 // sendParallel sends logs if they directly follow the last sent entry and little is in flight.

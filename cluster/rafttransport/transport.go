@@ -1,6 +1,7 @@
 // Package rafttransport wraps the network transport of hashicorp/raft. The wrapper:
 //   - sends entries to the followers while the leader writes them (parallel_send.go);
 //   - checks incoming requests against rules that the library lacks (receiver.go);
+//   - sends fewer messages while the leader is idle (idle.go);
 //   - disables the unsafe heartbeat fast path;
 //   - holds back vote requests while the node must not lead.
 package rafttransport
@@ -46,6 +47,7 @@ type Transport struct {
 	candidacyError func() error    // nil allows all vote requests
 	sender         *parallelSender // nil disables parallel sends
 	receiver       *raftReceiver   // nil passes requests to Raft unchecked
+	pacer          *idlePacer
 	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
 }
@@ -61,7 +63,8 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		firstIndex: cfg.FirstIndex, currentTerm: cfg.Raft.CurrentTerm, lastIndex: cfg.Raft.LastIndex,
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared,
 	}
-	return Transport{t, cfg.CandidacyError, newParallelSender(cfg.Raft.CommitIndex), in, cfg.Raft.TakeSnapshot}
+	pacer := newIdlePacer(min(localraft.LeaderLeaseTimeout, cfg.Raft.Scale(localraft.LeaderLeaseTimeout)) / 2)
+	return Transport{t, cfg.CandidacyError, newParallelSender(cfg.Raft.CommitIndex), in, pacer, cfg.Raft.TakeSnapshot}
 }
 
 // Run passes incoming requests to Raft until ctx ends.
@@ -71,7 +74,10 @@ func (t Transport) Run(ctx context.Context) { t.receiver.forwardRequests(ctx) }
 func (t Transport) BeforeAppend(logs []*raft.Log) { t.sender.sendParallel(logs) }
 
 // OnApplied schedules sending the new commit index to the followers.
-func (t Transport) OnApplied() { t.sender.scheduleCommitIndex() }
+func (t Transport) OnApplied() {
+	t.pacer.markActive()
+	t.sender.scheduleCommitIndex()
+}
 
 // SetHeartbeatHandler implements raft.Transport and disables the heartbeat fast path. A heartbeat
 // handled outside the main loop can change the term while a deposed leader writes an entry, after
@@ -90,7 +96,13 @@ func (t Transport) Consumer() <-chan raft.RPC {
 // snapshot that reaches at least the index in the follower's response.
 func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	limitCommitIndex(args)
+	if isHeartbeat(args) {
+		t.pacer.delayHeartbeat(id)
+	}
 	err := t.NetworkTransport.AppendEntries(id, to, args, resp)
+	if err != nil {
+		t.pacer.markActive() // a follower that has restarted needs the commit index again
+	}
 	if err == nil || err.Error() != errBaseMismatch.Error() || t.snapshot == nil {
 		return err
 	}
@@ -125,7 +137,9 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 	if err != nil {
 		return nil, err
 	}
-	return newAppendPipeline(p, t.sender), nil
+	pipeline := newAppendPipeline(p, t.sender)
+	pipeline.pacer = t.pacer
+	return pipeline, nil
 }
 
 // RequestVote implements raft.Transport. It sends nothing while the node must not campaign.

@@ -134,7 +134,7 @@ func (c *Transport) connect(addr string) (*peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := yamux.Client(&coalescingConn{Conn: conn}, yamuxConfig())
+	s, err := yamux.Client(&coalescingConn{Conn: conn}, yamuxConfig(clientKeepAlive))
 	if err != nil {
 		conn.Close()
 		return nil, err

@@ -46,12 +46,19 @@ func New(cfg Config) *Transport {
 	return &Transport{cfg: cfg, peers: map[string]*peer{}, dials: map[string]*pendingDial{}, incoming: map[*yamux.Session]bool{}}
 }
 
-func yamuxConfig() *yamux.Config {
+// Keep-alive intervals. A client must notice a dead connection soon, to dial again. A server only
+// frees its resources.
+const (
+	clientKeepAlive = 5 * time.Second
+	serverKeepAlive = time.Minute
+)
+
+func yamuxConfig(keepAlive time.Duration) *yamux.Config {
 	c := yamux.DefaultConfig()
 	c.LogOutput = io.Discard
 	c.MaxStreamWindowSize = 4 << 20
 	c.ConnectionWriteTimeout = 10 * time.Second
-	c.KeepAliveInterval = 5 * time.Second
+	c.KeepAliveInterval = keepAlive
 	return c
 }
 

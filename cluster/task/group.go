@@ -65,6 +65,16 @@ func Sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
+// UntilTick returns the time until the clock is next a multiple of interval. Periodic tasks that
+// wait this way wake the process together, which costs much less CPU time than a wake-up for each.
+func UntilTick(interval time.Duration) time.Duration {
+	now := time.Now()
+	return now.Truncate(interval).Add(interval).Sub(now)
+}
+
+// Tick returns a channel that receives after UntilTick(interval).
+func Tick(interval time.Duration) <-chan time.Time { return time.After(UntilTick(interval)) }
+
 // Semaphore limits concurrency to its capacity.
 type Semaphore chan struct{}
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 )
@@ -69,7 +70,7 @@ func (d *DeathRecorder) Run(ctx context.Context) {
 			pause = idlePollInterval
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(engine.UntilTick(pause)):
 		case <-ctx.Done():
 			return
 		}

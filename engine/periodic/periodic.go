@@ -77,8 +77,6 @@ func New(c Config) *Worker {
 func (w *Worker) Run(ctx context.Context, s Store) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	tick := time.NewTicker(w.cfg.Pause)
-	defer tick.Stop()
 	for {
 		var mounts []mount.Mount
 		s.View(func(m *fsm.Machine) { mounts = m.MountTable().All() })
@@ -98,7 +96,7 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(engine.UntilTick(w.cfg.Pause)):
 		}
 	}
 }

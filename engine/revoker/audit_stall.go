@@ -22,8 +22,9 @@ func (w *Worker) endLeases(ctx context.Context, s Store) {
 	var after token.Hash
 	var purged uint64
 	since := time.Now()
+	var index uint64
 	for ctx.Err() == nil {
-		waitForChange(ctx, s)
+		index = waitForChange(ctx, s, index)
 		var dead []token.Hash
 		s.View(func(m *fsm.Machine) {
 			if d := m.Tokens().PendingDeaths(1); d.Steps == 0 || d.After != purged {

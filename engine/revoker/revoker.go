@@ -71,7 +71,7 @@ const (
 	// minPoll is the polling interval while the state is changing.
 	minPoll = 50 * time.Millisecond
 	// maxPoll is the polling interval otherwise. Retries become due without a state change.
-	maxPoll = 500 * time.Millisecond
+	maxPoll = time.Second
 )
 
 // Worker processes the revocation queue.
@@ -126,8 +126,9 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 
 // watchChanges signals changed whenever waitForChange returns, until ctx ends.
 func watchChanges(ctx context.Context, s Store, changed chan<- struct{}) {
+	var index uint64
 	for ctx.Err() == nil {
-		waitForChange(ctx, s)
+		index = waitForChange(ctx, s, index)
 		select {
 		case changed <- struct{}{}:
 		case <-ctx.Done():
@@ -135,17 +136,18 @@ func watchChanges(ctx context.Context, s Store, changed chan<- struct{}) {
 	}
 }
 
-// waitForChange waits for the next log entry, at least for minPoll and at most for maxPoll.
-func waitForChange(ctx context.Context, s Store) {
-	var index uint64
-	s.View(func(m *fsm.Machine) { index = m.Index() })
+// waitForChange waits up to maxPoll for a log entry after scanned, and returns the current index.
+// After an entry it also waits for minPoll, so that one scan covers many entries.
+func waitForChange(ctx context.Context, s Store, scanned uint64) (index uint64) {
+	ctx, cancel := context.WithTimeout(ctx, engine.UntilTick(maxPoll))
+	defer cancel()
+	s.WaitIndex(ctx, scanned+1) // a timeout only means that nothing has changed
 	select {
 	case <-time.After(minPoll):
 	case <-ctx.Done():
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxPoll-minPoll)
-	defer cancel()
-	s.WaitIndex(ctx, index+1) // a timeout only means that nothing has changed
+	s.View(func(m *fsm.Machine) { index = m.Index() })
+	return index
 }
 
 // tokenBucket limits the rate at which attempts start. Its burst is one second's worth.

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
@@ -27,12 +28,10 @@ func (in *instance) newAuditBroker(c *nodeConfig) *audit.Broker {
 
 // syncAuditDevices keeps the open devices in sync with the replicated table until the node stops.
 func (in *instance) syncAuditDevices() {
-	t := time.NewTicker(auditSyncInterval)
-	defer t.Stop()
 	for {
 		in.auditBroker.Sync(in.auditTable)
 		select {
-		case <-t.C:
+		case <-task.Tick(auditSyncInterval):
 		case <-in.done:
 			return
 		}
