@@ -159,7 +159,8 @@ func TestTimeSinceContactStartsWithLeadership(t *testing.T) {
 	for led, replaced := range map[time.Duration]bool{0: false, time.Hour: true} {
 		mu := privateField[sync.Mutex](n.leader, "mu")
 		mu.Lock()
-		*privateField[time.Time](n.leader, "since") = time.Now().Add(time.Minute - led) // the minute is for a busy machine
+		// the minute is for a busy machine
+		*privateField[time.Time](n.leader, "since") = time.Now().Add(time.Minute - led)
 		mu.Unlock()
 		if err := n.admin.members.CheckMemberGone(context.Background(), n.raft.Get(), pki.Name{Node: "away", Incarnation: "another"}); (err == nil) != replaced {
 			t.Errorf("a member that does not answer to who has led for %s: %v, replaced %t", led, err, replaced)

@@ -254,7 +254,8 @@ func TestSysAudit(t *testing.T) {
 	r.post(rootID, "sys/audit-hash/x", obj{"input": "x"}).refused(400, `unknown audit backend "x/"`)
 	r.delete(rootID, "sys/audit/a/b").want(204)
 	r.delete(rootID, "sys/audit/a/b").want(204)
-	r.get(r.tokenWithPolicy(`path "sys/audit*" { capabilities = ["read", "update", "delete"] }`), "sys/audit").want(403) // no sudo
+	// no sudo
+	r.get(r.tokenWithPolicy(`path "sys/audit*" { capabilities = ["read", "update", "delete"] }`), "sys/audit").want(403)
 	newServer(t).put(rootID, "sys/audit/a", obj{"type": "file"}).refused(404, "unsupported path")
 }
 

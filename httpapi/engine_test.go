@@ -90,7 +90,8 @@ func TestCreateAndUpdateOfUsers(t *testing.T) {
 	s.list(rootID, "auth/ci/users").is("data.keys", arr{"amy", "bob"})
 	s.call("GET", rootID, "auth/ci/users?list=true", nil).is("data.keys", arr{"amy", "bob"})
 	s.post(rootID, "sys/auth/hub", obj{"type": "github"}).want(204)
-	s.post(s.tokenWithPolicy(`path "auth/hub/config" { capabilities = ["update"] }`), "auth/hub/config", obj{"organization": "x", "organization_id": 1}).want(204) // also the first one
+	// also the first one
+	s.post(s.tokenWithPolicy(`path "auth/hub/config" { capabilities = ["update"] }`), "auth/hub/config", obj{"organization": "x", "organization_id": 1}).want(204)
 }
 
 // TestLoginOnAReplicaThatLags: outdated state causes neither a refusal nor an effect.

@@ -224,7 +224,8 @@ func TestFailedLeaseIsRevoked(t *testing.T) {
 				t.Errorf("made %q, want one thing", b.made)
 			}
 			if name == "it panics" {
-				s.clock = s.clock.Add(lease.IntentLife) // the intent could not be abandoned, so it expires
+				// the intent could not be abandoned, so it expires
+				s.clock = s.clock.Add(lease.IntentLife)
 				s.post(rootID, "auth/token/create", nil).want(200)
 			}
 			if got := s.revocationQueue(); len(got) != 1 || !strings.HasPrefix(got[0], "bank/creds/amy/") {

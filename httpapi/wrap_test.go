@@ -239,7 +239,8 @@ func TestWrappingTokenCanDoNothingElse(t *testing.T) {
 		s.unwrap(rootID, w).refused(400, fsm.NotWrapping)
 	}
 	w := wrap()
-	a := s.get(w, "cubbyhole/response").want(200).warns("Reading from 'cubbyhole/response' is deprecated. Please use sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other benefits.") // as old clients do
+	// as old clients do
+	a := s.get(w, "cubbyhole/response").want(200).warns("Reading from 'cubbyhole/response' is deprecated. Please use sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other benefits.")
 	var inside obj
 	if err := json.Unmarshal([]byte(a.text("data.response")), &inside); err != nil || fmt.Sprint(inside["data"]) != "map[a:b]" {
 		t.Errorf("cubbyhole/response: %s, %v", a.raw, err)

@@ -49,7 +49,7 @@ func (k *Keyring) currentRing() (r *keyring.Ring) {
 
 // Seal encrypts plain with the newest key, bound to context:
 //
-//	version u8 | term u32 | nonce [24]byte | XChaCha20-Poly1305, bound to version, term and context
+// version u8 | term u32 | nonce [24]byte | XChaCha20-Poly1305, bound to version, term and context
 func (k *Keyring) Seal(plain, context []byte) ([]byte, error) {
 	r := k.currentRing()
 	last := r.Last()

@@ -15,16 +15,18 @@ const (
 	maxMethods      = 40
 )
 
-// wideStructs are exempt from maxFields, because an external format defines their fields.
+// wideStructs are exempt from maxFields, because a fixed format or API defines their fields.
 var wideStructs = map[string]string{
-	"fsm/token.Record":       "the stored form of a token",
-	"fsm/role.Role":          "the stored form of a token role",
-	"fsm/lease.Lease":        "the stored form of a lease",
-	"engine.Login":           "Vault's token parameters and the identity of a login",
-	"httpapi/wire.Auth":      "a response of Vault's API",
-	"httpapi/wire.TokenData": "a response of Vault's API",
-	"engine/audit.Auth":      "Vault's audit format",
-	"engine/audit.Request":   "Vault's audit format",
+	"fsm/token.Record":         "the stored form of a token",
+	"fsm/role.Role":            "the stored form of a token role",
+	"fsm/lease.Lease":          "the stored form of a lease",
+	"httpapi.Config":           "the released Go API",
+	"httpapi/idempotency.Memo": "the stored form of a response",
+	"engine.Login":             "Vault's token parameters and the identity of a login",
+	"httpapi/wire.Auth":        "a response of Vault's API",
+	"httpapi/wire.TokenData":   "a response of Vault's API",
+	"engine/audit.Auth":        "Vault's audit format",
+	"engine/audit.Request":     "Vault's audit format",
 }
 
 // typeSize holds the members that a type declares itself.

@@ -24,21 +24,21 @@ type bug struct {
 type edit struct{ file, old, new string }
 
 var bugs = []bug{
-	{"running-round", "a read takes an index that was asked for before it came (verify before index)", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
-		{"cluster/read_index.go", "\t\tq.next = nil\n\t\tif r == nil {", "\t\tif r == nil {"},
-		{"cluster/read_index.go", "\t\tclose(r.done)\n", "\t\tq.mu.Lock()\n\t\tq.next = nil\n\t\tq.mu.Unlock()\n\t\tclose(r.done)\n"},
+	{"running-round", "a read uses a read index that was requested before the read arrived", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
+		{"cluster/task/coalescer.go", "\t\tq.next = nil\n\t\tif r == nil {", "\t\tif r == nil {"},
+		{"cluster/task/coalescer.go", "\t\tclose(r.done)\n", "\t\tq.mu.Lock()\n\t\tq.next = nil\n\t\tq.mu.Unlock()\n\t\tclose(r.done)\n"},
 	}},
 	{"stale-index", "a read waits for an index that is three entries old", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
-		{"cluster/read_index.go", "err = n.WaitIndex(ctx, index)", "err = n.WaitIndex(ctx, index-min(index, 3))"},
+		{"cluster/node.go", "err = n.WaitIndex(ctx, index)", "err = n.WaitIndex(ctx, index-min(index, 3))"},
 	}},
 	{"no-barrier", "reads have no barrier", []string{"P3", "P4", "P6", "lost", "lin"}, []edit{
-		{"cluster/read_index.go", "index, err := n.readIndex(ctx)", "index, err := uint64(0), error(nil)"},
+		{"cluster/node.go", "index, err := n.reads.readIndex(ctx)", "index, err := uint64(0), error(nil)"},
 	}},
-	{"local-denial", "a follower believes its own denial without a barrier", []string{"lost"}, []edit{
-		{"httpapi/handler.go", "doubtful := err != nil", "doubtful := false && err != nil"},
+	{"local-denial", "a follower refuses a request without a barrier", []string{"lost"}, []edit{
+		{"httpapi/pipeline.go", "!rq.NeedsBarrier(err)", "true"},
 	}},
 	{"early-ack", "a revocation is answered before it is committed", []string{"P3", "P4"}, []edit{
-		{"cluster/proposer.go", "\tp.inflight <- inflightEntry{batch, ", `	for i, s := range batch {
+		{"cluster/propose/proposer.go", "\tp.inflight <- inflightEntry{batch, ", `	for i, s := range batch {
 		results, all := make([]fsm.Result, len(s.group.Items)), true
 		for j, it := range s.group.Items {
 			results[j] = fsm.Result{Count: 1, Index: r.LastIndex()}
@@ -52,28 +52,28 @@ var bugs = []bug{
 	p.inflight <- inflightEntry{batch, `},
 	}},
 	{"revoke-alone", "a revocation leaves the descendants alive", []string{"P3", "P4"}, []edit{
-		{"fsm/token_revoke.go", "m.forest.Revoke(ref)", "m.forest.RevokeOrphan(ref)"},
+		{"fsm/token_revoke.go", "m.tokens.forest.Revoke(ref)", "m.tokens.forest.RevokeOrphan(ref)"},
 	}},
 	{"prefix-below", "revoke-prefix misses the tokens at the prefix itself", []string{"P3", "P4"}, []edit{
-		{"fsm/token_revoke.go", "\tm.revokeLeasesBelow(path, false)\n\treturn Result{Count: m.revokeTokensBelow(path)}", "\treturn Result{Count: m.forest.RevokePrefix(path + \"/\")}"},
+		{"fsm/token_revoke.go", "\tm.leases.revokeBelow(path, false)\n\treturn Result{Count: m.revokeTokensBelow(path)}", "\treturn Result{Count: m.tokens.forest.RevokePrefix(path + \"/\")}"},
 	}},
 	{"child-of-the-dead", "a creation that comes after its parent's death is accepted", []string{"P3", "P4"}, []edit{
 		{"fsm/deduplication.go", "\tcase rec.Accessor == \"\":\n", "\tcase rec.Accessor == \"\":\n\t\treturn m.applyCommand(c.command)\n\tcase false:\n"},
-		{"fsm/machine.go", "\tif ref == 0 || !m.forest.Alive(ref, m.at) {\n\t\treturn nil, &Result{Code: Forbidden", `	if ref == 0 || !m.forest.Alive(ref, m.at) {
+		{"fsm/machine.go", "\tif ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {\n\t\treturn nil, &Result{Code: Forbidden", `	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
 		if create, ok := c.(*CreateToken); ok {
 			create.Token.Parent = token.Hash{}
 			return nil, nil
 		}
 		return nil, &Result{Code: Forbidden`},
 	}},
-	{"twice-on-resend", "the machine applies what it has a result for", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
+	{"twice-on-resend", "a resent command is applied again", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
 		{"fsm/deduplication.go", "r, ok := s.results[seq]; ok {", "r, ok := s.results[seq]; ok && false {"},
 	}},
-	{"renumber-on-resend", "the edge gives what it sends again a new number", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
-		{"cluster/session.go", "fresh := numbered == fsm.SessionID{}", "fresh := true"},
+	{"renumber-on-resend", "a resent command gets a new sequence number", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
+		{"cluster/propose/session.go", "fresh := numbered == fsm.SessionID{}", "fresh := true"},
 	}},
 	{"free-read", "a read by a limited token is not charged", []string{"P1"}, []edit{
-		{"httpapi/handler.go", "\tr, err := rq.propose(&fsm.UseToken{", "\tif rq.commandDecided = true; rq.commandDecided {\n\t\treturn nil\n\t}\n\tr, err := rq.propose(&fsm.UseToken{"},
+		{"httpapi/charge.go", "\tr, err := rq.Propose(&fsm.UseToken{", "\tif rq.Outcome.Decided = true; rq.Outcome.Decided {\n\t\treturn nil\n\t}\n\tr, err := rq.Propose(&fsm.UseToken{"},
 	}},
 	{"last-use-again", "a token whose uses are gone is served", []string{"P1"}, []edit{
 		{"fsm/machine.go", "if charged.UsesLeft > 0 {", "if true {"},
@@ -85,7 +85,7 @@ var bugs = []bug{
 		{"fsm/token_commands.go", "return at.Add(rec.TTL)", "return at.Add(10 * rec.TTL)"},
 	}},
 	{"no-patience", "a node without a leader refuses at once", []string{"P10"}, []edit{
-		{"cluster/leader_wait.go", "n.replica.failure() != nil || n.isRemoved()", "true"},
+		{"cluster/leadership/wait.go", "l.cfg.Replica.Err() != nil || l.IsRemoved()", "true"},
 	}},
 }
 
