@@ -49,7 +49,26 @@ func (s streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.C
 	if err != nil {
 		return nil, err
 	}
-	return s.DialTLS(to, timeout, cfg)
+	if conn, err = s.DialTLS(to, timeout, cfg); err != nil {
+		return nil, err
+	}
+	return redirectedConn{conn, func() bool { return s.cfg.ExpectedNode(string(addr)) == id }}, nil
+}
+
+// redirectedConn leads to a node that has moved away from the address that Raft dialed. Raft pools
+// connections by that address. If another node takes the address over, its requests must not reach
+// the moved node, because the responses would count for the wrong voter.
+type redirectedConn struct {
+	net.Conn
+	valid func() bool // the configuration still has the moved node at the dialed address
+}
+
+// Write implements net.Conn. After an error Raft closes the connection and dials again.
+func (c redirectedConn) Write(b []byte) (int, error) {
+	if !c.valid() {
+		return 0, ErrOtherNode
+	}
+	return c.Conn.Write(b)
 }
 
 // handToRaft queues a connection for Raft. A joining node receives connections before its Raft
