@@ -45,7 +45,10 @@ func (n *Node) Rejoin(ctx context.Context, api string) error {
 func (n *Node) LeaderChanged(ctx context.Context) bool { return n.admin.transfer.leaderChanged(ctx) }
 
 // Gossips returns how many nodes gossip knows, this one included.
-func (n *Node) Gossips() int {
+func (n *Node) Gossips() int { return len(n.peers.gossip.Addresses()) + 1 }
+
+// GossipPoolSize is like Gossips, but also counts nodes without valid metadata.
+func (n *Node) GossipPoolSize() int {
 	mu := privateField[sync.Mutex](n.peers.gossip, "mu")
 	mu.Lock()
 	defer mu.Unlock()

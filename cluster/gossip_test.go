@@ -47,7 +47,7 @@ func TestGossipIsSecret(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if n := c.Nodes[0].Gossips(); n > 2 { // The other member may briefly be considered dead.
+	if n := c.Nodes[0].GossipPoolSize(); n > 2 { // The other member may briefly be considered dead.
 		t.Errorf("%d nodes gossip, want 2", n)
 	}
 }
@@ -70,7 +70,7 @@ func TestGossipBindsRaftAddress(t *testing.T) {
 	if err := n.Init(t.Context(), harness.Genesis("one")); err != nil {
 		t.Fatal(err)
 	}
-	harness.Await(t, "gossip runs", func() bool { return n.Gossips() == 1 })
+	harness.Await(t, "gossip runs", func() bool { return n.GossipPoolSize() == 1 })
 	l, err := net.Listen("tcp", "127.0.0.2:"+strconv.Itoa(port+1))
 	if err != nil {
 		t.Fatalf("gossip occupies its port on another address: %v", err)

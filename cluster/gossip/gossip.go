@@ -37,7 +37,8 @@ type Config struct {
 
 // Pool is the membership of this node in the gossip pool of its cluster.
 type Pool struct {
-	cfg Config
+	cfg     Config
+	members liveMembers
 
 	mu        sync.Mutex
 	clusterID string
@@ -76,6 +77,19 @@ func (gossipDelegate) LocalState(bool) []byte { return nil }
 
 // MergeRemoteState implements memberlist.Delegate.
 func (gossipDelegate) MergeRemoteState([]byte, bool) {}
+
+// liveMembers copies the metadata of live nodes from memberlist's events. Reading it from
+// Memberlist.Members would race with updates.
+type liveMembers struct{ meta sync.Map } // node name to []byte
+
+// NotifyJoin implements memberlist.EventDelegate.
+func (l *liveMembers) NotifyJoin(n *memberlist.Node) { l.meta.Store(n.Name, bytes.Clone(n.Meta)) }
+
+// NotifyUpdate implements memberlist.EventDelegate.
+func (l *liveMembers) NotifyUpdate(n *memberlist.Node) { l.NotifyJoin(n) }
+
+// NotifyLeave implements memberlist.EventDelegate.
+func (l *liveMembers) NotifyLeave(n *memberlist.Node) { l.meta.Delete(n.Name) }
 
 // gossipKeyBytes makes memberlist encrypt with AES-256-GCM.
 const gossipKeyBytes = 32
@@ -188,6 +202,7 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 	c.TCPTimeout = peertls.DialTimeout // Node.Close waits for a running Join
 	c.DeadNodeReclaimTime = 30 * time.Second
 	c.Delegate = gossipDelegate{m}
+	c.Events = &gp.members
 	c.LogOutput = io.Discard
 	return c, nil
 }
@@ -219,14 +234,13 @@ func (gp *Pool) joinMembers() {
 
 // Addresses returns the cluster addresses of the other nodes in the pool.
 func (gp *Pool) Addresses() []string {
-	g := gp.running()
-	if g == nil {
+	if gp.running() == nil {
 		return nil
 	}
 	var addrs []string
-	for _, nd := range g.Members() {
+	for _, meta := range gp.members.meta.Range {
 		var m gossipMeta
-		if json.Unmarshal(nd.Meta, &m) == nil && m.ClusterID == gp.clusterID && m.ClusterAddr != "" && m.ID != gp.cfg.Raft.ID() {
+		if json.Unmarshal(meta.([]byte), &m) == nil && m.ClusterID == gp.clusterID && m.ClusterAddr != "" && m.ID != gp.cfg.Raft.ID() {
 			addrs = append(addrs, m.ClusterAddr)
 		}
 	}
