@@ -36,8 +36,8 @@
 //     Any other error is a 500, and its text goes to the log only.
 //  8. Call JSON APIs through engine/remote, and pass the context to every call. Bound all clients
 //     and caches that the method keeps.
-//  9. Store secrets that are needed again with Request.Seal. Without a Sealer the client gets an
-//     error, never clear text in the log.
+//  9. Store secrets that are needed again with Request.Seal. Without a Sealer the request
+//     fails, so no clear text reaches the log.
 //  10. Test the handlers with engine/enginetest, the servers that they call with test/testservices,
 //     equal refusals in httpapi/login_enumeration_test.go, and the API in test/api.
 //
@@ -53,7 +53,7 @@
 //  4. The client gets the answer.
 //
 // If Make or the commit fails, or the intent's deadline passes, the lease engine's Revoke is called
-// on the leader until it returns nil. Without Make, one log entry does all of it.
+// on the leader until it succeeds or is parked. Without Make, one log entry creates the lease.
 //
 // The order matters:
 //   - The intent comes before Make. Otherwise a node that dies between them leaves a database user
@@ -62,9 +62,9 @@
 //   - The commit comes after Make. A lease that existed earlier could be revoked during Make:
 //     Revoke would find nothing and succeed, and then the resource would appear. For the same
 //     reason an intent outlives its token until Make has ended.
-//   - The intent's deadline is later than any Make can end. Work that continues outside after its
-//     context has ended cannot be excluded by any order; engines narrow it with the means of the
-//     outside system, such as statement_timeout or VALID UNTIL.
+//   - The intent's deadline is later than Make's timeout. No order keeps the external system from
+//     working past that timeout; engines limit such work with that system's own settings,
+//     such as statement_timeout or VALID UNTIL.
 //   - After a commit without an answer, the node abandons the lease: it may exist, but the secret
 //     reached no client.
 //   - A renewal first extends the resource, then the lease. A resource that lives too long is
@@ -78,9 +78,9 @@
 // # Shared decisions
 //
 //   - There are no stored identities: an entity ID is an HMAC of mount accessor and alias.
-//   - Password hashing runs at most once per processor at a time, so that logins delay each
+//   - Each processor hashes at most one password at a time, so that logins delay each
 //     other and not the node.
-//   - The rate of logins is limited by each node for itself. The lockout, which guessing must not
+//   - Each node limits its own rate of logins. The lockout, which guessing must not
 //     evade, is replicated. It ends lockout_duration after the failure that caused it; later
 //     failures do not extend it, or anyone could lock a user out forever.
 //   - A refused login is checked again after a read barrier only if its input has changed. So a

@@ -18,10 +18,10 @@
 // package log/syslog is not used because it has no write deadline.
 //
 // A request waits for all devices, not for the first: a slow device then delays its clients instead
-// of losing records. A record that follows half a line, which a full disk or a killed process has
-// left, is written once more on a line of its own. The check comes after the write: before it, a
-// line that another process is writing looks the same. A lock on the file would let its holder stop
-// all requests.
+// of losing records. A full disk or a killed process can leave a partial line. The next record is
+// then written again on its own line. The check follows the write, because an earlier check could
+// mistake another process's ongoing write for a partial line. A lock on the file would let its
+// holder stop all requests.
 //
 // A record too large for a datagram loses metadata and policies. Otherwise one token with long
 // metadata would hold up the records of all later deaths.

@@ -17,7 +17,7 @@ type database struct {
 	config *config
 	*account
 	// worker marks background work on the leader. It uses a separate pool, because client requests
-	// may occupy all connections of theirs.
+	// may exhaust the main one.
 	worker bool
 }
 

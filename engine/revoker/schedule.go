@@ -14,7 +14,7 @@ const (
 	// slowAfter is the age at which an attempt of an engine.Targeted counts as slow. A slow attempt
 	// frees its concurrency slot, so that a slow service does not delay others.
 	slowAfter = 250 * time.Millisecond
-	// slowFactor multiplies the concurrency limits to give the limits that include slow attempts.
+	// slowFactor scales the concurrency limits when slow attempts are counted too.
 	slowFactor = 16
 	// maxScan limits the due revocations scanned per mount.
 	maxScan = 20_000

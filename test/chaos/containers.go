@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/test/chaos/target"
 )
 
-// composeOptions are the flags of the target compose.
+// composeOptions are the flags for -target=compose.
 type composeOptions struct {
 	nodes  int
 	faults string

@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
-// tries are the durations of the runs in which a planted bug may be found, one after the other.
+// tries are the durations of the successive runs that look for a planted bug.
 var tries = []time.Duration{12 * time.Second, 30 * time.Second, 60 * time.Second}
 
 // found is the result for one planted bug.
@@ -24,8 +24,8 @@ type found struct {
 	report     *check.Report
 	promise    string // the broken promise that was reported
 	violations int
-	operations uint64        // number of operations until the first violation was complete
-	after      time.Duration // time until the first violation was complete
+	operations uint64        // operations until the first violation was proven
+	after      time.Duration // time until the first violation was proven
 	faults     int
 	failure    error
 }
@@ -101,8 +101,8 @@ func (b bug) build(dir string) (string, error) {
 	return grovetest.Build(dir, "-overlay", changed)
 }
 
-// judge searches the history for a violation that the bug can cause, and for the time at which it
-// was complete.
+// judge searches the history for a violation that the bug can cause, and records when it was
+// proven.
 func (f *found) judge(h *history.History) bool {
 	f.report = check.Run(h, check.FromEvents(h.Events, len(h.Header.Nodes)), 30*time.Second)
 	returns := map[uint64]time.Duration{}

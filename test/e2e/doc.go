@@ -1,3 +1,3 @@
-// Package e2e tests Grove as its operators run it: one process a node, from the built binary and a
-// configuration file, ended with SIGKILL. The tests talk HTTP only.
+// Package e2e tests Grove as its operators run it: one process per node, started from the binary
+// and a configuration file, and ended with SIGKILL. The tests use only HTTP.
 package e2e

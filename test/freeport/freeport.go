@@ -25,7 +25,7 @@ var own struct {
 	lock        net.Listener // open until the process ends
 }
 
-// reserveBlock reserves a block that no other process uses. own is locked.
+// reserveBlock reserves a block that no other process uses. The caller locks own.
 func reserveBlock() error {
 	for i := range blocks {
 		n := (os.Getpid() + i) % blocks

@@ -39,8 +39,7 @@ func (n *Node) Call(ctx context.Context, method, path, token string, body any) (
 			return Response{}, err
 		}
 	}
-	// net/http sends a request again by itself when a connection breaks, unless its body cannot be
-	// rewound.
+	// The body cannot be rewound, so net/http does not resend it when a connection breaks.
 	req, err := http.NewRequestWithContext(ctx, method, n.URL+"/v1/"+path, struct{ io.Reader }{bytes.NewReader(text)})
 	if err != nil {
 		return Response{}, err
@@ -57,11 +56,11 @@ func (n *Node) Call(ctx context.Context, method, path, token string, body any) (
 		return Response{}, err
 	}
 	r := Response{Status: resp.StatusCode, Raw: string(text)}
-	json.Unmarshal(text, &r.Body) // errors of proxies and empty bodies are no JSON
+	json.Unmarshal(text, &r.Body) // proxy errors and empty bodies are not JSON
 	return r, nil
 }
 
-// get is Call with a short time-out, for requests that are repeated. ok: the status is 200.
+// get is Call with a short timeout, for polling. ok is true for status 200.
 func (n *Node) get(ctx context.Context, path, token string) (r Response, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

@@ -21,7 +21,7 @@ import (
 	"github.com/tokengrove/grove/test/freeport"
 )
 
-// Build compiles the server into dir, with more arguments for go build, and returns the file.
+// Build compiles the server into dir and returns its path. args are passed to go build.
 func Build(dir string, args ...string) (string, error) {
 	bin := filepath.Join(dir, "grove")
 	args = append(append([]string{"build", "-o", bin}, args...), "github.com/tokengrove/grove/cmd/grove")
@@ -31,9 +31,9 @@ func Build(dir string, args ...string) (string, error) {
 	return bin, nil
 }
 
-// Options are lines of the nodes' configuration besides those that every node needs.
+// Options holds extra lines for the nodes' configuration files.
 type Options struct {
-	Storage []string // of the block storage
+	Storage []string // lines of the storage block
 	Server  []string
 }
 
@@ -45,7 +45,7 @@ type Cluster struct {
 
 	bin, dir string
 	options  Options
-	made     int // nodes, with those that were replaced
+	made     int // nodes created, including replaced ones
 }
 
 // New configures nodes, and starts none. Their files are below dir.
@@ -80,8 +80,8 @@ func (n *Node) takePorts() (err error) {
 	return err
 }
 
-// Configure writes the configuration file of a node, with these lines in the block storage instead
-// of those of Options. The next process reads it.
+// Configure writes the configuration file for a node's next start. storage replaces
+// Options.Storage.
 func (c *Cluster) Configure(n *Node, storage ...string) error {
 	var join strings.Builder
 	for _, other := range c.Nodes {
@@ -109,12 +109,12 @@ log_level    = "info"
 	return os.WriteFile(n.config(), []byte(text), 0o600)
 }
 
-// Move gives a node, which must be down, other ports.
+// Move assigns new ports to a node, which must be down.
 func (c *Cluster) Move(n *Node) error {
 	return errors.Join(n.takePorts(), c.Configure(n, c.options.Storage...))
 }
 
-// Replace puts a new node in the place of one of Nodes, and returns the old one.
+// Replace sets Nodes[i] to a new node and returns the old one.
 func (c *Cluster) Replace(i int) (old *Node, err error) {
 	n, err := c.newNode()
 	if err != nil {
@@ -151,7 +151,7 @@ func (c *Cluster) Initialize(ctx context.Context) error {
 	return c.AwaitVoters(ctx, len(c.Nodes))
 }
 
-// AwaitVoters waits until every node serves, and the Raft configuration has so many voters.
+// AwaitVoters waits until every node serves and Raft has the given number of voters.
 func (c *Cluster) AwaitVoters(ctx context.Context, voters int) error {
 	return Await(ctx, fmt.Sprintf("%d voters, and all nodes serve", voters), func() bool {
 		for _, n := range c.Nodes {
@@ -176,7 +176,7 @@ func (c *Cluster) Serves(ctx context.Context, n *Node) bool {
 	return ok
 }
 
-// Leader returns the node that leads now, nil if none says so.
+// Leader returns a node that claims to be the leader, or nil.
 func (c *Cluster) Leader(ctx context.Context) *Node {
 	for _, n := range c.Nodes {
 		r, ok := n.get(ctx, "sys/leader", "")

@@ -109,7 +109,7 @@ func (n *Node) Kill() {
 	}
 }
 
-// Terminate ends the process with SIGTERM, or with SIGKILL and an error when ctx is over first.
+// Terminate ends the process with SIGTERM. If ctx ends first, it sends SIGKILL and fails.
 func (n *Node) Terminate(ctx context.Context) error {
 	n.Signal(syscall.SIGTERM)
 	p, exited := n.process()

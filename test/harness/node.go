@@ -97,7 +97,7 @@ func (n *Node) Wipe(names ...string) {
 	}
 }
 
-// Move gives the node, which must be down, another address for its next start, and returns it.
+// Move assigns and returns a new address for the node's next start. The node must be down.
 func (n *Node) Move() string {
 	n.c.T.Helper()
 	addr := freeAddr(n.c.T)

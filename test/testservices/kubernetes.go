@@ -57,7 +57,7 @@ func (k *Kubernetes) PublicKey() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: b}))
 }
 
-// Issue returns a token for an account that is valid for an hour from now.
+// Issue returns a token for a. The token is valid for an hour from now.
 func (k *Kubernetes) Issue(a Account, now time.Time) string {
 	k.t.Helper()
 	text := k.Sign(Claims(a, now))

@@ -106,8 +106,8 @@ func (s *server) withConn(ctx context.Context, work func(context.Context, *sql.C
 	return work(ctx, c)
 }
 
-// execStatements runs statements in one transaction, as far as the server supports that for them.
-// It skips errors for which ignore returns true.
+// execStatements runs statements in one transaction, though some commit implicitly. It skips errors
+// for which ignore returns true.
 func execStatements(ctx context.Context, c *sql.Conn, statements []string, values map[string]string, ignore func(error) bool) error {
 	for _, v := range values { // order: every invalid value gives the same error
 		if strings.ContainsAny(v, "'\"`\\\x00\r\n") {

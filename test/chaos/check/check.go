@@ -171,8 +171,8 @@ func unexplainedErrors(h *history.History, s Availability) []Violation {
 	for i := range h.Operations {
 		o := &h.Operations[i]
 		if o.Request.Sent > 1 && o.Answer.Status >= 400 && o.Answer.Status < 500 {
-			// a node may refuse a retry after the caller has been revoked; the failed attempt
-			// belongs to another node
+			// A node may refuse a retry once the caller is revoked. The earlier attempt failed on
+			// another node.
 			continue
 		}
 		if o.Failed() && s.Available(int(o.Node), o.Invoke, o.Return) {

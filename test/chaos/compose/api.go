@@ -58,7 +58,7 @@ func (n *node) send(ctx context.Context, method, path, token string, in, out any
 	return json.Unmarshal(b, out)
 }
 
-// leads reports whether the node is the leader by its own account.
+// leads reports whether the node claims to be the leader.
 func (n *node) leads(ctx context.Context) bool {
 	ctx, cancel := withTimeout(ctx, time.Second)
 	defer cancel()
@@ -68,7 +68,7 @@ func (n *node) leads(ctx context.Context) bool {
 	return n.call(ctx, http.MethodGet, "sys/leader", "", nil, &l) == nil && l.IsSelf
 }
 
-// voters returns the voters in the Raft configuration of a node.
+// voters reports which servers in the node's Raft configuration are voters.
 func (n *node) voters(ctx context.Context, token string) (map[string]bool, error) {
 	var conf struct {
 		Data struct {

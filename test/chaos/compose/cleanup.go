@@ -14,8 +14,7 @@ import (
 
 const prefix = "grove-chaos-"
 
-// projectName returns a name with the process ID of the run, by which other runs detect whether it
-// is alive.
+// projectName returns a name with this run's process ID, so other runs can tell if it has ended.
 func projectName() string {
 	return fmt.Sprintf("%s%d-%d", prefix, os.Getpid(), time.Now().UnixNano()%1e6)
 }

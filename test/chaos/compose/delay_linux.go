@@ -15,8 +15,7 @@ import (
 )
 
 // delayer receives the packets that iptables sends to NFQUEUE 0 of a network namespace, and
-// releases each after a delay, in order. The packets stay in the kernel; only their first bytes are
-// copied.
+// releases each after a delay, in order. The packets stay in the kernel; only metadata is copied.
 type delayer struct {
 	socket  int
 	time    time.Duration

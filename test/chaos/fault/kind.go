@@ -55,7 +55,7 @@ type reach uint8
 const (
 	noNode   reach = 1 // the fault hits the cluster, not a certain node
 	one      reach = 2
-	minority reach = 3 // one node, or as many as leave a majority
+	minority reach = 3 // one or more nodes, leaving a majority
 	majority reach = 4
 	everyone reach = 5
 )

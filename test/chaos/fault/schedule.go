@@ -96,8 +96,8 @@ func (s *Schedule) fill() {
 	}
 }
 
-// step creates a fault of kind k. It hits at most room nodes, unless the kind stops a majority, and
-// none of the taken nodes.
+// step creates a fault of kind k that avoids the taken nodes. It hits at most room nodes, unless k
+// reaches a majority or all.
 func (s *Schedule) step(k kind, room int, taken []int) Step {
 	s.count++
 	st := Step{Number: s.count, Kind: k.name, Leader: s.rng.IntN(2) == 0, Hold: s.between(k.holds[0], k.holds[1]), Level: s.rng.IntN(100)}

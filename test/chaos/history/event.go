@@ -29,8 +29,8 @@ type Row struct {
 type Audit struct {
 	// At is the start of the audit. All operations had returned before.
 	At time.Duration `json:"at"`
-	// Listed is the time when the last node had listed its tokens. Tokens may have expired until
-	// then.
+	// Listed is the time when the last node had listed its tokens. Tokens may expire between At and
+	// Listed.
 	Listed time.Duration `json:"listed,omitempty"`
 	// Live has the accessors of all live tokens for each node, without the root token.
 	Live [][]string `json:"live"`

@@ -188,8 +188,8 @@ func (c *client) revokeSubtree(s *poolToken) {
 	c.useRevoked(s)
 }
 
-// revokeDuringCreate calls kill while another node creates a descendant of s. If that succeeds, it
-// uses the new token.
+// revokeDuringCreate calls kill, often while another client creates a descendant of s and then uses
+// it.
 func (c *client) revokeDuringCreate(s *poolToken, kill func()) {
 	var running sync.WaitGroup
 	if p := c.pool.descendant(s, c.rand); p.uses == 0 && c.rand.IntN(3) != 0 {

@@ -17,7 +17,7 @@ type Config struct {
 	Nodes   []target.Node
 	Root    string // the root token
 	Clients int
-	// Rate is the maximum number of requests per second of all clients together; 0 for no limit.
+	// Rate is the maximum number of steps per second of all clients together; 0 for no limit.
 	Rate   int
 	Seed   uint64
 	Clock  target.Clock
