@@ -115,7 +115,7 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	return ref != 0 && m.tokens.forest.Alive(ref, now)
 }
 
-// StateVersion returns the current position in the history of the state, which restores divide.
+// StateVersion returns the number of restores and the current log index.
 func (m *Machine) StateVersion() revokedpath.Version {
 	return revokedpath.Version{Restores: m.maintenance.lastRestore.StoreEpoch, Index: m.meta.index}
 }

@@ -145,7 +145,7 @@ func (md *metadata) boundFromVersion(version uint32, bound int) int {
 	return bound
 }
 
-// keyState holds the data keys that encrypt log entries and batch tokens, and the paths whose batch
+// keyState holds the data keys that encrypt secrets and batch tokens, and the paths whose batch
 // tokens are revoked.
 type keyState struct {
 	ring         *keyring.Ring // never nil
@@ -187,8 +187,8 @@ func (s *keyState) check(current revokedpath.Version) error {
 // includes the keys of any earlier snapshot of the same cluster (same). A snapshot of another
 // cluster brings its own keyring, which needs the seal key of that cluster.
 //
-// from is the version of the snapshot. The result is the version from which on batch tokens of the
-// selected keyring are invalid.
+// from is the version of the snapshot. The result starts the LostRange, in which all issued batch
+// tokens are invalid.
 func (s *keyState) mergeKeyring(now *keyState, same bool, from revokedpath.Version) revokedpath.Version {
 	if !same && len(s.ring.Keys) == 0 {
 		from = revokedpath.Version{} // the present keys have sealed no token of the snapshot

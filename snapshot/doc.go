@@ -37,7 +37,7 @@
 //   - Dead tokens that wait to be reclaimed are included with their order, so that all replicas
 //     continue alike.
 //   - Write verifies its output while it writes. An unreadable snapshot would replace the last good
-//     one, and the log before it is deleted.
+//     one, and Raft would compact the log.
 //   - Rows are inserted by one goroutine, because the lists of siblings and paths follow the order
 //     of the rows. Decompression and decoding run ahead in others. Check takes a third of the time
 //     on one core; it is the only protection against a state written by a faulty build.

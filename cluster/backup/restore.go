@@ -165,7 +165,7 @@ func (svc *Service) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepo
 	return c, f, err
 }
 
-// checkRestorable returns an error if m must not replace the current state, now.
+// checkRestorable returns an error if m must not replace the current state.
 func checkRestorable(m, now *fsm.Machine, force bool) error {
 	switch why := fsm.OriginMismatch(m, now); {
 	case !m.Initialized():

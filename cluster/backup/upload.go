@@ -177,8 +177,8 @@ func (p stallTimeoutStream) Write(b []byte) (int, error) {
 	return p.Conn.Write(b)
 }
 
-// ServeRestoreStream is the leader's side of sendRestore. The file begins with the bytes buffered
-// in in.
+// ServeRestoreStream is the leader's side of sendRestore. It reads the file from the reader's
+// buffer, then from st.
 func (svc *Service) ServeRestoreStream(ctx context.Context, st net.Conn, in *bufio.Reader, arg []byte) {
 	st.SetDeadline(time.Time{})
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)

@@ -13,8 +13,8 @@ import (
 // wrong clocks cannot move the median outside the range of the correct ones.
 //   - Without samples of a majority, the local clock counts as correct. The node could not lead
 //     anyway.
-//   - With an even number of samples, the middle one nearer to the local clock is the median. Two
-//     nodes that disagree therefore both count as correct, and the difference is only logged.
+//   - With an even number of samples, the median is the local clock clamped to the middle two.
+//     Two nodes that disagree thus both count as correct, and the difference is only logged.
 //   - The last sample of an unreachable voter still counts. Samples are relative to the monotonic
 //     clock, so a jump of the local clock is detected at the next entry without an RPC.
 //   - Half of a sample's round-trip time is its uncertainty, which is subtracted from the skew.
@@ -24,8 +24,8 @@ const (
 	DefaultLimit = 10 * time.Second
 	// clockCheckInterval is how often a node compares its clock with the samples.
 	clockCheckInterval = 2 * time.Second
-	// agreedSampleInterval is how often the samples are renewed while all clocks agree. Otherwise
-	// each check renews them.
+	// agreedSampleInterval is the sampling interval while all clocks agree. Otherwise every check
+	// takes samples.
 	agreedSampleInterval = 15 * time.Second
 )
 

@@ -27,8 +27,8 @@ func (svc *Service) RaiseClusterVersion(ctx context.Context, r *raft.Raft) {
 	}
 }
 
-// tryRaiseClusterVersion proposes the version that all servers support, if that is higher than the
-// present one. No server joins meanwhile: it could be one that does not support the new version.
+// tryRaiseClusterVersion proposes the version that all servers support, if it exceeds the current
+// one. It blocks joins, because a new server might not support that version.
 func (svc *Service) tryRaiseClusterVersion(ctx context.Context, r *raft.Raft) error {
 	svc.changeMu.Lock()
 	defer svc.changeMu.Unlock()

@@ -16,7 +16,7 @@ var ErrForeignPeer = errors.New("the peer is not a node of this cluster")
 // Bundle is the part of the credentials that all members share: the trusted authorities and the
 // seal key.
 type Bundle struct {
-	// Version counts the rotations that the cluster has committed; 0 before the first one.
+	// Version counts the committed rotation steps.
 	Version     uint64
 	Authorities []Authority
 	Issuer      int // index of the authority that signs new certificates
@@ -37,8 +37,7 @@ func (b *Bundle) Find(f Fingerprint) (Authority, bool) {
 	return Authority{}, false
 }
 
-// WithAuthorities returns the bundle of a later version. Authorities that b does not hold have no
-// key in it.
+// WithAuthorities returns the bundle of a later version. New authorities have no key yet.
 func (b *Bundle) WithAuthorities(version uint64, certificates [][]byte, issuer int) (Bundle, error) {
 	next := Bundle{Version: version, Issuer: issuer, SealKey: b.SealKey}
 	for _, der := range certificates {
@@ -58,8 +57,8 @@ func (b *Bundle) WithAuthorities(version uint64, certificates [][]byte, issuer i
 	return next, nil
 }
 
-// Verify checks the certificate of a peer and returns the node of cluster that it names. usage says
-// whether the peer acts as server or as client.
+// Verify checks that a peer's certificate belongs to cluster, and returns its name. usage says
+// whether the peer is the server or the client.
 func (b *Bundle) Verify(cluster string, leaf *x509.Certificate, usage x509.ExtKeyUsage, now time.Time) (Name, error) {
 	roots := x509.NewCertPool()
 	for _, a := range b.Authorities {

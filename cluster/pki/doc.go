@@ -18,8 +18,8 @@
 // another secret to protect it; a key on the leader only is lost with that leader.
 //
 // All keys are Ed25519, because a key pair is a seed of 32 bytes and can be derived from a secret.
-// Sending a join token over the verified link would require something in the log to compare it
-// with, and a mistake in the verification would reveal it.
+// A join token is never sent: the log would need a value to compare it with, and a bug in verifying
+// the link would reveal the token.
 //
 // Key, certificate and authorities are in one file, so that they change together.
 //

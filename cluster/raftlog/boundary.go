@@ -37,9 +37,9 @@ func NewBoundaryLog(s *Store, log hclog.Logger) *BoundaryLog {
 // SetBoundary sets the end of a snapshot that is about to be restored. It returns an error if
 // entries between the snapshot and the log are missing. Raft's main loop calls it.
 //
-// A snapshot that ends after the log has no boundary. This matters on a leader that restores an
-// operator's snapshot. The entry at its end does not exist, so that followers need the snapshot. If
-// that entry were made up here, they would get it as one without effect and keep the old state.
+// A snapshot that ends after the log has no boundary. A leader that restores an operator's snapshot
+// relies on this: the missing entry at its end makes Raft send the snapshot. If GetLog synthesized
+// that entry, followers would receive a no-op and keep the old state.
 func (s *BoundaryLog) SetBoundary(end Position) error {
 	first, err := s.FirstIndex()
 	if err != nil {

@@ -37,7 +37,8 @@ type Config struct {
 	FirstIndex func() (uint64, error)
 	// CandidacyError returns an error while the node must not request votes.
 	CandidacyError func() error
-	// Compared, if not nil, holds back incoming requests until it is closed.
+	// Compared, if not nil, is closed once the node has compared its log with the members. Incoming
+	// requests wait until then.
 	Compared <-chan struct{}
 }
 

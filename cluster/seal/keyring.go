@@ -91,8 +91,8 @@ func (k *Keyring) Open(sealed, context []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// additionalData returns the data that the ciphertext authenticates in addition. The length of head
-// is fixed, so head and context need no separator.
+// additionalData returns the AEAD's associated data. The length of head is fixed, so head and
+// context need no separator.
 func additionalData(head, context []byte) []byte {
 	return append(append(make([]byte, 0, len(head)+len(context)), head...), context...)
 }
@@ -117,7 +117,7 @@ func (k *Keyring) Mint() (keyring.Key, error) {
 	return next, err
 }
 
-// Check returns an error if this node cannot decrypt one of the data keys, the newest first.
+// Check returns an error for the newest data key that this node cannot decrypt, if any.
 func (k *Keyring) Check() error {
 	r := k.currentRing()
 	for i := len(r.Keys) - 1; i >= 0; i-- {

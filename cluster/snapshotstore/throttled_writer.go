@@ -34,8 +34,8 @@ func NewThrottledWriter(dst io.Writer, closing <-chan struct{}) *ThrottledWriter
 	return &ThrottledWriter{dst: dst, closing: closing, resumed: time.Now()}
 }
 
-// SyncFile syncs the file of sink after every few megabytes. If all data were synced at the end,
-// writes of the log would wait for hundreds of megabytes. The caller closes the result.
+// SyncFile makes Write sync the file of sink every syncEvery bytes. One sync at the end would make
+// log writes wait for hundreds of megabytes. The caller closes the result.
 func (w *ThrottledWriter) SyncFile(dataDir string, sink raft.SnapshotSink) (io.Closer, error) {
 	file, err := os.OpenFile(filepath.Join(folder(dataDir), sink.ID()+unfinished, "state.bin"), os.O_RDWR, 0)
 	if err != nil {

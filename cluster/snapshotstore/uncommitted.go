@@ -53,7 +53,7 @@ func (u *Uncommitted) Has(index uint64) bool {
 	return len(u.ends) > 0 && index >= slices.Min(u.ends)
 }
 
-// Add must be called before such a snapshot is stored.
+// Add records a received snapshot. Call it before storing one.
 func (u *Uncommitted) Add(index uint64) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -17,8 +17,8 @@
 // steps, which readers cannot observe. For auditing, PreviewReclaim returns the tokens that the
 // next steps will remove.
 //
-// Alive is cheap because of this: while the queue is empty and no deadline has passed, the forest
-// has no dead token, and Alive reads one node. Otherwise it walks up to the root.
+// While no token, path or prefix waits to be reclaimed and no deadline has passed, the forest has
+// no dead token, and Alive reads one node. Otherwise it walks up to the root.
 //
 // # Memory
 //

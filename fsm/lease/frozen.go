@@ -103,8 +103,8 @@ func (t *Table) BuildIndexes() error {
 	return err
 }
 
-// RevokeUnknown copies the rows of now that t lacks into t, as revocations, and calls added with
-// the mount of each. A restore uses it to revoke the resources issued after the snapshot.
+// RevokeUnknown adds a revocation to t for each row that only the table now has, and calls added
+// with its mount. A restore uses it to revoke the resources issued after the snapshot.
 func (t *Table) RevokeUnknown(now *Table, at token.Instant, added func(mount string)) {
 	now.rows.walk("", "", func(id string, l *Lease) bool {
 		if t.has(id) {

@@ -47,7 +47,7 @@ func (s Store) Find(key string) Entry {
 	return e
 }
 
-// Put returns a Store with value at key.
+// Put returns a Store with e at key.
 func (s Store) Put(key string, e Entry) Store {
 	return Store{s.entries.Put(key, e, len(key)+len(e.Value))}
 }
