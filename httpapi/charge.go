@@ -31,9 +31,9 @@ func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, er
 	return op.Run(rq)
 }
 
-// chargeUse consumes one use of the caller for a read. The last use is still served. It then waits
-// for the replica to apply the charge, unless the read needs only the caller's record, which the
-// result contains.
+// chargeUse consumes one use of the caller for a read; the last use is still served. It waits for
+// the replica to apply the charge, unless the read needs only the caller's record, which the result
+// contains.
 func chargeUse(rq *request.Context, callerOnly bool) error {
 	if rq.Outcome.Decided {
 		return nil // an earlier attempt has charged
@@ -52,8 +52,8 @@ func chargeUse(rq *request.Context, callerOnly bool) error {
 	return apierror.AsUnavailable(rq.Node.Store.WaitIndex(rq.Ctx, r.Index))
 }
 
-// readThenCharge serves a read of data that the caller's last use deletes. The read barrier makes
-// it linearizable although it precedes the charge.
+// readThenCharge reads before it charges, because the caller's last use deletes the data. A read
+// barrier keeps the read linearizable.
 func readThenCharge(rq *request.Context, op request.Operation) (*wire.Response, error) {
 	if !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale

@@ -32,9 +32,8 @@ type permission struct {
 // A policy named root allows everything.
 func Compile(ps []policy.Policy) *ACL { return CompileCaseInsensitive(ps, 0) }
 
-// CompileCaseInsensitive is Compile for mounts with case-insensitive names. It converts the path
-// segments from number anyCase on to lower case, as the paths of requests are converted. 0 converts
-// none.
+// CompileCaseInsensitive is Compile for mounts with case-insensitive names. It lowercases each
+// rule's path after the first anyCase segments, to match request paths. 0 disables this.
 func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 	a := &ACL{exact: map[string]*permission{}}
 	plain, wild := map[string]*permissionBuilder{}, map[string]*permissionBuilder{}
@@ -61,7 +60,7 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 	return a
 }
 
-// lowerPathFrom returns r with the path segments from number from on in lower case.
+// lowerPathFrom lowercases r's path, starting at segment index from. 0 disables this.
 func lowerPathFrom(r *policy.Rule, from int) *policy.Rule {
 	at := 0
 	for range from {

@@ -23,8 +23,7 @@ const (
 	Recover Operation = 8
 )
 
-// bit returns the capability that an operation requires. No rule grants the one of an unknown
-// operation.
+// bit returns the capability that o requires. An unknown operation gets 0, which no rule grants.
 func (o Operation) bit() policy.Capability {
 	switch o {
 	case Create:
@@ -189,9 +188,9 @@ func (a *ACL) GrantsBelow(prefix string) bool {
 
 func (p *permission) grants() bool { return p.bits != 0 && p.bits&policy.Deny == 0 }
 
-// matchesBelow reports whether p matches a path that starts with prefix. A plain pattern shorter
-// than prefix does not count here, because a longer pattern may take its place; GrantsBelow uses
-// find for that case.
+// matchesBelow reports whether p matches a path that starts with prefix. A prefixOnly pattern
+// shorter than prefix does not count, because a longer one may override it; GrantsBelow uses
+// permissionFor for that case.
 func (p *pattern) matchesBelow(head, prefix string) bool {
 	if p.prefixOnly {
 		return strings.HasPrefix(head, prefix)

@@ -54,7 +54,7 @@ type Autopilot interface {
 
 // Snapshots saves, restores and verifies the replicated state.
 type Snapshots interface {
-	// SaveSnapshot captures the current state. The export holds it until it is written or ctx ends.
+	// SaveSnapshot captures the current state and holds it until the export is written or ctx ends.
 	SaveSnapshot(ctx context.Context) (fsm.SnapshotExport, error)
 	// RestoreSnapshot replaces the cluster's state with the snapshot in body. Unless force is set,
 	// the snapshot must come from this cluster. After fsm.Invalid or fsm.Unavailable, the state is

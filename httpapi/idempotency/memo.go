@@ -54,7 +54,7 @@ func (k *Request) SealMemo() ([]byte, error) {
 	return c.Seal(k.nonce[:len(k.nonce):len(k.nonce)], make([]byte, c.NonceSize()), plain, k.Digest[:]), nil
 }
 
-// OpenMemo decrypts a stored memo and adopts it and its nonce.
+// OpenMemo decrypts a stored memo into k.Memo and restores its nonce.
 func (k *Request) OpenMemo(sealed []byte) error {
 	if len(sealed) < nonceLength {
 		return errors.New("stored memo is too short")

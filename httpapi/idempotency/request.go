@@ -22,8 +22,8 @@ import (
 )
 
 // Request holds the extra state of a request with an Idempotency-Key header. Every value that
-// leaves this node is keyed with the caller's token ID, which each request carries and which is
-// never stored.
+// leaves this node is keyed with the caller's token ID. Each request carries that ID; it is never
+// stored.
 type Request struct {
 	Header   string      // the key as the client sent it
 	Key      book.Key    // keyed hash of Header

@@ -36,8 +36,8 @@ var errBodyMemory = fsm.Errorf(fsm.Unavailable, "this node is overloaded: the me
 // ErrUnauthenticatedBody rejects a body that exceeds MaxUnauthenticatedBody.
 var ErrUnauthenticatedBody = fmt.Errorf("http: request body too large: the limit is %d bytes for a request that needs no token", MaxUnauthenticatedBody)
 
-// BodyMemory is the memory budget for large request bodies. A client may reserve no more than
-// remains available afterwards, so there is always room for another client.
+// BodyMemory is the memory budget for large request bodies. A client may reserve at most half of
+// the memory that other clients leave free, so there is always room for another.
 type BodyMemory struct {
 	mu        sync.Mutex
 	available int64

@@ -46,8 +46,7 @@ type waiter struct {
 	admitted chan bool
 }
 
-// NewConcurrency returns a limiter of slots concurrent requests. At most queue others wait, each
-// for at most wait.
+// NewConcurrency returns a limiter with the given slot count, queue capacity and maximum wait.
 func NewConcurrency(slots, queue int, wait time.Duration) *Concurrency {
 	return &Concurrency{slots: slots, maxWaiting: queue, wait: wait, queues: map[netip.Addr]*clientQueue{}}
 }

@@ -35,8 +35,7 @@ const (
 	maxRateClients = 1 << 14
 )
 
-// NewRate returns a limiter of rate attempts a second for each client; a negative rate is
-// unlimited.
+// NewRate allows each client rate attempts per second. A rate of 0 or less is unlimited.
 func NewRate(rate int) *Rate {
 	r := &Rate{burst: max(1, rate*BurstSeconds), clients: map[rateKey]*list.Element{}}
 	if rate > 0 {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Canonicalizer returns the canonical form of a path variable. anyCase is the first of its segments
-// that rules match regardless of case, or CaseSensitive.
+// Canonicalizer returns the canonical form of a path variable. anyCase is the index of the
+// variable's first case-insensitive segment, or CaseSensitive.
 //
 // Some names have several spellings: for userpass, users/Admin is the user admin. Policies and
 // audit devices see the canonical path, so a deny rule for users/admin also covers users/Admin.

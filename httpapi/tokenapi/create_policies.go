@@ -85,7 +85,7 @@ func (ro *tokenRole) policies(asked, parent []string, wantDefault bool) ([]strin
 	return final, nil
 }
 
-// matchesAny reports whether p is one of a list or matches one of the globs.
+// matchesAny reports whether p is in exact or matches one of globs.
 func matchesAny(p string, exact, globs []string) bool {
 	return slices.Contains(exact, p) || slices.ContainsFunc(globs, func(g string) bool { return engine.Glob(g, p) })
 }

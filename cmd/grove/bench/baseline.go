@@ -45,7 +45,7 @@ const (
 	baselineAccessor = "AAAAAQAAAAEAAAABAAAAAQAA"
 )
 
-// envelope returns the standard response of the token API with content in the field part.
+// envelope returns the token API's standard response. part is the key that holds content.
 func envelope(part string, content any) map[string]any {
 	e := map[string]any{
 		"request_id": "00000000-0000-0000-0000-000000000000", "lease_id": "", "renewable": false, "lease_duration": 0,

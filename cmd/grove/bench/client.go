@@ -133,7 +133,7 @@ func (c *client) revokeSelf(ctx context.Context, id string) error {
 	return err
 }
 
-// revoke revokes the token id and its descendants, authenticated with the token by.
+// revoke revokes the token id and its descendants. by is the caller's token.
 func (c *client) revoke(ctx context.Context, by, id string) error {
 	_, err := c.send(ctx, &request{method: "POST", path: pathRevoke, token: by, body: revokeBody(id)})
 	return err

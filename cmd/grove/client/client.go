@@ -123,7 +123,7 @@ func explainConnectionError(err error) error {
 	return fmt.Errorf("cannot reach the server: %w", err)
 }
 
-// Wrapping is the only purpose of wrapPath, so writes to it get a default TTL.
+// Writes to wrapPath exist only to be wrapped, so they get a default TTL.
 const (
 	wrapPath       = "sys/wrapping/wrap"
 	defaultWrapTTL = "5m"

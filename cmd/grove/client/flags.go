@@ -36,8 +36,8 @@ func (f *Flags) Register(c *cobra.Command) {
 	f.registerCompatibility(c)
 }
 
-// registerCompatibility adds hidden flags of Vault's CLI that have no effect, so that existing
-// scripts keep working.
+// registerCompatibility adds hidden Vault flags so that existing scripts keep working. Only the
+// namespace is checked.
 func (f *Flags) registerCompatibility(c *cobra.Command) {
 	fl := c.Flags()
 	const use = "ignored, accepted for Vault compatibility"

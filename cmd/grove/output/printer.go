@@ -82,7 +82,7 @@ func (p *Printer) rows(rows []Row) error {
 	return WriteTable(p.out, []string{"Key", "Value"}, cells)
 }
 
-// List prints a list of strings. A table with a heading is sorted.
+// List prints a list of strings. The table is sorted if head is set.
 func (p *Printer) List(keys any, head string) error {
 	if p.format != "table" {
 		return p.Encode(keys)

@@ -15,7 +15,7 @@ import (
 // table. A request opens a new device immediately.
 const auditSyncInterval = time.Second
 
-// newAuditBroker returns a broker without devices that logs device failures and recoveries.
+// newAuditBroker returns a broker that logs device failures and recoveries. No device is open yet.
 func (in *instance) newAuditBroker(c *nodeConfig) *audit.Broker {
 	return audit.New(audit.Config{Stdout: c.stdout, Permissions: c.permissions, Declared: c.auditDevices, Report: func(path string, err error) {
 		if err != nil {

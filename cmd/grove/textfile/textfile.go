@@ -28,9 +28,9 @@ func Read(file string) (string, error) {
 	return text, nil
 }
 
-// Decode converts text to UTF-8. It accepts UTF-8 and UTF-16 with a byte order mark, which Windows
-// editors write. Other encodings are errors; otherwise a policy for "café/*" would silently never
-// match.
+// Decode converts text to UTF-8. It accepts UTF-8, or UTF-16 with a byte order mark as Windows
+// editors write it. Other encodings are errors; otherwise a policy for "café/*" would silently
+// never match.
 func Decode(b []byte) (string, error) {
 	out, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), b)
 	if err != nil {
