@@ -18,6 +18,7 @@ func TestAuthentication(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	id := s.token(obj{"policies": arr{"default"}})
+	accessor := s.get(id, "auth/token/lookup-self").text("data.accessor")
 	for _, c := range []struct {
 		name    string
 		headers []string
@@ -30,9 +31,13 @@ func TestAuthentication(t *testing.T) {
 		{"bearer", []string{"Authorization", "Bearer " + id}, 200, ""},
 		{"basic is no token", []string{"Authorization", "Basic " + id}, 403, "permission denied"},
 		{"the header wins", []string{"X-Vault-Token", "x", "Authorization", "Bearer " + id}, 403, "invalid token"},
+		{"a valid header wins", []string{"X-Vault-Token", id, "Authorization", "Bearer hvs.none"}, 200, ""},
+		{"empty bearer", []string{"Authorization", "Bearer"}, 403, "permission denied"},
+		{"an accessor is no token", []string{"X-Vault-Token", accessor}, 403, "permission denied"},
+		{"X-Vault-Request", []string{"X-Vault-Token", id, "X-Vault-Request", "true"}, 200, ""},
 		{"namespaces do not matter", []string{"X-Vault-Token", id, "X-Vault-Namespace", "root"}, 200, ""},
 	} {
-		a := s.call("GET", "", "auth/token/lookup-self", nil, c.headers...)
+		a := s.call("GET", "", "auth/token/lookup-self", nil, c.headers...).hasStandardHeaders()
 		if a.status == 200 && c.status == 200 {
 			a.is("data.id", id)
 			continue
@@ -91,7 +96,7 @@ func TestRouting(t *testing.T) {
 		t.Run(c.method+" "+c.path, func(t *testing.T) {
 			a := s.call(c.method, c.id, c.path, nil)
 			a.T = t
-			a.refused(c.status, c.part)
+			a.refused(c.status, c.part).hasStandardHeaders()
 		})
 	}
 	if a := s.call("HEAD", rootID, "auth/token/lookup-self", nil); a.status != 405 {
@@ -100,19 +105,26 @@ func TestRouting(t *testing.T) {
 	if a := s.call("HEAD", weak, "auth/token/lookup-self", nil); a.status != 403 {
 		t.Errorf("HEAD without rights to it: %d, want 403", a.status)
 	}
-	s.call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/json").refused(415, "PATCH requires Content-Type of application/merge-patch+json, provided application/json")
+	s.call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/json").refused(415, "PATCH requires Content-Type of application/merge-patch+json, provided application/json").hasStandardHeaders()
 	s.call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/merge-patch+json").refused(405, "unsupported operation")
+}
+
+// hasStandardHeaders checks the headers that every JSON response carries.
+func (a *answer) hasStandardHeaders() *answer {
+	a.Helper()
+	for h, want := range map[string]string{"Cache-Control": "no-store", "Content-Type": "application/json", "Strict-Transport-Security": "max-age=31536000; includeSubDomains"} {
+		if got := a.header.Get(h); got != want {
+			a.Errorf("%s: header %s is %q, want %q", a.what, h, got, want)
+		}
+	}
+	return a
 }
 
 func TestHeaders(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	for _, a := range []*answer{s.get(rootID, "auth/token/lookup-self"), s.get("", "sys/health"), s.get("", "x"), s.post(rootID, "auth/token/tidy", nil)} {
-		for h, want := range map[string]string{"Cache-Control": "no-store", "Content-Type": "application/json", "Strict-Transport-Security": "max-age=31536000; includeSubDomains"} {
-			if got := a.header.Get(h); got != want {
-				t.Errorf("%s: header %s is %q, want %q", a.what, h, got, want)
-			}
-		}
+		a.hasStandardHeaders()
 	}
 	w := httptest.NewRecorder()
 	s.handler.ServeHTTP(w, httptest.NewRequest("GET", "/v2/x", nil))
@@ -356,6 +368,7 @@ func TestBoundCIDRs(t *testing.T) {
 	for remote, status := range map[string]int{"192.0.2.200:1": 200, "10.0.0.1:1": 200, "10.0.0.2:1": 403, "[2001:db8::1]:1": 403, "[::ffff:10.0.0.1]:1": 200, "@": 403} {
 		s.remote = remote
 		s.get(parent, "auth/token/lookup-self").want(status)
+		s.post(rootID, "auth/token/lookup", obj{"token": parent}).want(200)
 	}
 }
 

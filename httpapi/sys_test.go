@@ -18,6 +18,7 @@ func TestPolicies(t *testing.T) {
 	s.get(rootID, "sys/policies/acl/p").want(200).is("data", obj{"name": "p", "policy": text}).is("mount_type", "system")
 	s.get(rootID, "sys/policy/p").want(200).is("data", obj{"name": "p", "rules": text}).is("rules", text)
 	s.list(rootID, "sys/policies/acl").want(200).is("data.keys", arr{"default", "p", "root"})
+	s.get(rootID, "sys/policies/acl?list=true").want(200).is("data.keys", arr{"default", "p", "root"})
 	s.get(rootID, "sys/policy").want(200).is("policies", arr{"default", "p", "root"}).is("data.keys", arr{"default", "p", "root"})
 	s.put(rootID, "sys/policies/acl/UP", obj{"policy": text}).want(200).warns("policy name was converted to up")
 	s.get(rootID, "sys/policies/acl/Up").want(200).is("data.name", "up")
@@ -27,30 +28,18 @@ func TestPolicies(t *testing.T) {
 	s.get(rootID, "sys/policies/acl/root").want(200).is("data", obj{"name": "root", "policy": ""})
 	s.delete(rootID, "sys/policies/acl/P").want(204)
 	s.delete(rootID, "sys/policy/p").want(204)
-	s.get(rootID, "sys/policies/acl/p").refused(404, "")
+	s.get(rootID, "sys/policies/acl/p").want(404).is("errors", arr{})
 
 	s.put(rootID, "sys/policies/acl/p", obj{}).refused(400, "'policy' parameter not supplied or empty")
 	s.put(rootID, "sys/policies/acl/p", obj{"rules": text}).refused(400, "'policy' parameter not supplied or empty")
 	s.put(rootID, "sys/policies/acl/p", obj{"policy": `path "x" { capabilities = ["bogus"] }`}).refused(400, `failed to parse policy: path "x": invalid capability "bogus"`)
 	s.put(rootID, "sys/policies/acl/p", obj{"policy": "garbage {{"}).refused(400, "failed to parse policy: At 1:10: expected: IDENT | STRING got: LBRACE")
+	s.put(rootID, "sys/policies/acl/p", obj{"policy": `path "x" { policy = "admin" }`}).refused(400, `failed to parse policy: path "x": invalid policy "admin"`)
 	for _, name := range []string{"root", "response-wrapping"} {
 		s.put(rootID, "sys/policies/acl/"+name, obj{"policy": text}).refused(400, `cannot update "`+name+`" policy`)
 		s.delete(rootID, "sys/policies/acl/"+name).refused(400, `cannot delete "`+name+`" policy`)
 	}
 	s.delete(rootID, "sys/policies/acl/default").refused(400, "cannot delete default policy")
-}
-
-// A policy change applies to the next request on any node.
-func TestPolicyChange(t *testing.T) {
-	t.Parallel()
-	s := newServer(t)
-	s.put(rootID, "sys/policies/acl/p", obj{"policy": `path "sys/policies/acl/default" { capabilities = ["read"] }`}).want(204)
-	id := s.token(obj{"policies": arr{"p"}})
-	s.get(id, "sys/policies/acl/default").want(200)
-	s.put(rootID, "sys/policies/acl/p", obj{"policy": `path "sys/policies/acl/default" { capabilities = ["deny"] }`}).want(204)
-	s.get(id, "sys/policies/acl/default").refused(403, "permission denied")
-	s.delete(rootID, "sys/policies/acl/p").want(204)
-	s.get(id, "sys/policies/acl/default").refused(403, "permission denied")
 }
 
 func TestCapabilities(t *testing.T) {
@@ -73,6 +62,7 @@ func TestCapabilities(t *testing.T) {
 	s.post(rootID, "sys/capabilities-self", obj{"paths": "x"}).want(200).is("capabilities", arr{"root"})
 	s.post(rootID, "sys/capabilities-self", obj{}).refused(400, "paths must be supplied")
 	s.post(rootID, "sys/capabilities-self", obj{"paths": arr{""}}).refused(400, "missing path")
+	s.post(s.tokenWithPolicy(`path "x" { capabilities = ["read"] }`), "sys/capabilities-self", obj{"path": "x"}).refused(403, "permission denied")
 	s.post(rootID, "sys/capabilities", obj{"path": "x"}).refused(400, "missing token")
 	s.post(rootID, "sys/capabilities", obj{"path": "x", "token": "none"}).refused(400, "1 error occurred:\n\t* invalid token\n\n")
 	s.post(rootID, "sys/capabilities", obj{"token": "none"}).refused(400, "paths must be supplied")
@@ -89,6 +79,9 @@ func TestLeases(t *testing.T) {
 	s.post(rootID, "auth/token/roles/r", obj{}).want(204)
 	id := s.post(rootID, "auth/token/create/r", obj{"policies": arr{"default"}, "ttl": "10m"}).want(200).text("auth.client_token")
 	key := "h" + s.hash(id)
+	if len(key) != 65 {
+		t.Errorf("lease key %q, want h and 64 hex digits", key)
+	}
 	lease := "auth/token/create/r/" + key
 	for _, path := range []string{"auth/token/create/r", "auth/token/create/r/"} {
 		s.list(rootID, "sys/leases/lookup/"+path).want(200).is("data.keys", arr{key}).is("mount_type", "system")

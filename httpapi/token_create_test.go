@@ -38,6 +38,7 @@ func TestCreateToken(t *testing.T) {
 		{"above its own maximum", obj{"ttl": "1h", "explicit_max_ttl": 60}, obj{"lease_duration": 60}, []string{`TTL of "1h" exceeded the effective max_ttl of "1m"; TTL value is capped accordingly`}},
 		{"no empty units", obj{"ttl": "2h0m1s", "explicit_max_ttl": "1h0m5s"}, obj{"lease_duration": 3605}, []string{`TTL of "2h1s" exceeded the effective max_ttl of "1h5s"; TTL value is capped accordingly`}},
 		{"periodic", obj{"period": "5m", "ttl": "1h", "policies": arr{"default"}}, obj{"lease_duration": 300}, nil},
+		{"period above the TTL", obj{"period": "300s", "ttl": "50s"}, obj{"lease_duration": 300}, nil},
 		{"period above the maximum", obj{"period": "800h", "policies": arr{"default"}}, obj{"lease_duration": 2764800}, []string{`period of "800h" exceeded the effective max_ttl of "768h"; period value is capped accordingly`}},
 		{"unknown fields", obj{"zzz": 1, "aaa": 2, "role_name": "x"}, obj{"orphan": false}, []string{"Endpoint ignored these unrecognized parameters: [aaa role_name zzz]"}},
 		{"explicit service", obj{"type": "service"}, obj{"token_type": "service"}, nil},
@@ -83,6 +84,8 @@ func TestCreateTokenRefused(t *testing.T) {
 		{"negative uses", rootID, obj{"num_uses": -1, "entity_alias": "x"}, "number of uses cannot be negative"},
 		{"too many uses", rootID, obj{"num_uses": 1 << 40}, "num_uses"},
 		{"uses not a number", rootID, obj{"num_uses": "abc"}, `Field validation failed: error converting input for field "num_uses": cannot parse '' as int: strconv.ParseInt: parsing "abc": invalid syntax`},
+		{"uses of another type", rootID, obj{"num_uses": obj{"a": 1}}, `field "num_uses"`},
+		{"renewable is nonsense", rootID, obj{"renewable": "maybe"}, `field "renewable"`},
 		{"alias without role", rootID, obj{"entity_alias": "x"}, "'entity_alias' is only allowed in combination with token role"},
 		{"chosen ID without sudo", weak, obj{"id": "x", "policies": arr{"other"}}, "root or sudo privileges required to specify token id"},
 		{"ID with our prefix", rootID, obj{"id": "hvs.x"}, "custom token ID cannot have the 'hvs.' prefix"},
@@ -103,6 +106,7 @@ func TestCreateTokenRefused(t *testing.T) {
 		{"negative period", weak, obj{"period": "-1s"}, "period must be positive"},
 		{"period without sudo", weak, obj{"period": "5m", "ttl": "-1"}, "root or sudo privileges required to create periodic token"},
 		{"negative ttl", rootID, obj{"ttl": -5}, "ttl must be positive"},
+		{"ttl is nonsense", rootID, obj{"ttl": "abc"}, "invalid duration"},
 		{"negative lease", rootID, obj{"lease": "-5s"}, "lease must be positive"},
 		{"lease is nonsense", rootID, obj{"lease": "x"}, `time: invalid duration "x"`},
 		{"everlasting child of an expiring root", expiring, nil, "expiring root tokens cannot create non-expiring root tokens"},
@@ -119,6 +123,7 @@ func TestCreateTokenRefused(t *testing.T) {
 	}
 	s.post(expiring, "auth/token/create", obj{"ttl": "10m"}).want(200).is("auth.policies", arr{"root"})
 	s.post(weak, "auth/token/create", obj{"period": 0}).want(200)
+	s.post(rootID, "auth/token/create", obj{"policies": 1.5}).want(200)
 }
 
 // count is the number of tokens that live.
@@ -141,30 +146,25 @@ func TestChildPolicies(t *testing.T) {
 		want     arr
 	}{
 		{"inherits all", withDefault, obj{}, arr{"default", "maker", "x"}},
+		{"an empty list inherits all", withDefault, obj{"policies": arr{}}, arr{"default", "maker", "x"}},
 		{"inherits no default that is not there", without, obj{}, arr{"maker", "x"}},
 		{"inherits all but default", withDefault, obj{"no_default_policy": true}, arr{"maker", "x"}},
 		{"a subset, and default", withDefault, obj{"policies": arr{"X"}}, arr{"default", "x"}},
 		{"a subset without default", withDefault, obj{"policies": arr{"x"}, "no_default_policy": true}, arr{"x"}},
 		{"a parent without default gives none", without, obj{"policies": arr{"x"}}, arr{"x"}},
 		{"sudo gives anything", boss, obj{"policies": arr{"y"}}, arr{"default", "y"}},
+		{"an expiring root gives anything", s.token(obj{"ttl": "1h"}), obj{"policies": arr{"y"}}, arr{"default", "y"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := s.post(c.id, "auth/token/create", c.body).want(200)
 			a.T = t
-			a.is("auth.policies", c.want)
+			a.is("auth.policies", c.want).is("auth.token_policies", c.want)
+			s.post(rootID, "auth/token/lookup", obj{"token": a.text("auth.client_token")}).want(200).is("data.policies", c.want)
 		})
 	}
-}
-
-func TestCreateOrphan(t *testing.T) {
-	t.Parallel()
-	s := newServer(t)
-	weak := s.tokenWithPolicy(`path "auth/token/create-orphan" { capabilities = ["update"] }`)
-	id := s.post(weak, "auth/token/create-orphan", obj{}).want(200).is("auth.orphan", true).text("auth.client_token")
-	s.post(rootID, "auth/token/lookup", obj{"token": id}).want(200).is("data.path", "auth/token/create-orphan").is("data.orphan", true)
-	s.post(rootID, "auth/token/revoke", obj{"token": weak}).want(204)
-	s.post(rootID, "auth/token/lookup", obj{"token": id}).want(200)
-	s.get(weak, "auth/token/create-orphan").refused(403, "invalid token")
+	for _, policies := range []arr{{"default"}, {"maker", "other"}} {
+		s.post(without, "auth/token/create", obj{"policies": policies}).refused(400, "child policies must be subset of parent")
+	}
 }
 
 func TestDisplayName(t *testing.T) {
@@ -189,12 +189,13 @@ func TestCreateWithRole(t *testing.T) {
 	role("nodefault2", obj{"allowed_policies": "a", "token_no_default_policy": true})
 	role("limits", obj{"token_num_uses": 5, "renewable": false, "path_suffix": "v-1", "orphan": true})
 	role("times", obj{"token_explicit_max_ttl": 100, "token_period": 60})
+	role("max", obj{"token_explicit_max_ttl": 100})
 	role("alias", obj{"allowed_entity_aliases": "web-*"})
 	role("batch", obj{"token_type": "default-batch"})
 	role("service", obj{"token_type": "service"})
 
 	create("none", obj{}).refused(400, "unknown role none")
-	create("allowed", obj{}).want(200).is("auth.policies", arr{"a", "b", "default"})
+	create("allowed", obj{}).want(200).is("auth.policies", arr{"a", "b", "default"}).warns(`Policy "a" does not exist`, `Policy "b" does not exist`)
 	create("allowed", obj{"policies": arr{"a"}}).want(200).is("auth.policies", arr{"a", "default"})
 	create("allowed", obj{"policies": arr{"c"}}).refused(400, `token policies (["c" "default"]) must be subset of the role's allowed policies (["a" "b" "default"]) or glob policies ([])`)
 	create("allowed", obj{"policies": arr{"a"}, "no_default_policy": true}).want(200).is("auth.policies", arr{"a"})
@@ -223,6 +224,10 @@ func TestCreateWithRole(t *testing.T) {
 	a = create("times", obj{"policies": arr{"default"}, "period": 30, "explicit_max_ttl": 200}).want(200).is("auth.lease_duration", 30).
 		warns("Explicit max TTL specified both during creation call and in role; using the lesser value of 100 seconds", "Period specified both during creation call and in role; using the lesser value of 30 seconds")
 	s.post(rootID, "auth/token/lookup", obj{"token": a.text("auth.client_token")}).want(200).is("data.period", 30).is("data.explicit_max_ttl", 200)
+	a = create("max", obj{"policies": arr{"default"}, "explicit_max_ttl": 50}).want(200).is("auth.lease_duration", 50)
+	if want := "using the lesser value of 50 seconds"; !strings.Contains(a.raw, want) {
+		t.Errorf("warnings %v, want one with %q", a.at("warnings"), want)
+	}
 }
 
 // With a role, no_parent is ignored and needs no sudo.

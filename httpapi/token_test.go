@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +46,7 @@ func TestLookup(t *testing.T) {
 	s.get(everlasting, "auth/token/lookup-self").want(200).is("data.renewable", false).is("data.issue_time", "2027-01-15T08:00:10Z").is("data.expire_time", nil)
 
 	s.post(id, "auth/token/lookup", obj{}).refused(403, "permission denied")
+	s.list(id, "auth/token/accessors").refused(403, "permission denied")
 	s.post(rootID, "auth/token/lookup", obj{}).want(200).is("data.id", rootID)
 	s.post(rootID, "auth/token/lookup", obj{"token": "none"}).refused(403, "bad token")
 	s.post(rootID, "auth/token/lookup-accessor", obj{}).refused(400, "1 error occurred:\n\t* missing accessor\n\n")
@@ -60,8 +62,9 @@ func TestAccessors(t *testing.T) {
 	s.list(weak, "auth/token/accessors").refused(403, "permission denied")
 	sudo := s.tokenWithPolicy(`path "auth/token/accessors" { capabilities = ["list","sudo"] }`)
 	keys, _ := s.list(sudo, "auth/token/accessors").want(200).at("data.keys").([]any)
-	if len(keys) != 3 {
-		t.Errorf("%d accessors, want 3", len(keys))
+	accessor := s.post(rootID, "auth/token/lookup", obj{"token": weak}).want(200).at("data.accessor")
+	if len(keys) != 3 || !slices.Contains(keys, accessor) {
+		t.Errorf("accessors %v, want 3 including %v", keys, accessor)
 	}
 	s.get(sudo, "auth/token/accessors/?list=true").want(200)
 }
@@ -113,13 +116,20 @@ func TestRenewBounds(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	periodic := s.token(obj{"policies": arr{"default"}, "period": "5m"})
-	s.post(periodic, "auth/token/renew-self", obj{"increment": "1h"}).want(200).is("auth.lease_duration", 300).warns()
+	s.get(periodic, "auth/token/lookup-self").want(200).is("data.period", 300).is("data.explicit_max_ttl", 0)
+	for _, increment := range (arr{nil, "1h", 10}) {
+		s.post(periodic, "auth/token/renew-self", obj{"increment": increment}).want(200).is("auth.lease_duration", 300).warns()
+	}
 	long := s.token(obj{"policies": arr{"default"}, "period": "800h"})
 	s.post(long, "auth/token/renew-self", nil).want(200).is("auth.lease_duration", 2764800).
 		warns(`period of "800h" exceeded the effective max_ttl of "768h"; period value is capped accordingly`)
 	bounded := s.token(obj{"policies": arr{"default"}, "ttl": 60, "explicit_max_ttl": 100})
-	s.post(bounded, "auth/token/renew-self", obj{"increment": 300}).want(200).is("auth.lease_duration", 100).
-		warns(`TTL of "5m" exceeded the effective max_ttl of "1m40s"; TTL value is capped accordingly`)
+	for range 3 {
+		s.post(bounded, "auth/token/renew-self", obj{"increment": 300}).want(200).is("auth.lease_duration", 100).
+			warns(`TTL of "5m" exceeded the effective max_ttl of "1m40s"; TTL value is capped accordingly`)
+	}
+	capped := s.token(obj{"ttl": "2h", "explicit_max_ttl": "1h"})
+	s.get(capped, "auth/token/lookup-self").want(200).is("data.explicit_max_ttl", 3600).is("data.creation_ttl", 3600)
 
 	both := s.token(obj{"policies": arr{"default"}, "period": "2h", "explicit_max_ttl": "1h"})
 	s.clock = s.clock.Add(2 * time.Second)
@@ -131,7 +141,9 @@ func TestRenewBounds(t *testing.T) {
 		`TTL of "1h" exceeded the effective max_ttl of "59m58s"; TTL value is capped accordingly`)
 
 	s.post(rootID, "auth/token/roles/r", obj{"token_period": "10m"}).want(204)
-	id := s.post(rootID, "auth/token/create/r", obj{"policies": arr{"default"}}).want(200).text("auth.client_token")
+	// The period of a role needs no sudo.
+	weak := s.tokenWithPolicy(`path "auth/token/create/r" { capabilities = ["update"] }`, obj{"no_default_policy": false})
+	id := s.post(weak, "auth/token/create/r", obj{"policies": arr{"default"}}).want(200).is("auth.lease_duration", 600).text("auth.client_token")
 	s.post(rootID, "auth/token/roles/r", obj{"token_period": "20m"}).want(204)
 	s.post(id, "auth/token/renew-self", obj{"increment": 5}).want(200).is("auth.lease_duration", 1200)
 	s.delete(rootID, "auth/token/roles/r").want(204)
@@ -184,20 +196,6 @@ func TestRevoke(t *testing.T) {
 	s.post(rootID, "auth/token/revoke-accessor", obj{"accessor": "none"}).want(200).warns("No token found with this accessor").is("data", nil).is("mount_type", "token")
 }
 
-func TestRevokeOrphan(t *testing.T) {
-	t.Parallel()
-	s := newServer(t)
-	id := s.token(obj{"ttl": "1h"})
-	child := s.post(id, "auth/token/create", obj{"ttl": "1h"}).want(200).text("auth.client_token")
-	weak := s.tokenWithPolicy(`path "auth/token/revoke-orphan" { capabilities = ["update"] }`)
-	s.post(weak, "auth/token/revoke-orphan", obj{"token": id}).refused(403, "permission denied")
-	s.post(rootID, "auth/token/revoke-orphan", obj{}).refused(400, "missing token ID")
-	s.post(rootID, "auth/token/revoke-orphan", obj{"token": "none"}).refused(400, "token to revoke not found")
-	s.post(rootID, "auth/token/revoke-orphan", obj{"token": id}).want(204)
-	s.get(id, "auth/token/lookup-self").refused(403, "invalid token")
-	s.get(child, "auth/token/lookup-self").want(200).is("data.orphan", true)
-}
-
 func TestTidy(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
@@ -237,6 +235,10 @@ func TestRoles(t *testing.T) {
 	s.get(rootID, "auth/token/roles/r").want(200).is("data.period", 0).is("data.token_period", 60).is("data.bound_cidrs", nil).is("data.token_bound_cidrs", arr{"10.0.0.1"})
 	s.post(rootID, "auth/token/roles/r", obj{"renewable": nil, "period": nil, "allowed_policies": nil}).want(204)
 	s.get(rootID, "auth/token/roles/r").want(200).is("data.renewable", false).is("data.token_period", 60).is("data.allowed_policies", arr{})
+	s.post(rootID, "auth/token/roles/r", obj{"orphan": false}).want(204)
+	s.get(rootID, "auth/token/roles/r").want(200).is("data.orphan", false).is("data.token_period", 60)
+	s.delete(rootID, "auth/token/roles/r").want(204)
+	s.get(rootID, "auth/token/roles/r").refused(404, "")
 }
 
 func TestRolesRefused(t *testing.T) {

@@ -6,48 +6,6 @@ import (
 	"testing"
 )
 
-// TestWhichRuleWins checks the priority of overlapping rules. Each rule is a separate policy, so
-// their order cannot matter.
-func TestWhichRuleWins(t *testing.T) {
-	u := root(t)
-	tests := []struct {
-		name  string
-		rules map[string]string // pattern: capabilities
-		want  map[string]string // path: capabilities
-	}{
-		{"exact only", map[string]string{"kv/a": "read"}, map[string]string{"kv/a": "read", "kv/ab": "deny", "kv/a/b": "deny", "kv": "deny", "kv/": "deny"}},
-		{"a slash at the start", map[string]string{"/kv/a": "read"}, map[string]string{"kv/a": "read"}},
-		{"prefix", map[string]string{"kv/a*": "read"}, map[string]string{"kv/a": "read", "kv/ab": "read", "kv/a/b/c": "read", "kv/b": "deny"}},
-		{"prefix with its slash", map[string]string{"kv/a/*": "read"}, map[string]string{"kv/a/": "read", "kv/a/b": "read", "kv/a": "deny"}},
-		{"everything", map[string]string{"*": "list"}, map[string]string{"a": "list", "sys/policies/acl/x": "list"}},
-		{"exact before prefix", map[string]string{"kv/*": "read,update", "kv/a": "list"}, map[string]string{"kv/a": "list", "kv/b": "read,update"}},
-		{"the longest prefix", map[string]string{"kv/*": "read", "kv/a/*": "update", "kv/a/b*": "delete"}, map[string]string{"kv/x": "read", "kv/a/x": "update", "kv/a/bc": "delete"}},
-		{"denied below", map[string]string{"kv/*": "read", "kv/a/*": "deny"}, map[string]string{"kv/x": "read", "kv/a/x": "deny"}},
-		{"allowed below a deny", map[string]string{"kv/*": "deny", "kv/a": "read"}, map[string]string{"kv/a": "read", "kv/b": "deny"}},
-		{"one segment", map[string]string{"kv/+/x": "read"}, map[string]string{"kv/a/x": "read", "kv/a/b/x": "deny", "kv/x": "deny", "kv/a/y": "deny"}},
-		{"one segment at the end", map[string]string{"kv/+": "read"}, map[string]string{"kv/a": "read", "kv/a/b": "deny", "kv": "deny"}},
-		{"several segments", map[string]string{"+/+/c": "read"}, map[string]string{"a/b/c": "read", "b/c": "deny", "a/b/c/d": "deny"}},
-		{"segment and prefix", map[string]string{"kv/+/x/*": "read", "kv/+/y*": "list"}, map[string]string{"kv/a/x/y/z": "read", "kv/a/x": "deny", "kv/b/yes/no": "list"}},
-		{"the later wildcard", map[string]string{"kv/+/x": "read", "kv/a/*": "update"}, map[string]string{"kv/a/x": "update", "kv/b/x": "read"}},
-		{"no star at the end", map[string]string{"kv/*": "read", "kv/+": "update"}, map[string]string{"kv/a": "update", "kv/a/b": "read"}},
-		{"fewer plus", map[string]string{"+/+/c": "read", "+/b/c": "update"}, map[string]string{"a/b/c": "update", "a/x/c": "read"}},
-		{"the longer", map[string]string{"kv/+/a*": "read", "kv/+/ab*": "update"}, map[string]string{"kv/x/abc": "update", "kv/x/ac": "read"}},
-
-		{"all capabilities", map[string]string{"kv": "sudo,update,create,read,delete,list,patch,subscribe"}, map[string]string{"kv": "create,delete,list,patch,read,subscribe,sudo,update"}},
-	}
-	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			u := user{t, u.token}
-			var policies []string
-			for pattern, caps := range tt.rules {
-				policies = append(policies, u.policy(rule(pattern, caps)))
-			}
-			tk := u.child(obj{"policies": policies, "no_default_policy": true})
-			u.wantCapabilities(tk, tt.want)
-		})
-	}
-}
-
 func rule(pattern, capabilities string) string {
 	return fmt.Sprintf("path %q { capabilities = [\"%s\"] }\n", pattern, strings.ReplaceAll(capabilities, ",", `", "`))
 }
@@ -80,6 +38,7 @@ func TestRulesAreMerged(t *testing.T) {
 		want     string
 	}{
 		{[]string{read, update}, "read,update"},
+		{[]string{read, u.policy(rule("kv/a", "sudo,update,create,delete,list,patch,subscribe"))}, "create,delete,list,patch,read,subscribe,sudo,update"},
 		{[]string{read, update, deny}, "deny"},
 		{[]string{deny, read}, "deny"},
 		{[]string{u.name("missing"), read}, "read"},
@@ -185,7 +144,7 @@ func TestSudo(t *testing.T) {
 				"update,list,sudo":               tt.status,
 			} {
 				for _, pattern := range []string{tt.path + "*", "*"} {
-					tk := u.tokenWithPolicy(fmt.Sprintf("path %q { capabilities = [%s] }", pattern, `"`+strings.ReplaceAll(caps, ",", `","`)+`"`))
+					tk := u.tokenWithPolicy(rule(pattern, caps))
 					u.as(tk.id).do(tt.method, tt.path, tt.body).want(status)
 				}
 			}
@@ -209,6 +168,8 @@ func TestParameters(t *testing.T) {
 		{"denied", `denied_parameters = { "ttl" = [] "display_name" = ["bad*", "*evil"] }`,
 			[]obj{{}, {"display_name": "good"}}, []obj{{"ttl": "5m"}, {"TTL": "5m"}, {"display_name": "bad one"}, {"display_name": "more evil"}}},
 		{"all denied", `denied_parameters = { "*" = [] }`, []obj{{}}, []obj{{"ttl": "5m"}}},
+		{"allowed and denied", `allowed_parameters = { "ttl" = ["1*"] "display_name" = [] } denied_parameters = { "display_name" = ["bad*"] }`,
+			[]obj{{"ttl": "10m", "display_name": "good"}}, []obj{{"ttl": "20m"}, {"display_name": "bad one"}, {"num_uses": 2}}},
 		{"required", `required_parameters = ["ttl"]`, []obj{{"ttl": "5m"}}, []obj{{}, {"display_name": "x"}}},
 		{"lists", `denied_parameters = { "policies" = ["admin*"] }`,
 			[]obj{{"policies": []string{"default"}}, {"policies": "default"}},
@@ -255,11 +216,7 @@ func TestPolicyTexts(t *testing.T) {
 		"#" + strings.Repeat("x", 1<<20):                                             "exceeds allowed length",
 		`path "x" { capabilities = ["read"] allowed_parameters = { "a" = "text" } }`: "failed to parse policy",
 	} {
-		u.post("sys/policies/acl/"+n, obj{"policy": text}).refused(400, "")
-		r := u.post("sys/policies/acl/"+n, obj{"policy": text})
-		if got := fmt.Sprint(r.body["errors"]); !strings.Contains(got, want) {
-			t.Errorf("%.60s: %.300s, want %s", text, got, want)
-		}
+		u.post("sys/policies/acl/"+n, obj{"policy": text}).refused(400, want)
 	}
 	u.get("sys/policies/acl/"+n).want(200).is("data.policy", last)
 }

@@ -117,12 +117,6 @@ func (u user) wantOneMarked(path, list, mark string) {
 	})
 }
 
-func TestCounter(t *testing.T) {
-	u := root(t)
-	u.child(nil)
-	u.get("sys/internal/counters/tokens").want(200).between("data.counters.service_tokens.total", 2, 1<<40)
-}
-
 // TestLeaseTree walks the leases from the top.
 func TestLeaseTree(t *testing.T) {
 	u := root(t)

@@ -5,42 +5,6 @@ import (
 	"testing"
 )
 
-func TestTokenHeaders(t *testing.T) {
-	u := root(t)
-	tk := u.child(nil)
-	none := u.as("")
-	for _, tt := range []struct {
-		name    string
-		headers []string
-		status  int
-		text    string
-	}{
-		{"X-Vault-Token", []string{"X-Vault-Token", tk.id}, 200, ""},
-		{"bearer", []string{"Authorization", "Bearer " + tk.id}, 200, ""},
-		{"basic", []string{"Authorization", "Basic cm9vdDpyb290"}, 403, "permission denied"},
-		{"bearer of nothing", []string{"Authorization", "Bearer "}, 403, "permission denied"},
-		{"unknown", []string{"X-Vault-Token", "hvs.none"}, 403, "invalid token"},
-		{"an accessor", []string{"X-Vault-Token", tk.accessor}, 403, "permission denied"},
-		{"nothing", nil, 403, "permission denied"},
-		{"the header wins", []string{"X-Vault-Token", tk.id, "Authorization", "Bearer hvs.none"}, 200, ""},
-		{"X-Vault-Request", []string{"X-Vault-Token", tk.id, "X-Vault-Request", "true"}, 200, ""},
-		{"no namespace", []string{"X-Vault-Token", tk.id, "X-Vault-Namespace", ""}, 200, ""},
-		{"root namespace", []string{"X-Vault-Token", tk.id, "X-Vault-Namespace", "root"}, 200, ""},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			r := user{t, none.token}.do("GET", "auth/token/lookup-self", nil, tt.headers...)
-			if tt.status == 200 {
-				r.want(200).is("data.id", tk.id)
-			} else {
-				r.refused(tt.status, tt.text)
-			}
-			if c, ct := r.header.Get("Cache-Control"), r.header.Get("Content-Type"); c != "no-store" || ct != "application/json" {
-				t.Errorf("Cache-Control %q, Content-Type %q", c, ct)
-			}
-		})
-	}
-}
-
 // TestEnvelope checks that all responses with a body have the same top-level keys.
 func TestEnvelope(t *testing.T) {
 	u := root(t)

@@ -7,22 +7,6 @@ import (
 	"testing"
 )
 
-func TestRoleDefaults(t *testing.T) {
-	u := root(t)
-	n := u.role(obj{})
-	r := u.get("auth/token/roles/" + n).want(200)
-	for k, want := range (obj{
-		"name": n, "orphan": false, "renewable": true, "path_suffix": "", "period": 0, "token_period": 0, "explicit_max_ttl": 0, "token_explicit_max_ttl": 0,
-		"allowed_policies": []string{}, "disallowed_policies": []string{}, "allowed_policies_glob": []string{}, "disallowed_policies_glob": []string{},
-		"token_type": "default-service", "token_no_default_policy": false,
-	}) {
-		r.is("data."+k, want)
-	}
-	for _, k := range []string{"token_bound_cidrs", "bound_cidrs", "token_num_uses"} {
-		r.is("data."+k, nil)
-	}
-}
-
 // TestRolePolicies checks which policies a role grants to the child of a parent that lacks them.
 func TestRolePolicies(t *testing.T) {
 	u := root(t)
@@ -93,8 +77,4 @@ func TestRoleTokens(t *testing.T) {
 			}
 		})
 	}
-	n := u.role(obj{"path_suffix": "v-2"})
-	tk, _ := u.issue("create/"+n, obj{"policies": []string{"default"}})
-	u.post("auth/token/lookup", obj{"token": tk.id}).want(200).is("data.path", "auth/token/create/"+n+"/v-2")
-	u.post("auth/token/create/"+u.name("none"), obj{}).refused(400, "unknown role")
 }

@@ -40,42 +40,6 @@ func TestTTL(t *testing.T) {
 	}
 }
 
-func TestExplicitMaxTTL(t *testing.T) {
-	u := root(t)
-	tk, made := u.issue("create", obj{"policies": []string{"default"}, "ttl": "2h", "explicit_max_ttl": "1h"})
-	made.is("auth.lease_duration", 3600)
-	u.post("auth/token/lookup", obj{"token": tk.id}).want(200).is("data.explicit_max_ttl", 3600).is("data.creation_ttl", 3600)
-	begin := time.Now()
-	tk, _ = u.issue("create", obj{"policies": []string{"default"}, "ttl": "60s", "explicit_max_ttl": "120s"})
-	for range 3 {
-		u.post("auth/token/renew", obj{"token": tk.id, "increment": "10m"}).want(200).remainingTTL("auth.lease_duration", 120, begin).warns("TTL of")
-	}
-	u.post("auth/token/create", obj{"explicit_max_ttl": "-1h"}).refused(400, "explicit_max_ttl must be positive")
-	n := u.role(obj{"token_explicit_max_ttl": "100s"})
-	begin = time.Now()
-	_, made = u.issue("create/"+n, obj{"policies": []string{"default"}, "ttl": "1h"})
-	made.remainingTTL("auth.lease_duration", 100, begin)
-	begin = time.Now()
-	_, made = u.issue("create/"+n, obj{"policies": []string{"default"}, "explicit_max_ttl": "50s"})
-	made.remainingTTL("auth.lease_duration", 50, begin).warns("using the lesser value of 50 seconds")
-}
-
-func TestPeriodic(t *testing.T) {
-	u := root(t)
-	tk, made := u.issue("create", obj{"policies": []string{"default"}, "period": "300s"})
-	made.is("auth.lease_duration", 300).is("auth.renewable", true)
-	u.post("auth/token/lookup", obj{"token": tk.id}).want(200).is("data.period", 300).is("data.explicit_max_ttl", 0)
-	for _, increment := range []any{nil, "1h", 10} {
-		u.post("auth/token/renew", obj{"token": tk.id, "increment": increment}).want(200).is("auth.lease_duration", 300)
-	}
-	weak := u.child(obj{"policies": []string{u.policy(rule("auth/token/create*", "update"))}, "ttl": "1h"})
-	u.as(weak.id).post("auth/token/create", obj{"period": "1h"}).refused(400, "root or sudo privileges required to create periodic token")
-	n := u.role(obj{"token_period": "200s"})
-	r := u.as(weak.id).post("auth/token/create/"+n, obj{}).want(200).is("auth.lease_duration", 200)
-	u.post("auth/token/renew", obj{"token": r.str("auth.client_token"), "increment": 50}).want(200).is("auth.lease_duration", 200)
-	u.post("auth/token/create", obj{"period": "-1h"}).refused(400, "period must be positive")
-}
-
 // TestExpiry checks the expiry of short-lived tokens, with and without a renewal.
 func TestExpiry(t *testing.T) {
 	u := root(t)

@@ -275,6 +275,6 @@ func (u user) wantDead(t issued) {
 	u.Helper()
 	for range 2 {
 		u.as(*tokenFlag).post("auth/token/lookup", obj{"token": t.id}).refused(403, "bad token")
-		u.as(t.id).get("auth/token/lookup-self").refused(403, "permission denied")
+		u.as(t.id).get("auth/token/lookup-self").refused(403, "permission denied").refused(403, "invalid token")
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// cheapHash is a bcrypt hash of "pw" with the lowest cost, which keeps logins fast.
+const cheapHash = "$2a$04$S/K1mJycPH.yixw0pEzgkOJdg1tnYxFlZQG6RXjlY26Z6JDrKqCLq"
+
 // mount enables a login method at a new path, and disables it at the end.
 func (u user) mount(kind string) string {
 	u.Helper()
@@ -32,7 +35,7 @@ func TestUserpassOnEveryNode(t *testing.T) {
 func TestDisableKillsAtOnce(t *testing.T) {
 	u := root(t)
 	at := u.mount("userpass")
-	u.do("POST", "auth/"+at+"/users/bob", obj{"password": "pw", "token_policies": "default"}).want(204)
+	u.do("POST", "auth/"+at+"/users/bob", obj{"password_hash": cheapHash, "token_policies": "default"}).want(204)
 	var ids []string
 	for range 4 {
 		ids = append(ids, u.as("").do("POST", "auth/"+at+"/login/bob", obj{"password": "pw"}).want(200).str("auth.client_token"))

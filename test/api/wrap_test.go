@@ -40,10 +40,8 @@ func TestWrappedElsewhere(t *testing.T) {
 // revoked by its accessor before that.
 func TestWrappedLogin(t *testing.T) {
 	u := root(t)
-	m := u.name("userpass")
-	u.post("sys/auth/"+m, obj{"type": "userpass"}).want(204)
-	t.Cleanup(func() { u.remove("sys/auth/" + m) })
-	u.post("auth/"+m+"/users/bob", obj{"password": "pw"}).want(204)
+	m := u.mount("userpass")
+	u.post("auth/"+m+"/users/bob", obj{"password_hash": cheapHash}).want(204)
 	login := func() *reply {
 		return u.as("").wrapped("60", "POST", "auth/"+m+"/login/bob", obj{"password": "pw"}).want(200)
 	}
