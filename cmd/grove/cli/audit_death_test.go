@@ -80,7 +80,7 @@ func mustIssueToken(t *testing.T, addr, token, path, body string) (id, accessor 
 // record with the reason and the request.
 func TestEndedTokensAreAudited(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	s := startDevServer(t, "-dev-nodes=3")
 	file := filepath.Join(t.TempDir(), "audit.log")
 	do := func(method, token, path, body string) {
 		t.Helper()

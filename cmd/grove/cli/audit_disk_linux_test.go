@@ -71,7 +71,7 @@ func countRecords(t *testing.T, file string) map[string]int {
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	disk, dir := smallDisk(t), t.TempDir()
-	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0")
+	s := startDevServer(t)
 	addr := s.addrs[0]
 	enable := func(name, file string) {
 		t.Helper()

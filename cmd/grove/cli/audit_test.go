@@ -80,7 +80,7 @@ func fileDevice(file, more string) string {
 // node.
 func TestAuditOnThreeNodes(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	s := startDevServer(t, "-dev-nodes=3")
 	defer s.stopAndWait(t)
 	file := filepath.Join(t.TempDir(), "audit.log")
 	do := func(node int, want string, args ...string) string {

@@ -24,7 +24,7 @@ type benchResult struct {
 
 func TestBench(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	s := startDevServer(t, "-dev-nodes=3")
 	vars := map[string]string{"VAULT_ADDR": strings.Join(s.addrs, ","), "VAULT_TOKEN": s.root}
 	plot := filepath.Join(t.TempDir(), "plot.svg")
 	workloads := []string{"create", "lookup", "use", "renew", "revoke", "mixed", "tree", "fill", "failover"}

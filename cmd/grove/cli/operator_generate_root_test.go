@@ -20,7 +20,7 @@ import (
 func TestGenerateRoot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0", "-dev-data="+dir)
+	s := startDevServer(t, "-dev-data="+dir)
 	data := filepath.Join(dir, "node1")
 	mustRun(t, s.addrs[0], s.root, "token", "revoke", "-self")
 

@@ -10,7 +10,7 @@ import (
 // came in between.
 func TestRestoreOfBatchTokens(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	s := startDevServer(t, "-dev-nodes=3")
 	file := filepath.Join(t.TempDir(), "a.snap")
 	next := 0
 	run := func(args ...string) string {

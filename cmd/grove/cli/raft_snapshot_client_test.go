@@ -16,7 +16,7 @@ import (
 // restore it, both as an archive and unpacked.
 func TestSnapshotWithVaultClient(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0")
+	s := startDevServer(t)
 	cl := vaultClient(t, s)
 	id := mustRun(t, s.addrs[0], s.root, "token", "create", "-field=token", "-ttl=1h")
 	var archive bytes.Buffer

@@ -10,7 +10,7 @@ import (
 // be present, and the replicas must agree.
 func TestRestoreOnAFreshCluster(t *testing.T) {
 	t.Parallel()
-	from := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0")
+	from := startDevServer(t)
 	run := func(args ...string) string { return strings.TrimSpace(mustRun(t, from.addrs[0], from.root, args...)) }
 	for range 100 {
 		run("token", "create", "-ttl=1h")
@@ -26,7 +26,7 @@ func TestRestoreOnAFreshCluster(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.snap")
 	run("operator", "raft", "snapshot", "save", file)
 
-	to := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	to := startDevServer(t, "-dev-nodes=3")
 	out := mustRun(t, to.addrs[1], to.root, "operator", "raft", "snapshot", "restore", "-force", "-format=json", file)
 	if hash := inspectFile(t, file)["state_hash"].(string); !strings.Contains(out, hash) {
 		t.Errorf("restore: %s, want hash %s", out, hash)

@@ -25,8 +25,8 @@ func inspectFile(t *testing.T, file string) map[string]any {
 // nodes.
 func TestSnapshotCommands(t *testing.T) {
 	t.Parallel()
-	from := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
-	to := startServer(t, nil, nil, "-dev", "-dev-nodes=3", "-dev-listen-address=127.0.0.1:0")
+	from := startDevServer(t, "-dev-nodes=3")
+	to := startDevServer(t, "-dev-nodes=3")
 	dir := t.TempDir()
 	file, again := filepath.Join(dir, "a.snap"), filepath.Join(dir, "b.snap")
 	snap := func(args ...string) []string { return append([]string{"operator", "raft", "snapshot"}, args...) }

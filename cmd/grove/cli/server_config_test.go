@@ -245,7 +245,7 @@ func TestValidate(t *testing.T) {
 // even on half-closed connections.
 func TestGracefulShutdown(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, nil, nil, "-dev", "-dev-listen-address=127.0.0.1:0", "-log-level=error")
+	s := startDevServer(t, "-log-level=error")
 	addr := strings.TrimPrefix(s.addrs[0], "http://")
 	_, idle := cmdtest.SendRaw(t, addr, "GET /v1/sys/health HTTP/1.1\r\nHost: a\r\n\r\n")
 	cmdtest.ReadResponse(t, idle)

@@ -50,6 +50,12 @@ func startServer(t *testing.T, vars map[string]string, hangup chan os.Signal, ar
 	return s
 }
 
+// startDevServer starts `grove server -dev` on free ports, with additional flags.
+func startDevServer(t *testing.T, flags ...string) *testServer {
+	t.Helper()
+	return startServer(t, nil, nil, append([]string{"-dev", "-dev-listen-address=127.0.0.1:0"}, flags...)...)
+}
+
 // stopAndWait stops the server and returns its exit code.
 func (s *testServer) stopAndWait(t *testing.T) int {
 	t.Helper()
