@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -97,17 +98,14 @@ func (p *TokenParams) CheckTTLs(text string) error {
 
 // Show adds the parameters to the data of a read response.
 func (p *TokenParams) Show(data map[string]any) {
-	kind := p.Type
-	if kind == "" {
-		kind = "default"
-	}
+	kind := cmp.Or(p.Type, "default")
 	meta := p.AliasMetadata
 	if meta == nil {
 		meta = map[string]string{}
 	}
 	maps.Copy(data, map[string]any{
-		"token_policies": orEmpty(p.Policies), "token_ttl": Whole(p.TTL), "token_max_ttl": Whole(p.MaxTTL), "token_explicit_max_ttl": Whole(p.ExplicitMax),
-		"token_period": Whole(p.Period), "token_num_uses": p.NumUses, "token_bound_cidrs": orEmpty(p.BoundCIDRs), "token_no_default_policy": p.NoDefault,
+		"token_policies": OrEmpty(p.Policies), "token_ttl": Whole(p.TTL), "token_max_ttl": Whole(p.MaxTTL), "token_explicit_max_ttl": Whole(p.ExplicitMax),
+		"token_period": Whole(p.Period), "token_num_uses": p.NumUses, "token_bound_cidrs": OrEmpty(p.BoundCIDRs), "token_no_default_policy": p.NoDefault,
 		"token_type": kind, "alias_metadata": meta,
 	})
 }
@@ -120,7 +118,8 @@ func (p *TokenParams) RenewalTTLs() RenewalTTLs {
 // Whole returns d in whole seconds, the API's unit for durations.
 func Whole(d time.Duration) int64 { return int64(d / time.Second) }
 
-func orEmpty(s []string) []string {
+// OrEmpty replaces a nil list with an empty one, so that it is encoded as [] instead of null.
+func OrEmpty(s []string) []string {
 	if s == nil {
 		return []string{}
 	}

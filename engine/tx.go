@@ -49,6 +49,15 @@ func (t *Tx) Load(key string, v any) (bool, error) {
 	return true, nil
 }
 
+// LoadOrNil decodes the JSON at key into v and returns v, or nil if the key does not exist.
+func LoadOrNil[T any](t *Tx, key string, v *T) (*T, error) {
+	ok, err := t.Load(key, v)
+	if err != nil || !ok {
+		return nil, err
+	}
+	return v, nil
+}
+
 // Put stores value at key, a path without empty segments. Size limits are checked when the
 // transaction is applied, and a violation is reported to the client.
 func (t *Tx) Put(key string, value []byte) {

@@ -38,12 +38,7 @@ func roleIDKey(id string) string {
 
 // loadRole returns the named role, or nil if it does not exist.
 func loadRole(tx *engine.Tx, name string) (*role, error) {
-	r := &role{name: name}
-	ok, err := tx.Load("role/"+name, r)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return r, nil
+	return engine.LoadOrNil(tx, "role/"+name, &role{name: name})
 }
 
 // requireRole loads the role named in the request path and fails if it does not exist.

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -43,10 +44,7 @@ type file struct {
 }
 
 func (f *file) open() error {
-	createMode := f.mode
-	if createMode == 0 {
-		createMode = 0o600
-	}
+	createMode := cmp.Or(f.mode, 0o600)
 	err := os.MkdirAll(filepath.Dir(f.path), 0o700)
 	var out *os.File
 	if err == nil {

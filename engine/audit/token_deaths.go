@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -59,9 +60,7 @@ type progress struct {
 
 // Run records deaths until ctx ends.
 func (d *DeathRecorder) Run(ctx context.Context) {
-	if d.Patience == 0 {
-		d.Patience = defaultPatience
-	}
+	d.Patience = cmp.Or(d.Patience, defaultPatience)
 	for {
 		for d.recordBatch(ctx) {
 		}

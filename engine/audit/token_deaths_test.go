@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -23,7 +24,6 @@ type replica struct {
 	*testing.T
 	mu      sync.Mutex
 	machine *fsm.Machine
-	index   uint64
 	// lose is the number of upcoming proposals whose result is lost. Half of them are applied.
 	lose int
 }
@@ -56,19 +56,11 @@ func (r *replica) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) 
 			return fsm.Result{}, errors.New("not applied")
 		}
 	}
-	k, body, err := fsm.EncodeCommand(c)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	r.index++
-	rs, err := r.machine.Apply(r.index, fsm.AppendEntry(nil, fsm.Entry{At: 1e18, Groups: []fsm.Group{{Items: []fsm.Item{{Kind: k, Body: body}}}}}))
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	if r.lose > 0 {
+	result, err := enginetest.Apply(r.machine, 1e18, c)
+	if err == nil && r.lose > 0 {
 		return fsm.Result{}, errors.New("unknown")
 	}
-	return rs[0], nil
+	return result, err
 }
 
 func (r *replica) WaitIndex(context.Context, uint64) error { return nil }

@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -28,12 +29,7 @@ func nameOf(rq *engine.Request) string { return strings.ToLower(rq.Text("name"))
 
 // loadEntry returns the named entry, or nil if it does not exist.
 func loadEntry(tx *engine.Tx, name string) (*entry, error) {
-	e := &entry{name: name}
-	ok, err := tx.Load("cert/"+name, e)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return e, nil
+	return engine.LoadOrNil(tx, "cert/"+name, &entry{name: name})
 }
 
 func listEntries(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -107,9 +103,7 @@ func (e *entry) applyFields(v engine.Values) error {
 	engine.Set(v, "display_name", &e.DisplayName)
 	engine.Set(v, "required_extensions", &e.Required)
 	engine.Set(v, "allowed_metadata_extensions", &e.Metadata)
-	if e.DisplayName == "" {
-		e.DisplayName = e.name
-	}
+	e.DisplayName = cmp.Or(e.DisplayName, e.name)
 	for field := range nameConstraints {
 		if v.Has(field) {
 			if e.Allowed == nil {

@@ -97,8 +97,8 @@ func (d *backend) readConfig(_ context.Context, rq *engine.Request) (*engine.Res
 		return nil, err
 	}
 	return &engine.Response{Data: map[string]any{
-		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": orEmpty(c.AllowedRoles), "connection_details": details, "password_policy": c.PasswordPolicy,
-		"root_credentials_rotate_statements": orEmpty(c.Rotation), "verify_connection": !c.Unverified,
+		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": engine.OrEmpty(c.AllowedRoles), "connection_details": details, "password_policy": c.PasswordPolicy,
+		"root_credentials_rotate_statements": engine.OrEmpty(c.Rotation), "verify_connection": !c.Unverified,
 	}}, nil
 }
 
@@ -132,13 +132,6 @@ func (d *backend) details(c *config, a *account) (map[string]any, error) {
 		}
 	}
 	return details, nil
-}
-
-func orEmpty(s []string) []string {
-	if s == nil {
-		return []string{}
-	}
-	return s
 }
 
 // redact prepares a value for a read response. It masks the password in a URL, and returns false

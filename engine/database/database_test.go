@@ -13,7 +13,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
 // server is a fake Plugin and database with the account "root".
@@ -120,13 +119,6 @@ func (c *session) SetPassword(_ context.Context, name, password string, _ []stri
 	})
 }
 
-// method adapts the engine to engine.Method, which enginetest requires.
-type method struct{ *backend }
-
-func (m method) Renew(context.Context, *engine.Request, *token.Record) (engine.RenewalTTLs, error) {
-	return engine.RenewalTTLs{}, nil
-}
-
 // testMount is a mount with the connection "main" to a server.
 type testMount struct {
 	*enginetest.TestMount
@@ -137,7 +129,7 @@ type testMount struct {
 func newTestMount(t *testing.T) *testMount {
 	s := &server{passwords: map[string]string{"root": "first", "app": "old", "web": "old"}, ends: map[string]time.Time{}}
 	d := New(map[string]Plugin{"fake": s}).(*backend)
-	w := &testMount{enginetest.New(t, method{d}), s, d}
+	w := &testMount{enginetest.New(t, d), s, d}
 	d.pools.now = func() time.Time { return w.Now.Time() }
 	w.Write("config/main", engine.Values{"plugin_name": "fake", "username": "root", "password": "first", "allowed_roles": []string{"r*", "app", "web"}})
 	w.Write("roles/r", engine.Values{"db_name": "main", "default_ttl": time.Minute, "revocation_statements": []string{"first way"}})

@@ -41,8 +41,8 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		return nil, err
 	}
 	return &engine.Response{Data: map[string]any{
-		"db_name": r.DB, "creation_statements": orEmpty(r.Creation), "revocation_statements": orEmpty(r.Revocation), "renew_statements": orEmpty(r.Renewal),
-		"rollback_statements": orEmpty(r.Rollback), "default_ttl": int64(r.DefaultTTL / time.Second), "max_ttl": int64(r.MaxTTL / time.Second), "credential_type": "password",
+		"db_name": r.DB, "creation_statements": engine.OrEmpty(r.Creation), "revocation_statements": engine.OrEmpty(r.Revocation), "renew_statements": engine.OrEmpty(r.Renewal),
+		"rollback_statements": engine.OrEmpty(r.Rollback), "default_ttl": int64(r.DefaultTTL / time.Second), "max_ttl": int64(r.MaxTTL / time.Second), "credential_type": "password",
 	}}, nil
 }
 

@@ -65,7 +65,7 @@ func readStatic(_ context.Context, rq *engine.Request) (*engine.Response, error)
 		return nil, err
 	}
 	data := map[string]any{
-		"db_name": s.DB, "username": s.Username, "rotation_period": int64(s.Period / time.Second), "rotation_statements": orEmpty(s.Rotation), "credential_type": "password",
+		"db_name": s.DB, "username": s.Username, "rotation_period": int64(s.Period / time.Second), "rotation_statements": engine.OrEmpty(s.Rotation), "credential_type": "password",
 	}
 	if s.Rotated > 0 {
 		data["last_vault_rotation"] = s.Rotated.Time().Format(time.RFC3339Nano)

@@ -19,10 +19,15 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// TestMount is a mount of one method.
+// Engine is a login method or a lease engine.
+type Engine interface {
+	Paths() []engine.Path
+}
+
+// TestMount is a mount of one engine.
 type TestMount struct {
 	*testing.T
-	Method   engine.Method
+	Method   Engine
 	Store    storage.Store
 	Now      token.Instant
 	From     string // the client's address
@@ -36,7 +41,7 @@ type TestMount struct {
 }
 
 // New returns an empty mount and marks the test as parallel.
-func New(t *testing.T, method engine.Method) *TestMount {
+func New(t *testing.T, method Engine) *TestMount {
 	t.Parallel()
 	return &TestMount{T: t, Method: method, Now: token.InstantOf(time.Unix(1_800_000_000, 0)), From: "192.0.2.1:7", Locked: map[string]bool{}, Sealer: NewSealer()}
 }
@@ -184,7 +189,7 @@ func (m *TestMount) Login(v engine.Values) *engine.Login {
 func (m *TestMount) Renew(l *engine.Login) (engine.RenewalTTLs, error) {
 	m.Helper()
 	rec := &token.Record{Policies: l.Policies, Login: token.Login{Mount: "mount-1", Data: l.Data}}
-	return m.Method.Renew(m.Context(), m.Request(engine.Write, "login", engine.Values{}), rec)
+	return m.Method.(engine.Method).Renew(m.Context(), m.Request(engine.Write, "login", engine.Values{}), rec)
 }
 
 // Keys returns the number of stored keys with the given prefix.
@@ -199,4 +204,18 @@ func (m *TestMount) Is(data map[string]any, name string, want any) {
 	if got := data[name]; !reflect.DeepEqual(got, want) {
 		m.Errorf("%s is %#v, want %#v", name, got, want)
 	}
+}
+
+// Apply applies c to m as the next log entry, stamped with the time at.
+func Apply(m *fsm.Machine, at token.Instant, c fsm.Command) (fsm.Result, error) {
+	kind, body, err := fsm.EncodeCommand(c)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	entry := fsm.Entry{At: at, Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}}}
+	results, err := m.Apply(m.Index()+1, fsm.AppendEntry(nil, entry))
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	return results[0], nil
 }

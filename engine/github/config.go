@@ -24,12 +24,7 @@ const (
 
 // loadConfig returns the configuration, or nil if it has not been written.
 func loadConfig(tx *engine.Tx) (*config, error) {
-	c := new(config)
-	ok, err := tx.Load(configKey, c)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return c, nil
+	return engine.LoadOrNil(tx, configKey, new(config))
 }
 
 func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {

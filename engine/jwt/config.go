@@ -62,12 +62,7 @@ var configFields = engine.Fields{
 
 // loadConfig returns the configuration, or nil if it has not been written.
 func loadConfig(rq *engine.Request) (*config, error) {
-	c := new(config)
-	ok, err := rq.Storage.Load("config", c)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return c, nil
+	return engine.LoadOrNil(rq.Storage, "config", new(config))
 }
 
 func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {

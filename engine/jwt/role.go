@@ -71,12 +71,7 @@ func roleName(rq *engine.Request) string { return strings.ToLower(rq.Text("name"
 
 // loadRole returns the named role, or nil if it does not exist.
 func loadRole(rq *engine.Request, name string) (*role, error) {
-	r := new(role)
-	ok, err := rq.Storage.Load("role/"+name, r)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return r, nil
+	return engine.LoadOrNil(rq.Storage, "role/"+name, new(role))
 }
 
 func roleExists(rq *engine.Request) bool {

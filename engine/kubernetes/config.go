@@ -39,12 +39,7 @@ const (
 
 // loadConfig returns the configuration, or nil if it has not been written.
 func loadConfig(rq *engine.Request) (*config, error) {
-	c := new(config)
-	ok, err := rq.Storage.Load(configKey, c)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return c, nil
+	return engine.LoadOrNil(rq.Storage, configKey, new(config))
 }
 
 func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {

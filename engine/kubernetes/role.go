@@ -31,12 +31,7 @@ func roleKey(name string) string { return "role/" + strings.ToLower(name) }
 
 // loadRole returns the named role, or nil if it does not exist.
 func loadRole(tx *engine.Tx, name string) (*role, error) {
-	r := new(role)
-	ok, err := tx.Load(roleKey(name), r)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return r, nil
+	return engine.LoadOrNil(tx, roleKey(name), new(role))
 }
 
 func roleExists(rq *engine.Request) bool {

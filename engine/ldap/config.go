@@ -122,12 +122,7 @@ func directoryFields() engine.Fields {
 
 // loadConfig returns the configuration, or nil if it has not been written.
 func loadConfig(tx *engine.Tx) (*config, error) {
-	c := new(config)
-	ok, err := tx.Load(configKey, c)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return c, nil
+	return engine.LoadOrNil(tx, configKey, new(config))
 }
 
 // loadConfigOrDefault returns the configuration, or the defaults if it has not been written.

@@ -1,6 +1,7 @@
 package ldap
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -59,10 +60,7 @@ func renderFilter(template string, values map[string]string) (string, error) {
 
 // userFilter returns the search filter for a login name.
 func (c *config) userFilter(name string) (string, error) {
-	template := c.Users.Filter
-	if template == "" {
-		template = defaultUserFilter
-	}
+	template := cmp.Or(c.Users.Filter, defaultUserFilter)
 	values := map[string]string{".UserAttr": c.Users.Attr, ".Username": ldap.EscapeFilter(name)}
 	if c.Users.UPNDomain != "" {
 		values[".UserAttr"], values[".Username"] = upnAttr, ldap.EscapeFilter(name+"@"+c.Users.UPNDomain)

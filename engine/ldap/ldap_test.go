@@ -225,7 +225,7 @@ func TestRenew(t *testing.T) {
 	_, err = w.Renew(l)
 	w.Fails(fsm.Invalid, "cannot look the user up again", err)
 	w.Store = storage.Store{}
-	_, err = w.Method.Renew(t.Context(), w.Request(engine.Write, "login/amy", values{}), &token.Record{})
+	_, err = w.Method.(*method).Renew(t.Context(), w.Request(engine.Write, "login/amy", values{}), &token.Record{})
 	w.Fails(fsm.Invalid, "not configured", err)
 	w.Refused(fsm.Invalid, "not configured", engine.Write, "login/amy", values{"password": "amys"})
 }

@@ -8,6 +8,7 @@
 package periodic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -67,9 +68,7 @@ func New(c Config) *Worker {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	if c.Pause == 0 {
-		c.Pause = time.Second
-	}
+	c.Pause = cmp.Or(c.Pause, time.Second)
 	return &Worker{cfg: c, busy: map[string]bool{}, next: map[string]time.Time{}}
 }
 

@@ -1,6 +1,7 @@
 package periodic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -16,9 +18,8 @@ import (
 
 // state is a Store that applies proposals directly, without Raft.
 type state struct {
-	mu    sync.RWMutex
-	m     *fsm.Machine
-	index uint64
+	mu sync.RWMutex
+	m  *fsm.Machine
 }
 
 func (s *state) View(f func(*fsm.Machine)) {
@@ -30,16 +31,8 @@ func (s *state) View(f func(*fsm.Machine)) {
 func (s *state) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k, body, err := fsm.EncodeCommand(c)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	s.index++
-	rs, err := s.m.Apply(s.index, fsm.AppendEntry(nil, fsm.Entry{At: token.InstantOf(time.Now()), Groups: []fsm.Group{{Items: []fsm.Item{{Kind: k, Body: body}}}}}))
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	return rs[0], rs[0].Err()
+	r, err := enginetest.Apply(s.m, token.InstantOf(time.Now()), c)
+	return r, cmp.Or(err, r.Err())
 }
 
 // fake is an engine with a Due function that the test supplies.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -21,11 +22,10 @@ var root = token.Hash{0xff}
 // testReplica is a Store that applies proposals directly, without Raft.
 type testReplica struct {
 	*testing.T
-	mu    sync.RWMutex
-	m     *fsm.Machine
-	index uint64
-	at    token.Instant
-	down  bool // makes proposals fail
+	mu   sync.RWMutex
+	m    *fsm.Machine
+	at   token.Instant
+	down bool // makes proposals fail
 
 	changed chan struct{} // closed when an entry was applied, or time has passed
 }
@@ -65,7 +65,7 @@ func (p *testReplica) wake() {
 // WaitIndex also returns when time has passed.
 func (p *testReplica) WaitIndex(ctx context.Context, index uint64) error {
 	p.mu.RLock()
-	applied, changed := p.index, p.changed
+	applied, changed := p.m.Index(), p.changed
 	p.mu.RUnlock()
 	if applied >= index {
 		return nil
@@ -90,17 +90,8 @@ func (p *testReplica) Propose(_ context.Context, c fsm.Command) (fsm.Result, err
 	if p.down {
 		return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "no leader")
 	}
-	k, body, err := fsm.EncodeCommand(c)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	p.index++
 	defer p.wake()
-	rs, err := p.m.Apply(p.index, fsm.AppendEntry(nil, fsm.Entry{At: p.at, Groups: []fsm.Group{{Items: []fsm.Item{{Kind: k, Body: body}}}}}))
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	return rs[0], nil
+	return enginetest.Apply(p.m, p.at, c)
 }
 
 func (p *testReplica) caller() (c fsm.Caller) {

@@ -65,12 +65,7 @@ func userName(rq *engine.Request) string { return strings.ToLower(rq.Text("usern
 
 // loadUser returns the named user, or nil if it does not exist.
 func loadUser(rq *engine.Request, name string) (*user, error) {
-	u := new(user)
-	ok, err := rq.Storage.Load("user/"+name, u)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return u, nil
+	return engine.LoadOrNil(rq.Storage, "user/"+name, new(user))
 }
 
 func userExists(rq *engine.Request) bool {

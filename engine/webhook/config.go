@@ -75,15 +75,8 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 		return nil, engine.ErrNotFound
 	}
 	return &engine.Response{Data: map[string]any{
-		"allowed_urls": orEmpty(c.AllowedURLs), "allowed_hosts": orEmpty(c.AllowedHosts), "ca_pem": c.CA, "timeout": int64(c.timeout() / time.Second),
+		"allowed_urls": engine.OrEmpty(c.AllowedURLs), "allowed_hosts": engine.OrEmpty(c.AllowedHosts), "ca_pem": c.CA, "timeout": int64(c.timeout() / time.Second),
 	}}, nil
-}
-
-func orEmpty(s []string) []string {
-	if s == nil {
-		return []string{}
-	}
-	return s
 }
 
 func (c *config) timeout() time.Duration {

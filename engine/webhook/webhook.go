@@ -14,6 +14,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -70,9 +71,7 @@ func (h *backend) register(_ context.Context, rq *engine.Request) (*engine.Respo
 		return nil, err
 	}
 	k := hook{URL: rq.Text("url"), Method: strings.ToUpper(rq.Text("method")), Resource: rq.Text("resource"), TTL: rq.Seconds("ttl"), MaxTTL: rq.Seconds("max_ttl")}
-	if k.Method == "" {
-		k.Method = http.MethodPost
-	}
+	k.Method = cmp.Or(k.Method, http.MethodPost)
 	switch k.Method {
 	case http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
 	default:

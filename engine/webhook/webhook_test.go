@@ -2,7 +2,6 @@ package webhook
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -17,73 +16,27 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/storage"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
-// testMount is a mount whose requests run one after the other.
+// testMount is a mount of the webhook engine.
 type testMount struct {
-	*testing.T
+	*enginetest.TestMount
 	backend *backend
-	store   storage.Store
-	sealer  engine.Sealer
 }
 
 func newTestMount(t *testing.T) *testMount {
-	t.Parallel()
-	return &testMount{T: t, backend: New().(*backend), sealer: enginetest.NewSealer()}
+	b := New().(*backend)
+	return &testMount{enginetest.New(t, b), b}
 }
 
-func (w *testMount) request(v engine.Values) *engine.Request {
-	return &engine.Request{
-		Storage: engine.NewTx(w.store), Values: v, Rand: rand.Reader, Sealer: w.sealer, Now: token.InstantOf(time.Unix(1_800_000_000, 0)),
-		Mount: engine.Mount{Path: "hook/", UUID: "u", DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour},
-	}
-}
-
-// do runs a request and applies its writes if it succeeds.
-func (w *testMount) do(op engine.Operation, pattern string, v engine.Values) (*engine.Response, error) {
+// register creates a lease.
+func (w *testMount) register(v engine.Values) *engine.Response {
 	w.Helper()
-	for _, p := range w.backend.Paths() {
-		if p.Pattern != pattern {
-			continue
-		}
-		rq := w.request(v)
-		rs, err := p.Ops[op](context.Background(), rq)
-		if err != nil {
-			return nil, err
-		}
-		var c fsm.Transact
-		rq.Storage.Into(&c)
-		for _, write := range c.Writes {
-			if write.Kind == fsm.WritePut {
-				w.store = w.store.Put(write.Key, storage.Entry{Value: write.Value, Version: 1})
-			} else {
-				w.store = w.store.Delete(write.Key)
-			}
-		}
-		return rs, nil
-	}
-	w.Fatalf("no path %s", pattern)
-	return nil, nil
-}
-
-func (w *testMount) ok(op engine.Operation, pattern string, v engine.Values) *engine.Response {
-	w.Helper()
-	rs, err := w.do(op, pattern, v)
+	rs, err := w.Do(engine.Write, "leases", v)
 	if err != nil {
-		w.Fatalf("%s: %v", pattern, err)
+		w.Fatal(err)
 	}
 	return rs
-}
-
-func (w *testMount) refused(text string, op engine.Operation, pattern string, v engine.Values) {
-	w.Helper()
-	_, err := w.do(op, pattern, v)
-	var e *fsm.Error
-	if !errors.As(err, &e) || !strings.Contains(e.Message, text) {
-		w.Errorf("%s %v: %v, want a refusal with %q", pattern, v, err, text)
-	}
 }
 
 // leaseOf returns the lease for the response to a registration.
@@ -93,12 +46,12 @@ func (w *testMount) leaseOf(rs *engine.Response) *engine.Lease {
 	if err != nil {
 		w.Fatal(err)
 	}
-	return &engine.Lease{ID: "hook/leases/x1", Path: "leases", Attempt: 3, Internal: internal, Issued: token.InstantOf(time.Unix(1_800_000_000, 0))}
+	return &engine.Lease{ID: "hook/leases/x1", Path: "leases", Attempt: 3, Internal: internal, Issued: w.Now}
 }
 
 func (w *testMount) revoke(rs *engine.Response) error {
 	w.Helper()
-	return w.backend.Revoke(context.Background(), w.request(engine.Values{}), w.leaseOf(rs))
+	return w.backend.Revoke(context.Background(), w.Request(engine.Write, "", engine.Values{}), w.leaseOf(rs))
 }
 
 // received is a call that a receiver got.
@@ -125,8 +78,8 @@ const secret = "a secret of twenty-odd bytes"
 func TestCallIsSigned(t *testing.T) {
 	w := newTestMount(t)
 	s, calls := receiver(t, httptest.NewServer, 204)
-	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{s.URL + "/hooks"}, "secret": secret, "timeout": maxTimeout})
-	rs := w.ok(engine.Write, "leases", engine.Values{
+	w.Write("config", engine.Values{"allowed_urls": []string{s.URL + "/hooks"}, "secret": secret, "timeout": maxTimeout})
+	rs := w.register(engine.Values{
 		"url": s.URL + "/hooks/ci?x=1", "ttl": time.Minute, "resource": "db", "method": "put", "data": map[string]any{"n": json.Number("12345678901234567890")},
 	})
 	if rs.Secret.Resource != "db" || rs.Secret.TTL != time.Minute || rs.Secret.Make != nil || rs.Data["method"] != "PUT" {
@@ -147,7 +100,7 @@ func TestCallIsSigned(t *testing.T) {
 	if string(got.body) != want {
 		t.Errorf("body %s\nwant %s", got.body, want)
 	}
-	if r, err := w.backend.Renew(context.Background(), w.request(nil), w.leaseOf(rs)); err != nil || r.TTL != time.Minute || r.Make != nil {
+	if r, err := w.backend.Renew(context.Background(), w.Request(engine.Write, "", nil), w.leaseOf(rs)); err != nil || r.TTL != time.Minute || r.Make != nil {
 		t.Errorf("renewed by %+v, %v", r, err)
 	}
 }
@@ -161,8 +114,8 @@ func TestFailedCalls(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newTestMount(t)
 			s, calls := receiver(t, httptest.NewServer, c.status)
-			w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret, "timeout": maxTimeout})
-			rs := w.ok(engine.Write, "leases", engine.Values{"url": s.URL + "/a"})
+			w.Write("config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret, "timeout": maxTimeout})
+			rs := w.register(engine.Values{"url": s.URL + "/a"})
 			if err := w.revoke(rs); err == nil || !strings.Contains(err.Error(), c.text) {
 				t.Errorf("got %v, want %q", err, c.text)
 			}
@@ -173,8 +126,8 @@ func TestFailedCalls(t *testing.T) {
 	}
 	w := newTestMount(t)
 	down := "http://" + enginetest.ClosedPort(t)
-	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{down}, "secret": secret})
-	rs := w.ok(engine.Write, "leases", engine.Values{"url": down + "/a?key=hidden"})
+	w.Write("config", engine.Values{"allowed_urls": []string{down}, "secret": secret})
+	rs := w.register(engine.Values{"url": down + "/a?key=hidden"})
 	if err := w.revoke(rs); err == nil || strings.Contains(err.Error(), "hidden") {
 		t.Errorf("a receiver that is down: %v, want an error without the query", err)
 	}
@@ -183,26 +136,26 @@ func TestFailedCalls(t *testing.T) {
 func TestConfigDecidesAtEveryCall(t *testing.T) {
 	w := newTestMount(t)
 	s, calls := receiver(t, httptest.NewServer, 200)
-	w.refused("not configured", engine.Write, "leases", engine.Values{"url": s.URL})
-	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret, "timeout": maxTimeout})
-	rs := w.ok(engine.Write, "leases", engine.Values{"url": s.URL + "/a"})
-	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{"https://other.example"}})
+	w.Refused(fsm.Invalid, "not configured", engine.Write, "leases", engine.Values{"url": s.URL})
+	w.Write("config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret, "timeout": maxTimeout})
+	rs := w.register(engine.Values{"url": s.URL + "/a"})
+	w.Write("config", engine.Values{"allowed_urls": []string{"https://other.example"}})
 	if err := w.revoke(rs); err == nil || !strings.Contains(err.Error(), "may not be called") {
 		t.Errorf("a URL that is allowed no more: %v", err)
 	}
-	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{s.URL}, "secret": "the next secret of a mount"})
+	w.Write("config", engine.Values{"allowed_urls": []string{s.URL}, "secret": "the next secret of a mount"})
 	if err := w.revoke(rs); err != nil {
 		t.Fatal(err)
 	}
 	if got := <-calls; got.Header.Get("X-Grove-Signature") != Sign([]byte("the next secret of a mount"), got.Header.Get("X-Grove-Timestamp"), got.body) {
 		t.Error("not signed with the new secret")
 	}
-	w.ok(engine.Delete, "config", nil)
-	w.refused("not configured", engine.Write, "leases", engine.Values{"url": s.URL})
+	w.Must(engine.Delete, "config", nil)
+	w.Refused(fsm.Invalid, "not configured", engine.Write, "leases", engine.Values{"url": s.URL})
 	if err := w.revoke(rs); err != nil || len(calls) != 1 {
 		t.Errorf("a lease of before the configuration was deleted: %v, %d calls", err, len(calls))
 	}
-	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{"https://other.example"}})
+	w.Write("config", engine.Values{"allowed_urls": []string{"https://other.example"}})
 	if err := w.revoke(rs); err == nil || !strings.Contains(err.Error(), "may not be called") {
 		t.Errorf("a URL that the next configuration does not allow: %v", err)
 	}
@@ -213,17 +166,17 @@ func TestHTTPS(t *testing.T) {
 	w := newTestMount(t)
 	s, calls := receiver(t, httptest.NewTLSServer, 200)
 	host := strings.TrimPrefix(s.URL, "https://")
-	w.ok(engine.Write, "config", engine.Values{"allowed_hosts": []string{host}, "secret": secret, "timeout": maxTimeout})
-	rs := w.ok(engine.Write, "leases", engine.Values{"url": s.URL + "/a"})
+	w.Write("config", engine.Values{"allowed_hosts": []string{host}, "secret": secret, "timeout": maxTimeout})
+	rs := w.register(engine.Values{"url": s.URL + "/a"})
 	if err := w.revoke(rs); err == nil || !strings.Contains(err.Error(), "certificate") || len(calls) > 0 {
 		t.Errorf("an unknown authority: %v, %d calls", err, len(calls))
 	}
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
-	w.ok(engine.Write, "config", engine.Values{"ca_pem": string(ca)})
+	w.Write("config", engine.Values{"ca_pem": string(ca)})
 	if err := w.revoke(rs); err != nil || len(calls) != 1 {
 		t.Errorf("%v, %d calls", err, len(calls))
 	}
-	w.ok(engine.Write, "config", engine.Values{"allowed_hosts": []string{}})
+	w.Write("config", engine.Values{"allowed_hosts": []string{}})
 	if err := w.revoke(rs); err == nil || !strings.Contains(err.Error(), "not a public address") || len(calls) != 1 {
 		t.Errorf("an unlisted loopback address: %v, %d calls", err, len(calls))
 	}
@@ -277,30 +230,30 @@ func TestConfigRefusals(t *testing.T) {
 		"is too long":    {"timeout": time.Hour},
 		"at least 16":    {"secret": "short"},
 	} {
-		w.refused(text, engine.Write, "config", v)
+		w.Refused(fsm.Invalid, text, engine.Write, "config", v)
 	}
-	sealer := w.sealer
-	w.sealer = nil
-	w.refused("no key to seal", engine.Write, "config", engine.Values{"secret": secret})
-	w.sealer = sealer
-	if _, err := w.do(engine.Read, "config", nil); !errors.Is(err, engine.ErrNotFound) {
+	sealer := w.Sealer
+	w.Sealer = nil
+	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "config", engine.Values{"secret": secret})
+	w.Sealer = sealer
+	if _, err := w.Do(engine.Read, "config", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("reading no configuration: %v", err)
 	}
-	generated, _ := w.ok(engine.Write, "config", engine.Values{"allowed_hosts": []string{"a.example"}}).Data["secret"].(string)
+	generated, _ := w.Write("config", engine.Values{"allowed_hosts": []string{"a.example"}})["secret"].(string)
 	if len(generated) < 40 {
 		t.Errorf("minted the secret %q", generated)
 	}
-	if rs := w.ok(engine.Write, "config", engine.Values{"timeout": 5 * time.Second}); rs != nil {
-		t.Errorf("a second write answers %v, want nothing", rs.Data)
+	if rs, err := w.Do(engine.Write, "config", engine.Values{"timeout": 5 * time.Second}); rs != nil || err != nil {
+		t.Errorf("a second write answers %v, %v, want nothing", rs, err)
 	}
-	read := w.ok(engine.Read, "config", nil).Data
-	if _, shown := read["secret"]; shown || read["timeout"] != int64(5) || strings.Contains(string(w.store.Find("config").Value), generated) {
+	read := w.Must(engine.Read, "config", nil)
+	if _, shown := read["secret"]; shown || read["timeout"] != int64(5) || strings.Contains(string(w.Store.Find("config").Value), generated) {
 		t.Errorf("the configuration shows %v", read)
 	}
-	w.refused("method", engine.Write, "leases", engine.Values{"url": "https://a.example", "method": "GET"})
-	w.refused("may not be called", engine.Write, "leases", engine.Values{"url": "https://b.example"})
-	w.refused("at most", engine.Write, "leases", engine.Values{"url": "https://a.example", "resource": strings.Repeat("x", maxResource+1)})
-	w.refused("user or password", engine.Write, "leases", engine.Values{"url": "https://u:p@a.example"})
+	w.Refused(fsm.Invalid, "method", engine.Write, "leases", engine.Values{"url": "https://a.example", "method": "GET"})
+	w.Refused(fsm.Invalid, "may not be called", engine.Write, "leases", engine.Values{"url": "https://b.example"})
+	w.Refused(fsm.Invalid, "at most", engine.Write, "leases", engine.Values{"url": "https://a.example", "resource": strings.Repeat("x", maxResource+1)})
+	w.Refused(fsm.Invalid, "user or password", engine.Write, "leases", engine.Values{"url": "https://u:p@a.example"})
 }
 
 // Errors omit the path and query of a refused URL, because they appear in logs and in the queue.
@@ -325,8 +278,8 @@ func TestReceiverThatHangs(t *testing.T) {
 	}))
 	defer s.Close()
 	defer close(stop)
-	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret, "timeout": time.Second})
-	rs := w.ok(engine.Write, "leases", engine.Values{"url": s.URL})
+	w.Write("config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret, "timeout": time.Second})
+	rs := w.register(engine.Values{"url": s.URL})
 	if err := w.revoke(rs); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, want the time-out", err)
 	}
@@ -343,8 +296,8 @@ func TestRetryAfter(t *testing.T) {
 	defer s.Close()
 	now := time.Unix(1_800_000_000, 0)
 	w.backend.now = func() time.Time { return now }
-	w.ok(engine.Write, "config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret})
-	rs := w.ok(engine.Write, "leases", engine.Values{"url": s.URL})
+	w.Write("config", engine.Values{"allowed_urls": []string{s.URL}, "secret": secret})
+	rs := w.register(engine.Values{"url": s.URL})
 	for text, want := range map[string]time.Duration{
 		"120": 2 * time.Minute, now.Add(time.Hour).UTC().Format(http.TimeFormat): time.Hour, now.Add(-time.Hour).UTC().Format(http.TimeFormat): 0, "soon": 0, "-5": 0, "": 0,
 	} {

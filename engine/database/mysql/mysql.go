@@ -11,6 +11,7 @@
 package mysql
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"database/sql"
@@ -53,14 +54,8 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	if err != nil {
 		return nil, err
 	}
-	open := int(c.Integer("max_open_connections"))
-	if open == 0 {
-		open = defaultMaxOpen
-	}
-	idle := int(c.Integer("max_idle_connections"))
-	if idle == 0 {
-		idle = open
-	}
+	open := cmp.Or(int(c.Integer("max_open_connections")), defaultMaxOpen)
+	idle := cmp.Or(int(c.Integer("max_idle_connections")), open)
 	if open < 0 {
 		return nil, engine.Invalid("max_open_connections is %d: 1 or more are allowed, and 0 for %d", open, defaultMaxOpen)
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"strings"
 	"testing"
@@ -173,9 +174,7 @@ func testTLS(t *testing.T, at *testservices.Database) {
 		"no key":       {engine.Values{"tls_certificate_key": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE"}))}, "want a certificate and its private key"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for name, x := range values(at.Host, at.Port) {
-				c.values[name] = x
-			}
+			maps.Copy(c.values, values(at.Host, at.Port))
 			db, err := New().Open(&database.Connection{Username: at.Username, Password: at.Password, Values: c.values})
 			if err != nil {
 				databasetest.Refused(t, err, fsm.Invalid, c.fails)

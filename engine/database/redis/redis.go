@@ -9,6 +9,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -50,9 +51,7 @@ func (plugin) UsernameLength() int { return 128 }
 // Open implements database.Plugin.
 func (plugin) Open(c *database.Connection) (database.Database, error) {
 	host, port := c.Text("host"), c.Integer("port")
-	if port == 0 {
-		port = defaultPort
-	}
+	port = cmp.Or(port, defaultPort)
 	switch {
 	case host == "" || strings.ContainsAny(host, "/@"):
 		return nil, engine.Invalid("host is %q: want a host name or IP address; set the port in the port field", host)

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"maps"
 	"testing"
 
 	client "github.com/gomodule/redigo/redis"
@@ -97,9 +98,7 @@ func TestTLS(t *testing.T) {
 		"not trusted": {engine.Values{"tls": true}, "certificate that is not trusted"},
 		"no TLS":      {engine.Values{}, "broke off"},
 	} {
-		for name, x := range values(at.Host, at.Port) {
-			c.values[name] = x
-		}
+		maps.Copy(c.values, values(at.Host, at.Port))
 		db, err := New().Open(&database.Connection{Username: at.Username, Password: at.Password, Values: c.values})
 		if err != nil {
 			t.Fatal(err)
