@@ -147,7 +147,8 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// BenchmarkHotCodec measures encoding and decoding the frequent commands.
+// BenchmarkHotCodec measures encoding and decoding the frequent commands, with the fast codec and
+// with the CBOR library.
 func BenchmarkHotCodec(b *testing.B) {
 	l := newLoad(b)
 	for _, h := range hotCommands {
@@ -156,24 +157,10 @@ func BenchmarkHotCodec(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		b.Run(h.name+"/encode", func(b *testing.B) {
-			b.ReportAllocs()
-			b.SetBytes(int64(len(body)))
-			for b.Loop() {
-				if _, _, err := EncodeCommand(c); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-		b.Run(h.name+"/decode", func(b *testing.B) {
-			b.ReportAllocs()
-			b.SetBytes(int64(len(body)))
-			for b.Loop() {
-				if _, err := DecodeCommand(kind, body); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
+		runCodec(b, h.name+"/encode", body, func() error { _, _, err := EncodeCommand(c); return err })
+		runCodec(b, h.name+"/encode/library", body, func() error { _, err := encMode.Marshal(c); return err })
+		runCodec(b, h.name+"/decode", body, func() error { _, err := DecodeCommand(kind, body); return err })
+		runCodec(b, h.name+"/decode/library", body, func() error { return decMode.Unmarshal(body, commandTypes[kind]()) })
 	}
 }
 
@@ -189,20 +176,17 @@ func BenchmarkResults(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.Run("encode", func(b *testing.B) {
+	runCodec(b, "encode", bytes, func() error { _, err := AppendResults(nil, rs); return err })
+	runCodec(b, "decode", bytes, func() error { _, err := DecodeResults(bytes); return err })
+}
+
+// runCodec runs a sub-benchmark of op, which writes or reads encoded.
+func runCodec(b *testing.B, name string, encoded []byte, op func() error) {
+	b.Run(name, func(b *testing.B) {
 		b.ReportAllocs()
-		b.SetBytes(int64(len(bytes)))
+		b.SetBytes(int64(len(encoded)))
 		for b.Loop() {
-			if _, err := AppendResults(nil, rs); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
-	b.Run("decode", func(b *testing.B) {
-		b.ReportAllocs()
-		b.SetBytes(int64(len(bytes)))
-		for b.Loop() {
-			if _, err := DecodeResults(bytes); err != nil {
+			if err := op(); err != nil {
 				b.Fatal(err)
 			}
 		}

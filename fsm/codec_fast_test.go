@@ -2,12 +2,10 @@ package fsm
 
 import (
 	"bytes"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/tokengrove/grove/fsm/cbor"
 	"github.com/tokengrove/grove/fsm/token"
@@ -202,34 +200,4 @@ func FuzzFastResults(f *testing.F) {
 			t.Fatalf("%x was read as\n%+v, the library reads\n%+v", b, got, want)
 		}
 	})
-}
-
-// BenchmarkCodec compares the fast codec with the CBOR library for a CreateToken.
-func BenchmarkCodec(b *testing.B) {
-	c := &CreateToken{Caller: Caller{Token: token.Hash{1}, Epoch: 7}, Token: token.Record{
-		Hash: token.Hash{2}, Accessor: "012345678901234567890123", Parent: token.Hash{1}, Type: token.Service, DisplayName: "token-ci",
-		Meta: map[string]string{"team": "core", "run": "1234"}, Policies: []string{"app", "default"}, Path: "auth/token/create", TTL: time.Hour, Renewable: true,
-	}}
-	_, body, err := EncodeCommand(c)
-	if err != nil {
-		b.Fatal(err)
-	}
-	for _, way := range []struct {
-		name string
-		do   func() error
-	}{
-		{"encode", func() error { _, _, err := EncodeCommand(c); return err }},
-		{"encode/library", func() error { _, err := encMode.Marshal(c); return err }},
-		{"decode", func() error { _, err := DecodeCommand(KindCreateToken, body); return err }},
-		{"decode/library", func() error { return decMode.Unmarshal(body, new(CreateToken)) }},
-	} {
-		b.Run(fmt.Sprintf("create/%s", way.name), func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				if err := way.do(); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
 }

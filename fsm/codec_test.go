@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"reflect"
@@ -132,12 +133,7 @@ func filledWrap() Command {
 }
 
 func kinds() []Kind {
-	var ks []Kind
-	for k := range commandTypes {
-		ks = append(ks, k)
-	}
-	slices.Sort(ks)
-	return ks
+	return slices.Sorted(maps.Keys(commandTypes))
 }
 
 func TestCommandRoundTrip(t *testing.T) {

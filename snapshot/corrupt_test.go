@@ -25,7 +25,8 @@ func TestThousandCorruptions(t *testing.T) {
 			bad, what = good[:len(good)-1], "cut by one"
 		}
 		_, err := Inspect(bytes.NewReader(bad))
-		if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
+		headerIntact := bytes.HasPrefix(bad, good[:len(magic)+2])
+		if !errors.Is(err, ErrCorrupt) && (headerIntact || !errors.Is(err, ErrVersion)) {
 			t.Errorf("seed %d: %s: Inspect: %v", seed, what, err)
 		}
 		if _, err := Read(bytes.NewReader(bad)); err == nil {

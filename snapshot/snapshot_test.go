@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,44 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
+// wantRoundTrip restores a machine from r and checks that its snapshot equals file.
+func wantRoundTrip(t *testing.T, r io.Reader, file []byte) *fsm.Machine {
+	t.Helper()
+	m, err := Read(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(writeSnapshot(t, m), file) {
+		t.Error("a restored machine writes a different snapshot")
+	}
+	return m
+}
+
+func mustDigest(t *testing.T, m *fsm.Machine) [32]byte {
+	t.Helper()
+	d, err := Digest(m.Freeze())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// firstBlock returns the decompressed first block of a snapshot.
+func firstBlock(t testing.TB, file []byte) []byte {
+	t.Helper()
+	z, err := zstd.NewReader(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer z.Close()
+	size := binary.BigEndian.Uint32(file[len(magic)+2:])
+	rows, err := z.DecodeAll(file[len(magic)+6:][:size], nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rows
+}
+
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*fsm.Machine{
@@ -28,19 +65,10 @@ func TestRoundTrip(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := writeSnapshot(t, m)
-			got, err := Read(iotest.OneByteReader(bytes.NewReader(file)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !bytes.Equal(writeSnapshot(t, got), file) {
-				t.Error("a restored machine writes a different snapshot")
-			}
-			want, err := Digest(m.Freeze())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if d, err := Digest(got.Freeze()); err != nil || d != want {
-				t.Errorf("digest %x, %v, want %x", d, err, want)
+			got := wantRoundTrip(t, iotest.OneByteReader(bytes.NewReader(file)), file)
+			want := mustDigest(t, m)
+			if d := mustDigest(t, got); d != want {
+				t.Errorf("digest %x, want %x", d, want)
 			}
 		})
 	}
@@ -54,13 +82,7 @@ func TestSeveralBlocks(t *testing.T) {
 	if int(first) > len(file)*3/4 {
 		t.Fatalf("the first block has %d of %d bytes: the sample is too small", first, len(file))
 	}
-	got, err := Read(bytes.NewReader(file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(writeSnapshot(t, got), file) {
-		t.Error("a restored machine writes a different snapshot")
-	}
+	wantRoundTrip(t, bytes.NewReader(file), file)
 }
 
 // TestReadIsRowByRow checks that the concurrent Read gives the same state as a sequential restore.
@@ -84,12 +106,9 @@ func TestReadIsRowByRow(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			want, err := Digest(slow.Freeze())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got, err := Digest(fast.Freeze()); err != nil || got != want {
-				t.Errorf("digest %x, %v, want %x", got, err, want)
+			want := mustDigest(t, slow)
+			if got := mustDigest(t, fast); got != want {
+				t.Errorf("digest %x, want %x", got, want)
 			}
 		})
 	}
@@ -99,16 +118,7 @@ func TestReadIsRowByRow(t *testing.T) {
 func TestDamagedRowsAreRefused(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sample(t, 300).machine)
-	z, err := zstd.NewReader(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer z.Close()
-	plain, err := z.DecodeAll(file[len(magic)+6:][:binary.BigEndian.Uint32(file[len(magic)+2:])], nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	whole := splitRows(plain)
+	whole := splitRows(firstBlock(t, file))
 	for i, r := range whole.rows {
 		if r.kind != fsm.RowToken {
 			continue
@@ -161,15 +171,9 @@ func TestInspect(t *testing.T) {
 func TestDigestFollowsTheState(t *testing.T) {
 	t.Parallel()
 	b := sample(t, 5)
-	before, err := Digest(b.machine.Freeze())
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := mustDigest(t, b.machine)
 	b.machine.Advance(b.index + 1)
-	after, err := Digest(b.machine.Freeze())
-	if err != nil {
-		t.Fatal(err)
-	}
+	after := mustDigest(t, b.machine)
 	if before == after {
 		t.Error("two states at different indexes have one digest")
 	}
@@ -216,29 +220,6 @@ func TestEveryFlipIsRefused(t *testing.T) {
 		bad[i] = ^bad[i]
 		if _, err := Read(bytes.NewReader(bad)); !refusedFlip(i, err) {
 			t.Fatalf("byte %d inverted: %v", i, err)
-		}
-	}
-}
-
-func TestRandomDamageIsRefused(t *testing.T) {
-	t.Parallel()
-	file := writeSnapshot(t, sample(t, 1000).machine)
-	const body = len(magic) + 2
-	r := rand.New(rand.NewPCG(1, 2))
-	rounds := 3000
-	if testing.Short() {
-		rounds = 200
-	}
-	for n := range rounds {
-		bad := bytes.Clone(file)
-		for range 1 + r.IntN(4) {
-			bad[body+r.IntN(len(bad)-body)] ^= byte(1 + r.IntN(255))
-		}
-		if bytes.Equal(bad, file) {
-			continue // the flips undid each other
-		}
-		if _, err := Inspect(bytes.NewReader(bad)); !errors.Is(err, ErrCorrupt) {
-			t.Fatalf("damage %d: %v, want ErrCorrupt", n, err)
 		}
 	}
 }
@@ -345,17 +326,7 @@ func FuzzRead(f *testing.F) {
 // FuzzRows fuzzes the row decoder directly, because random input never passes the checksum and
 // decompression.
 func FuzzRows(f *testing.F) {
-	z, err := zstd.NewReader(nil)
-	if err != nil {
-		f.Fatal(err)
-	}
-	file := writeSnapshot(f, sample(f, 3).machine)
-	size := binary.BigEndian.Uint32(file[len(magic)+2:])
-	rows, err := z.DecodeAll(file[len(magic)+6:][:size], nil)
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(rows)
+	f.Add(firstBlock(f, writeSnapshot(f, sample(f, 3).machine)))
 	f.Fuzz(func(t *testing.T, rows []byte) {
 		// Rows decoded in advance and rows decoded by the Restorer must agree.
 		fast, slow := fsm.NewRestorer(), fsm.NewRestorer()
@@ -399,13 +370,7 @@ func sampleRenewals(t *testing.T, version uint32, n int) *fsm.Machine {
 func TestSessionWindowsOfAnySize(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sampleRenewals(t, fsm.ClusterVersion, 600))
-	got, err := Read(bytes.NewReader(file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(writeSnapshot(t, got), file) {
-		t.Error("a restored machine writes a different snapshot")
-	}
+	wantRoundTrip(t, bytes.NewReader(file), file)
 }
 
 // TestUnreadableSnapshotIsAnError checks that Write fails on an oversized row. At cluster version

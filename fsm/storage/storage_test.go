@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -42,9 +43,7 @@ func TestStoreIsAMap(t *testing.T) {
 		}
 		if i == 2500 {
 			kept = s
-			for k, v := range want {
-				then[k] = v
-			}
+			maps.Copy(then, want)
 		}
 		if i%100 == 0 {
 			compare(t, s, want)
