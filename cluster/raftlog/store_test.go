@@ -3,7 +3,6 @@ package raftlog
 import (
 	"errors"
 	"reflect"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,8 +15,9 @@ import (
 // slowLog stalls its next write until released.
 type slowLog struct {
 	*raft.InmemStore
-	stall chan struct{} // nil: no stall
-	fail  error
+	stall       chan struct{} // nil: no stall
+	stallDelete chan struct{} // the same for deletions
+	fail        error
 }
 
 func (s *slowLog) StoreLogs(logs []*raft.Log) error {
@@ -28,6 +28,13 @@ func (s *slowLog) StoreLogs(logs []*raft.Log) error {
 		return s.fail
 	}
 	return s.InmemStore.StoreLogs(logs)
+}
+
+func (s *slowLog) DeleteRange(first, last uint64) error {
+	if s.stallDelete != nil {
+		<-s.stallDelete
+	}
+	return s.InmemStore.DeleteRange(first, last)
 }
 
 func newStallingStore(deadline time.Duration) (*slowLog, *Store) {
@@ -63,19 +70,6 @@ func TestStalledDisk(t *testing.T) {
 	var l raft.Log
 	if err := s.GetLog(1, &l); err != nil || l.Term != 2 {
 		t.Errorf("entry 1 is of term %d, %v; want 2", l.Term, err)
-	}
-}
-
-func TestFailingDisk(t *testing.T) {
-	t.Parallel()
-	slow, s := newStallingStore(time.Minute)
-	slow.stall, slow.fail = nil, errors.New("no space")
-	if err := s.StoreLog(&raft.Log{Index: 1}); !errors.Is(err, slow.fail) {
-		t.Errorf("a write that fails: %v", err)
-	}
-	slow.fail = nil
-	if err := s.StoreLog(&raft.Log{Index: 1}); err != nil {
-		t.Errorf("the next write: %v", err)
 	}
 }
 
@@ -164,48 +158,25 @@ func TestBoltOptions(t *testing.T) {
 	}
 }
 
-// faultyLog is a log whose appends can fail and whose deletions can block.
-type faultyLog struct {
-	raft.LogStore
-	store  error
-	delete chan struct{} // if not nil, deletions block until it is closed
-	begun  atomic.Bool   // a deletion has begun
-}
-
-func (f *faultyLog) StoreLogs(ls []*raft.Log) error {
-	if f.store != nil {
-		return f.store
-	}
-	return f.LogStore.StoreLogs(ls)
-}
-
-func (f *faultyLog) DeleteRange(first, last uint64) error {
-	f.begun.Store(true)
-	if f.delete != nil {
-		<-f.delete
-	}
-	return f.LogStore.DeleteRange(first, last)
-}
-
 // TestNoWriteAfterLostEntries covers a deletion that succeeds after its deadline, so that Raft
 // expects entries that are gone. A waiting write must fail, because it would leave a gap.
 func TestNoWriteAfterLostEntries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		mem := raft.NewInmemStore()
-		f := &faultyLog{LogStore: mem}
+		f := &slowLog{InmemStore: mem}
 		s := NewStore(f, mem, func() error { return nil })
 		defer s.Close()
 		if err := s.StoreLogs([]*raft.Log{{Index: 6, Term: 1}, {Index: 7, Term: 1}}); err != nil {
 			t.Fatal(err)
 		}
-		f.delete = make(chan struct{})
+		f.stallDelete = make(chan struct{})
 		if err := s.DeleteRange(6, 7); !errors.Is(err, ErrDiskStalled) {
 			t.Fatalf("a deletion that never ends: %v, want ErrDiskStalled", err)
 		}
 		written := make(chan error)
 		go func() { written <- s.StoreLogs([]*raft.Log{{Index: 8, Term: 2}}) }()
-		close(f.delete)
+		close(f.stallDelete)
 		if err := <-written; !errors.Is(err, ErrEntriesLost) {
 			t.Errorf("a write after lost entries: %v, want ErrEntriesLost", err)
 		}

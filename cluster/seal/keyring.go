@@ -128,17 +128,6 @@ func (k *Keyring) Check() error {
 	return nil
 }
 
-// CheckNewest returns an error if this node cannot seal, because there is no data key or it cannot
-// decrypt the newest one.
-func (k *Keyring) CheckNewest() error {
-	r := k.currentRing()
-	if len(r.Keys) == 0 {
-		return errors.New("the keyring is empty")
-	}
-	_, err := k.cipher(r, r.Last())
-	return err
-}
-
 // cipher decrypts the data key of a term of r, or returns it from the cache.
 func (k *Keyring) cipher(r *keyring.Ring, key keyring.Key) (cipher.AEAD, error) {
 	own := k.sealKey()

@@ -127,8 +127,8 @@ func TestConcurrentKeysForOneTerm(t *testing.T) {
 	if r := s.apply(&fsm.AddKey{Key: second}); !r.Stale {
 		t.Errorf("the second: %+v, want stale", r)
 	}
-	if len(s.m.Keyring().Keys) != 1 || k.CheckNewest() != nil {
-		t.Errorf("keyring %+v, %v", s.m.Keyring(), k.CheckNewest())
+	if _, err := k.Seal(nil, nil); len(s.m.Keyring().Keys) != 1 || err != nil {
+		t.Errorf("keyring %+v, %v", s.m.Keyring(), err)
 	}
 }
 
@@ -146,11 +146,11 @@ func TestOtherSealKey(t *testing.T) {
 	if _, err = ours.Open(sealed, nil); !errors.As(err, &e) || e.Code != fsm.Unavailable || !strings.Contains(e.Message, "term 1") {
 		t.Errorf("opened with another seal key: %v", err)
 	}
-	if _, err = ours.Seal(nil, nil); err == nil || ours.CheckNewest() == nil || ours.Check() == nil {
+	if _, err = ours.Seal(nil, nil); err == nil || ours.Check() == nil {
 		t.Errorf("a node with another seal key can seal: %v", err)
 	}
 	s.rotate(ours)
-	if err := ours.CheckNewest(); err != nil {
+	if _, err := ours.Seal(nil, nil); err != nil {
 		t.Errorf("after a new term: %v", err)
 	}
 	if ours.Check() == nil {
