@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -93,9 +94,7 @@ func (c *Config) Validate() error {
 	if c.Rand == nil {
 		c.Rand = rand.Reader
 	}
-	if c.MaxTTL == 0 {
-		c.MaxTTL = defaultSystemTTL
-	}
+	c.MaxTTL = cmp.Or(c.MaxTTL, defaultSystemTTL)
 	if c.DefaultTTL == 0 {
 		c.DefaultTTL = min(defaultSystemTTL, c.MaxTTL)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -169,7 +170,8 @@ func parseParameters(in map[string][]any) (map[string][]string, error) {
 		return nil, nil
 	}
 	out := make(map[string][]string, len(in))
-	for _, k := range sortedKeys(in) {
+	// Sorting makes the result deterministic if two keys differ only in case.
+	for _, k := range slices.Sorted(maps.Keys(in)) {
 		list := []string{}
 		for _, v := range in[k] {
 			s, err := canonicalJSON(v)
@@ -181,17 +183,6 @@ func parseParameters(in map[string][]any) (map[string][]string, error) {
 		out[strings.ToLower(k)] = list
 	}
 	return out, nil
-}
-
-// sortedKeys returns the sorted keys, so that the result is deterministic if two keys differ only
-// in case.
-func sortedKeys(in map[string][]any) []string {
-	keys := make([]string, 0, len(in))
-	for k := range in {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 func canonicalJSON(v any) (string, error) {

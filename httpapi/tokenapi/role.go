@@ -3,7 +3,6 @@ package tokenapi
 import (
 	"cmp"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -135,26 +134,16 @@ func setPolicies(rq *request.Context, ro *tokenRole) error {
 		ro.AllowedPoliciesGlob = request.SanitizePolicies(rq.Fields.Strings("allowed_policies_glob"), false)
 	}
 	if rq.Fields.Has("disallowed_policies") {
-		ro.DisallowedPolicies = sortedLower(rq.Fields.Strings("disallowed_policies"))
+		ro.DisallowedPolicies = engine.ParsePolicies(rq.Fields.Strings("disallowed_policies"))
 	}
 	if rq.Fields.Has("disallowed_policies_glob") {
-		ro.DisallowedPoliciesGlob = sortedLower(rq.Fields.Strings("disallowed_policies_glob"))
+		ro.DisallowedPoliciesGlob = engine.ParsePolicies(rq.Fields.Strings("disallowed_policies_glob"))
 	}
 	if rq.Fields.Has("allowed_entity_aliases") {
-		ro.AllowedEntityAliases = sortedLower(rq.Fields.Strings("allowed_entity_aliases"))
+		// Aliases are normalized like policy names.
+		ro.AllowedEntityAliases = engine.ParsePolicies(rq.Fields.Strings("allowed_entity_aliases"))
 	}
 	return nil
-}
-
-func sortedLower(in []string) []string {
-	out := []string{}
-	for _, s := range in {
-		if s = strings.ToLower(strings.TrimSpace(s)); s != "" {
-			out = append(out, s)
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
 }
 
 func deleteRole(rq *request.Context) (*wire.Response, error) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -55,10 +56,7 @@ func newAuditEnable(env *process.Env) *cobra.Command {
 			return err
 		}
 		kind := strings.ToLower(strings.TrimSpace(args[0]))
-		at := trimPath(path)
-		if at == "" {
-			at = kind
-		}
+		at := cmp.Or(trimPath(path), kind)
 		body := map[string]any{"type": kind, "description": description, "options": options, "local": local}
 		if _, err := s.put("enabling audit device", auditPath+"/"+at, body); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -63,10 +64,7 @@ func newMountEnable(env *process.Env, m mountClass) *cobra.Command {
 		if kind == "plugin" && plugin != "" {
 			kind = plugin
 		}
-		at := trimPath(f.path)
-		if at == "" {
-			at = kind
-		}
+		at := cmp.Or(trimPath(f.path), kind)
 		config, err := f.config(c)
 		if err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
 )
@@ -37,7 +38,7 @@ func Run(ctx context.Context, s *Schedule, c Cluster, log *target.Log) error {
 		if err := r.slot(ctx, slot); err != nil {
 			return err
 		}
-		pause(ctx, slot.Rest)
+		task.Sleep(ctx, slot.Rest)
 	}
 	return nil
 }
@@ -54,7 +55,7 @@ func (r *runner) slot(ctx context.Context, slot Slot) error {
 	for i, s := range slot.Steps {
 		wg.Go(func() {
 			if i > 0 {
-				pause(ctx, slot.Lag)
+				task.Sleep(ctx, slot.Lag)
 			}
 			errs[i] = r.steps(ctx, s)
 		})
@@ -90,7 +91,7 @@ func (r *runner) step(ctx context.Context, s Step) error {
 	defer r.state.end(s.Number)
 	err := r.cluster.Inject(bounded, s)
 	if err == nil {
-		pause(ctx, s.Hold)
+		task.Sleep(ctx, s.Hold)
 	}
 	if err = errors.Join(err, r.cluster.Heal(bounded, s)); err != nil {
 		return fmt.Errorf("fault %d (%s of %v): %w", s.Number, s.Kind, s.Nodes, err)
@@ -110,13 +111,4 @@ func (s *Step) detail(leader int) string {
 		}
 	}
 	return text
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -92,9 +92,6 @@ func (l *Load) detectIdempotency(ctx context.Context) (bool, error) {
 	return len(ids) == 2 && ids[0] == ids[1], nil
 }
 
-// Idempotent reports whether creations are sent with an Idempotency-Key.
-func (l *Load) Idempotent() bool { return l.idempotent }
-
 // Progress returns the progress of the load.
 func (l *Load) Progress() Progress { return Progress{l.number.Load(), l.failed.Load()} }
 

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
 	"github.com/tokengrove/grove/test/damage"
@@ -56,7 +57,7 @@ func Kinds() []string {
 func (c *Cluster) Disturb(ctx context.Context, seed uint64, log *target.Log) error {
 	r := rand.New(rand.NewPCG(seed, 0))
 	for ctx.Err() == nil {
-		rest(ctx, time.Duration(500+r.IntN(1500))*time.Millisecond)
+		task.Sleep(ctx, time.Duration(500+r.IntN(1500))*time.Millisecond)
 		f := draw(r)
 		victim, hold := r.IntN(size), time.Duration(200+r.IntN(2500))*time.Millisecond
 		if ctx.Err() != nil {
@@ -119,7 +120,7 @@ func kill(c *Cluster, ctx context.Context, nodes []int, hold time.Duration) erro
 	for _, n := range nodes {
 		c.cluster.Nodes[n].Kill()
 	}
-	rest(ctx, hold)
+	task.Sleep(ctx, hold)
 	for _, n := range nodes {
 		if err := c.cluster.Nodes[n].Start(); err != nil {
 			return err
@@ -132,7 +133,7 @@ func pause(c *Cluster, ctx context.Context, nodes []int, hold time.Duration) err
 	for _, n := range nodes {
 		c.cluster.Nodes[n].Signal(syscall.SIGSTOP)
 	}
-	rest(ctx, hold)
+	task.Sleep(ctx, hold)
 	for _, n := range nodes {
 		c.cluster.Nodes[n].Signal(syscall.SIGCONT)
 	}
@@ -145,7 +146,7 @@ func storm(c *Cluster, ctx context.Context, nodes []int, hold time.Duration) err
 		if err := kill(c, ctx, nodes, hold/10); err != nil {
 			return err
 		}
-		rest(ctx, hold/5)
+		task.Sleep(ctx, hold/5)
 	}
 	return nil
 }
@@ -171,7 +172,7 @@ func stepDown(c *Cluster, ctx context.Context, nodes []int, _ time.Duration) err
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if r, err := c.cluster.Nodes[nodes[0]].Call(ctx, "PUT", "sys/step-down", c.cluster.Root, nil); err != nil || r.Status >= 300 {
-		rest(ctx, 100*time.Millisecond)
+		task.Sleep(ctx, 100*time.Millisecond)
 	}
 	return nil
 }
@@ -204,7 +205,7 @@ func crashImage(c *Cluster, ctx context.Context, nodes []int, hold time.Duration
 	image := n.Data() + ".image"
 	err = errors.Join(err, damage.Copy(image, n.Data()))
 	n.Kill()
-	rest(ctx, hold)
+	task.Sleep(ctx, hold)
 	if err == nil {
 		err = errors.Join(os.RemoveAll(n.Data()), os.Rename(image, n.Data()))
 	}
@@ -223,14 +224,4 @@ func still(pid int) bool {
 		}
 	}
 	return err == nil
-}
-
-// rest waits for d or until ctx ends.
-func rest(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
