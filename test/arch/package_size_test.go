@@ -22,6 +22,7 @@ var wideStructs = map[string]string{
 	"fsm/lease.Lease":          "the stored form of a lease",
 	"httpapi.Config":           "the released Go API",
 	"httpapi/idempotency.Memo": "the stored form of a response",
+	"cluster/nodeinfo.Info":    "a message between nodes of different releases",
 	"engine.Login":             "Vault's token parameters and the identity of a login",
 	"httpapi/wire.Auth":        "a response of Vault's API",
 	"httpapi/wire.TokenData":   "a response of Vault's API",
