@@ -135,3 +135,10 @@ func (a *account) address() string {
 	}
 	return rest // the host is among the options
 }
+
+func cutLast(s, sep string) (before, after string, found bool) {
+	if i := strings.LastIndex(s, sep); i >= 0 {
+		return s[:i], s[i+len(sep):], true
+	}
+	return s, "", false
+}

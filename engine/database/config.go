@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -141,33 +141,33 @@ func redact(x any) (any, bool) {
 	case time.Duration:
 		return x.String(), true // Terraform cannot parse a number here
 	case string:
-		if u, err := url.Parse(x); err == nil {
-			if password, ok := u.User.Password(); ok && password != "" && password != "{{password}}" {
-				x = strings.Replace(x, ":"+rawPassword(x)+"@", ":*****@", 1)
-			}
-		}
+		x = maskPasswords(x)
 		return x, !strings.Contains(x, "PRIVATE "+"KEY-----")
 	}
 	return x, true
 }
 
-// rawPassword returns the password of a URL without unescaping it.
-func rawPassword(text string) string {
-	_, rest, _ := strings.Cut(text, "://")
-	host := strings.IndexAny(rest, "/?#")
-	if host < 0 {
-		host = len(rest)
-	}
-	user, _, _ := cutLast(rest[:host], "@")
-	_, password, _ := strings.Cut(user, ":")
-	return password
+// passwordPatterns match a password in a connection string, as their second group: in a URL, in a
+// MySQL DSN, in a query, and in a list of keywords. url.Parse would reject {{username}}.
+var passwordPatterns = []*regexp.Regexp{
+	regexp.MustCompile(`(^[\w+]+://[^:/?#]*:)([^/?#]+)(@)`),
+	regexp.MustCompile(`(^[^:/\s]*:)(/?[^/].*)(@(?:tcp[46]?|unix)\(|@/\w*$)`),
+	regexp.MustCompile(`(?i)([?&]\w*password=)([^&]+)()`),
+	regexp.MustCompile(`(?i)((?:^|\s)\w*password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)()`),
 }
 
-func cutLast(s, sep string) (before, after string, found bool) {
-	if i := strings.LastIndex(s, sep); i >= 0 {
-		return s[:i], s[i+len(sep):], true
+// maskPasswords hides literal passwords in a connection string, and keeps {{password}}.
+func maskPasswords(text string) string {
+	for _, pattern := range passwordPatterns {
+		text = pattern.ReplaceAllStringFunc(text, func(match string) string {
+			parts := pattern.FindStringSubmatch(match)
+			if strings.Trim(parts[2], "'") == "{{password}}" {
+				return match
+			}
+			return parts[1] + "*****" + parts[3]
+		})
 	}
-	return s, "", false
+	return text
 }
 
 // writeConfig creates or updates a connection.
