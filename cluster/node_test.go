@@ -166,3 +166,15 @@ func TestDataDirectoryIsPrivate(t *testing.T) {
 	n.Start()
 	check("started again")
 }
+
+// TestCanceledCallToLeader checks that a call is not retried after its context has ended.
+func TestCanceledCallToLeader(t *testing.T) {
+	t.Parallel()
+	_, followers := harness.Start(t, harness.Options{Nodes: 2}).Lineup()
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	var refusal *fsm.Error
+	if _, err := followers[0].TrustStatus(canceled); !errors.As(err, &refusal) || refusal.Code != fsm.Unavailable {
+		t.Errorf("got %v, want an error with the code Unavailable", err)
+	}
+}
