@@ -85,6 +85,12 @@ func (u *Uncommitted) set(ends []uint64) (err error) {
 // EndingAt returns the folders of the complete snapshots whose last entry is end.
 func EndingAt(dataDir string, end raftlog.Position) []string {
 	// Glob fails for a malformed pattern only.
-	found, _ := filepath.Glob(filepath.Join(folder(dataDir), fmt.Sprintf("%d-%d-*", end.Term, end.Index)))
-	return slices.DeleteFunc(found, func(path string) bool { return strings.HasSuffix(path, unfinished) })
+	var found []string
+	entries, _ := os.ReadDir(folder(dataDir)) // a missing folder has no snapshots
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), fmt.Sprintf("%d-%d-", end.Term, end.Index)) && !strings.HasSuffix(e.Name(), unfinished) {
+			found = append(found, filepath.Join(folder(dataDir), e.Name()))
+		}
+	}
+	return found
 }

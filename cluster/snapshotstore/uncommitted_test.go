@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
 // TestUncommittedSnapshots checks that the first uncommitted snapshot is known after a restart.
@@ -43,4 +45,15 @@ func TestUncommittedSnapshots(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("all are committed", 0)
+}
+
+func TestEndingAtInDirectoryWithBrackets(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "node[1]")
+	want := filepath.Join(folder(dir), "2-7-100")
+	if err := os.MkdirAll(want, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got := EndingAt(dir, raftlog.Position{Term: 2, Index: 7}); len(got) != 1 || got[0] != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
