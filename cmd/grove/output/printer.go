@@ -105,10 +105,10 @@ func (p *Printer) List(keys any, head string) error {
 }
 
 // Warnings prints a response's warnings to standard error. JSON and YAML output already include
-// them.
+// them, unless a single field is printed.
 func (p *Printer) Warnings(raw map[string]any) error {
 	ws, _ := raw["warnings"].([]any)
-	if len(ws) == 0 || !p.ForHumans() {
+	if len(ws) == 0 || !p.IsTable() && p.Field == "" {
 		return nil
 	}
 	text := "WARNING! The following warnings were returned from the server:\n\n"
