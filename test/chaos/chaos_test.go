@@ -10,9 +10,9 @@ import (
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
-// TestShort runs chaos for twenty seconds. It ignores P10, which scripts/chaos checks: on an
+// TestShortRun runs chaos for twenty seconds. It ignores P10, which scripts/chaos checks: on an
 // overloaded machine the servers may lose their majority without any fault.
-func TestShort(t *testing.T) {
+func TestShortRun(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes and breaks them for twenty seconds")
 	}
