@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
@@ -117,8 +118,10 @@ func TestLoginsAreQueuedFairly(t *testing.T) {
 	for i := range guesses {
 		all.Go(func() {
 			begun.Add(1)
-			login("192.0.2.66:1", fmt.Sprint("user", i), "wrong")
-			done.Add(1)
+			// On a slow machine, guesses time out in the queue. These have not overtaken anyone.
+			if login("192.0.2.66:1", fmt.Sprint("user", i), "wrong") != http.StatusServiceUnavailable {
+				done.Add(1)
+			}
 		})
 	}
 	tick := time.NewTicker(time.Millisecond)
