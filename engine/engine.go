@@ -103,9 +103,10 @@ type Client struct {
 	DisplayName string
 	TLS         *tls.ConnectionState
 	Header      func(name string) string
-	// Turn waits for a slot for CPU-heavy work such as password hashing. Slots are shared fairly
-	// among clients. On success, the caller must call leave. A nil Turn means no limit.
-	Turn func(ctx context.Context) (leave func(), err error)
+	// WaitForCPU waits for a slot for CPU-heavy work such as password hashing. Slots are shared
+	// fairly among clients. On success, the caller must call leave. A nil WaitForCPU means no
+	// limit.
+	WaitForCPU func(ctx context.Context) (leave func(), err error)
 	// Sent holds the request's fields before type conversion. Numbers are json.Number.
 	Sent map[string]any
 }

@@ -28,7 +28,7 @@ func engineRequest(rq *request.Context) *engine.Request {
 		s.Request = &engine.Request{
 			Storage: engine.NewTx(s.Storage), Path: rq.Path[len(mt.Path):],
 			Mount:  engine.Mount{Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: def, MaxTTL: most, Restored: s.Restore},
-			Client: engine.Client{Address: rq.Input.HTTP.RemoteAddr, TLS: rq.Input.HTTP.TLS, Header: rq.Input.HTTP.Header.Get, Sent: rq.Input.Data, Turn: h.waitForCPU},
+			Client: engine.Client{Address: rq.Input.HTTP.RemoteAddr, TLS: rq.Input.HTTP.TLS, Header: rq.Input.HTTP.Header.Get, Sent: rq.Input.Data, WaitForCPU: h.waitForCPU},
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 		}
 	}

@@ -45,8 +45,8 @@ var bugs = []bug{
 			all = all && it.Kind == (&fsm.RevokeToken{}).Kind()
 		}
 		if all {
-			s.done <- applyResult{results: results}
-			batch[i] = &submission{group: s.group, size: s.size, done: make(chan applyResult, 1)}
+			s.done <- replica.ApplyResult{Results: results}
+			batch[i] = &submission{group: s.group, size: s.size, done: make(chan replica.ApplyResult, 1)}
 		}
 	}
 	p.inflight <- inflightEntry{batch, `},
@@ -73,7 +73,7 @@ var bugs = []bug{
 		{"cluster/propose/session.go", "fresh := numbered == fsm.SessionID{}", "fresh := true"},
 	}},
 	{"free-read", "a read by a limited token is not charged", []string{"P1"}, []edit{
-		{"httpapi/charge.go", "\tr, err := rq.Propose(&fsm.UseToken{", "\tif rq.Outcome.Decided = true; rq.Outcome.Decided {\n\t\treturn nil\n\t}\n\tr, err := rq.Propose(&fsm.UseToken{"},
+		{"httpapi/charge_use.go", "\tr, err := rq.Propose(&fsm.UseToken{", "\tif rq.Outcome.Decided = true; rq.Outcome.Decided {\n\t\treturn nil\n\t}\n\tr, err := rq.Propose(&fsm.UseToken{"},
 	}},
 	{"last-use-again", "a token whose uses are gone is served", []string{"P1"}, []edit{
 		{"fsm/machine.go", "if charged.UsesLeft > 0 {", "if true {"},

@@ -24,11 +24,11 @@ const (
 
 // tokenTree is a token tree of a history with all its operations.
 type tokenTree struct {
-	simulatedCluster *World
-	place            map[history.Token]int
-	token            []history.Token
-	ops              []*history.Operation
-	shortLived       bool
+	world      *World
+	place      map[history.Token]int
+	token      []history.Token
+	ops        []*history.Operation
+	shortLived bool
 }
 
 // state is the state of a tree: the created tokens, the dead tokens (revoked or used up), and the
@@ -105,7 +105,7 @@ func (w *World) tokenTrees() []*tokenTree {
 			root[n] = root[t.parent]
 		}
 		if root[n] == nil {
-			root[n] = &tokenTree{simulatedCluster: w, place: map[history.Token]int{}}
+			root[n] = &tokenTree{world: w, place: map[history.Token]int{}}
 			all = append(all, root[n])
 		}
 		k, id := root[n], history.Token(n)
@@ -135,7 +135,7 @@ func (k *tokenTree) trim() {
 			last = max(last, o.Return)
 		}
 	}
-	first := k.simulatedCluster.tokens[k.token[0]].create.Invoke
+	first := k.world.tokens[k.token[0]].create.Invoke
 	keep := k.ops[:0]
 	for _, o := range k.ops {
 		outside := o.Kind == history.RevokePrefix && (o.Invoke > last || o.Outcome == history.Applied && o.Return < first)

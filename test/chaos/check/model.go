@@ -27,7 +27,7 @@ func (k *tokenTree) alive(s state, id history.Token) bool {
 		if s.created&(1<<i) == 0 || s.dead&(1<<i) != 0 {
 			return false
 		}
-		id = k.simulatedCluster.tokens[id].parent
+		id = k.world.tokens[id].parent
 	}
 	return true
 }
@@ -70,7 +70,7 @@ func (k *tokenTree) apply(s state, o *history.Operation) (state, bool) {
 // with the answer. The last use is served and kills the token.
 func (k *tokenTree) charge(s state, o *history.Operation) (state, bool) {
 	i, own := k.place[o.By]
-	if own && k.simulatedCluster.tokens[o.By].limit() > 0 {
+	if own && k.world.tokens[o.By].limit() > 0 {
 		s.left[i]--
 		if s.left[i] == 0 {
 			s.dead |= 1 << i
@@ -79,7 +79,7 @@ func (k *tokenTree) charge(s state, o *history.Operation) (state, bool) {
 	switch {
 	case o.Outcome != history.Applied || o.Kind != history.Use && o.Kind != history.Lookup:
 		return s, true
-	case k.simulatedCluster.tokens[o.Token].limit() == 0:
+	case k.world.tokens[o.Token].limit() == 0:
 		return s, o.Answer.Left == 0
 	}
 	return s, s.left[k.place[o.Token]] == int8(o.Answer.Left)
