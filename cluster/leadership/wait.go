@@ -109,9 +109,6 @@ func (l *Tracker) WaitForChange(ctx, leaderCtx context.Context) {
 // WaitUntilReady waits until this leader can serve requests, and returns its term. On a follower it
 // fails immediately.
 func (l *Tracker) WaitUntilReady(ctx context.Context) (uint64, error) {
-	if err := ctx.Err(); err != nil { // ends the retry loops of the callers
-		return Target{}, nil, fsm.Errorf(fsm.Unavailable, "the leader did not answer within the request's deadline: %v", err)
-	}
 	for {
 		t, ok, leaderCtx := l.Current()
 		if ok && t.Local {
