@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+const createWarning = "WARNING! The following warnings were returned from the server:\n\n  * too long\n\n"
+
 const createResponse = `{"request_id":"r","lease_id":"","renewable":false,"lease_duration":0,"data":null,"warnings":["too long"],"auth":{"client_token":"hvs.x","accessor":"a","policies":["default","p"],"token_policies":["default","p"],"metadata":{"k":"v"},"lease_duration":5400,"renewable":true}}`
 
 const lookupResponse = `{"request_id":"r","lease_id":"","lease_duration":0,"data":{"accessor":"a","display_name":"","expire_time":null,"meta":null,"num_uses":0,"policies":["root"],"ttl":3661,"explicit_max_ttl":0,"creation_time":1700000000}}`
@@ -28,7 +30,7 @@ token_policies       ["default" "p"]
 identity_policies    []
 policies             ["default" "p"]
 token_meta_k         v
-`, errOut: "WARNING! The following warnings were returned from the server:\n\n  * too long\n\n"},
+`, errOut: createWarning},
 		"root token created": {args: "token create", body: `{"auth":{"client_token":"t","lease_duration":0,"policies":["root"]}}`, out: `Key                  Value
 ---                  -----
 token                t
@@ -39,9 +41,9 @@ token_policies       []
 identity_policies    []
 policies             ["root"]
 `},
-		"field":           {args: "token create -field=token", body: createResponse, out: "hvs.x"},
+		"field":           {args: "token create -field=token", body: createResponse, out: "hvs.x", errOut: createWarning},
 		"names of others": {args: "policy list", body: `{"data":{"keys":["a\u001b[2K\u202eb", "caf\u00e9"]}}`, out: "a\\x1b[2K\\u202eb\ncafé\n"},
-		"field duration":  {args: "token create -field=token_duration", body: createResponse, out: "5400"},
+		"field duration":  {args: "token create -field=token_duration", body: createResponse, out: "5400", errOut: createWarning},
 		"field of data":   {args: "token lookup -field=ttl", body: lookupResponse, out: "3661"},
 		"field list":      {args: "token lookup -field=policies", body: lookupResponse, out: "[root]"},
 		"field as JSON":   {args: "token lookup -field=policies -format=json", body: lookupResponse, out: "[\n  \"root\"\n]\n"},
