@@ -11,12 +11,14 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/tokengrove/grove/cmd/grove/cli"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/tuning"
 )
 
 // version is set at release builds with -ldflags "-X main.version=…".
@@ -29,7 +31,7 @@ func main() {
 		Version: version, Getenv: os.Getenv,
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		StdoutIsTerminal: isTerminal(os.Stdout), StderrIsTerminal: isTerminal(os.Stderr),
-		NotifyHangup: hangup, IgnoreBrokenPipe: ignorePipe,
+		NotifyHangup: hangup, PrepareServer: prepareServer,
 	}
 	os.Exit(cli.Run(ctx, os.Args[1:], env))
 }
@@ -45,4 +47,12 @@ func hangup() <-chan os.Signal {
 	return c
 }
 
-func ignorePipe() { signal.Ignore(syscall.SIGPIPE) }
+func prepareServer() {
+	signal.Ignore(syscall.SIGPIPE) // keep running when the reader of the log exits
+	if err := tuning.RaiseTimerSlack(); err != nil {
+		fmt.Fprintln(os.Stderr, "cannot raise the timer slack, so the server uses more CPU time:", err)
+	}
+	if os.Getenv("GOGC") == "" {
+		tuning.AdaptGC()
+	}
+}

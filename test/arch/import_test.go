@@ -97,7 +97,8 @@ var libraries = map[string][]string{
 	"github.com/go-asn1-ber/asn1-ber": {"engine/ldap"},
 	// File encodings; names as directories fold them.
 	"golang.org/x/text": {"cmd", "engine/ldap"},
-	"golang.org/x/sys":  {"tests"},
+	// The timer slack.
+	"golang.org/x/sys": {"cmd/grove/tuning"},
 	// A password that is typed is not shown.
 	"golang.org/x/term": {"cmd"},
 	// JWS and JWK, with a list of allowed algorithms.

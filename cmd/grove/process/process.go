@@ -23,8 +23,8 @@ type Env struct {
 	StderrIsTerminal bool
 	// NotifyHangup, if set, starts catching SIGHUP and returns the channel that receives it.
 	NotifyHangup func() <-chan os.Signal
-	// IgnoreBrokenPipe, if set, keeps a server running after the reader of its output has exited.
-	IgnoreBrokenPipe func()
+	// PrepareServer, if set, applies the process-wide settings of a server.
+	PrepareServer func()
 	// OnReady, if set, is called when a server is ready. Only tests set it.
 	OnReady func(addrs []string, rootToken string)
 	// DevMultiplier scales the timeouts of -dev for tests on a busy machine.

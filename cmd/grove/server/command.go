@@ -52,8 +52,8 @@ func NewCommand(env *process.Env) *cobra.Command {
 }
 
 func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
-	if env.IgnoreBrokenPipe != nil {
-		env.IgnoreBrokenPipe()
+	if env.PrepareServer != nil {
+		env.PrepareServer()
 	}
 	var hangup <-chan os.Signal
 	if env.NotifyHangup != nil {
