@@ -1,6 +1,5 @@
 // Package tuning adjusts the garbage collector and the kernel's timer slack for a server process.
-// With three nodes on two cores, the defaults of both together cost a quarter of the write
-// throughput: about 15 % for the timer slack and 10 % for the collector.
+// With three nodes on two cores, both together raise the write throughput by 7 to 22 %.
 package tuning
 
 import (
