@@ -60,7 +60,7 @@ const (
 	RowPathPrefixRevocation RowKind = 121 // revoked source paths that are not marked yet
 )
 
-// HeaderRow is the first row. It holds everything that exists once.
+// HeaderRow is the first row. It holds the identity, time and counters.
 type HeaderRow struct {
 	Index       uint64        `cbor:"1,keyasint"`
 	At          token.Instant `cbor:"2,keyasint"`
@@ -115,8 +115,8 @@ type Frozen struct {
 	audit       auditState
 }
 
-// Freeze returns an immutable copy. It takes time for the pages of the forest and for everything
-// except tokens, storage entries and leases. It must run on the machine's writer.
+// Freeze returns an immutable copy. It shares tokens, storage entries and leases, so its cost
+// depends on the forest's page count and the remaining state. It must run on the machine's writer.
 func (m *Machine) Freeze() *Frozen {
 	f := &Frozen{
 		header: HeaderRow{

@@ -54,12 +54,12 @@ func (ts *Tokens) Limited(h token.Hash) bool {
 	return ref != 0 && ts.forest.Token(ref).Limited()
 }
 
-// Count returns the number of live tokens. It takes time for each dead token that is not
-// reclaimed; servers call CountWithin.
+// Count returns the number of live tokens. It visits every unreclaimed dead token, so servers call
+// CountWithin.
 func (ts *Tokens) Count(now token.Instant) uint64 { return ts.forest.CountAlive(ts.meta.now(now)) }
 
-// CountWithin returns the number of live tokens, or false if more than most dead tokens are
-// not reclaimed. In that case, count them in a Frozen, which does not block other requests.
+// CountWithin is like Count, but returns false if the unreclaimed dead tokens exceed the given
+// limit. Then use Frozen.TokenCount, which does not block other requests.
 func (ts *Tokens) CountWithin(now token.Instant, most int) (uint64, bool) {
 	return ts.forest.CountAliveWithin(ts.meta.now(now), most)
 }
@@ -86,8 +86,8 @@ func ParseLeaseID(id string) (path string, h token.Hash, ok bool) {
 // MaxBranches is the largest number of branches in a TreeStats.
 const MaxBranches = 10_000
 
-// TreeStats counts the live tokens of all trees, or with a path of the trees that revoking this
-// prefix would revoke. It describes at most limit of their largest branches.
+// TreeStats counts the live tokens of all trees. A path selects only the trees that RevokePrefix
+// would revoke. The result has at most limit branches, largest first.
 func (f *Frozen) TreeStats(path string, limit int, now token.Instant) forest.TreeStats {
 	c := f.forest.LiveView(max(f.header.At, now))
 	var tops []forest.Ref

@@ -78,8 +78,8 @@ func (h *Handle) ExpectedNode(addr string) string {
 }
 
 // RequireMember makes a leader refuse callers that are not in its configuration, because a removed
-// node's certificate stays valid for weeks. A follower's configuration may be stale, so there next
-// runs and reports that the node does not lead.
+// node's certificate stays valid for weeks. A follower's configuration may be stale, so a follower
+// calls the handler, which returns rpc.ErrNotLeader.
 func (h *Handle) RequireMember(next rpc.Handler) rpc.Handler {
 	return func(ctx context.Context, arg []byte) ([]byte, error) {
 		if _, err := h.Leading(); err == nil {

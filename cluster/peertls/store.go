@@ -132,7 +132,7 @@ func (t *Store) UpdateBundle(b pki.Bundle) error {
 	return nil
 }
 
-// SetPendingAuthority keeps a CA in memory that the cluster does not trust yet.
+// SetPendingAuthority keeps a CA in memory until the cluster trusts it.
 func (t *Store) SetPendingAuthority(a pki.Authority) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

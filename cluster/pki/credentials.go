@@ -29,8 +29,8 @@ type Credentials struct {
 	Bundle      Bundle
 }
 
-// Bootstrap makes the credentials of the first node of a cluster, with a new authority. The seal
-// key is new too, unless given is set.
+// Bootstrap makes the credentials of the first node of a cluster, with a new authority. It
+// generates a seal key if the given one is zero.
 func Bootstrap(random io.Reader, n Name, now time.Time, life time.Duration, given seal.Key) (*Credentials, error) {
 	a, err := NewAuthority(random, n.Cluster, now)
 	if err != nil {

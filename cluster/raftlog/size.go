@@ -29,7 +29,7 @@ func (g *growth) add(logs []*raft.Log) {
 	}
 }
 
-// Grown yields a value when the log has grown by some megabytes.
+// Grown yields a value when the log has grown by growthStep.
 func (s *Store) Grown() <-chan struct{} { return s.growth.reached }
 
 // Unreadable yields a value when an entry could not be read.

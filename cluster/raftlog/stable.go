@@ -39,7 +39,7 @@ func OpenStable(dir string) (*Stable, error) {
 	}
 	db, err := raftboltdb.New(raftboltdb.Options{
 		Path: name,
-		// The list of free pages is not written with every commit, and kept as a map.
+		// The freelist is a map, and commits do not write it.
 		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: boltTimeout},
 	})
 	if errors.Is(err, bolterrors.ErrIncompatibleValue) { // a key is where a bucket should be

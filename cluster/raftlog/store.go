@@ -188,10 +188,10 @@ func (s *Store) DeleteRange(first, last uint64) error {
 	})
 }
 
-// checkTruncated is called after a failed write. A follower that replaces the end of its log
-// deletes it first, and takes the new end from the next write. If either fails, the library goes on
-// with an end that is gone: it refuses all appends, or acknowledges entries that it does not have.
-// Only a new start of Raft reads the log again.
+// checkTruncated stops all writes if a write failed after a truncation. A follower truncates its
+// log before it appends the leader's entries. If either step fails, the library keeps its old last
+// index: it refuses all appends, or acknowledges entries that it lacks. Only a restart of Raft
+// reads the log again.
 func (s *Store) checkTruncated() {
 	if s.truncated.Load() {
 		s.stopWriting()
@@ -216,8 +216,8 @@ func (s *Store) Get(key []byte) ([]byte, error) { return s.stable.Get(key) }
 const termRetryInterval = 100 * time.Millisecond
 
 // SetUint64 implements raft.StableStore. Raft stores a vote before it grants it, so an error here
-// withholds the vote. Raft panics if it cannot store its term, for example on a full disk, so that
-// this write is repeated until it succeeds.
+// withholds the vote. Raft panics if it cannot store its term, for example on a full disk. That
+// write is retried until it succeeds or the node closes.
 func (s *Store) SetUint64(key []byte, val uint64) error {
 	if s.hooks.CheckVote != nil && string(key) == keyVoteTerm {
 		if err := s.hooks.CheckVote(); err != nil {

@@ -12,9 +12,9 @@ import (
 const (
 	// maxRequestsInFlight limits the unanswered appends to one follower.
 	maxRequestsInFlight = 8
-	// maxParallelRequests and maxParallelBytes limit the data in flight to a follower at a parallel
-	// send. This much always fits in the socket buffer (tcp(7), tcp_wmem), so a stalled follower
-	// never blocks Raft's main loop.
+	// maxParallelRequests and maxParallelBytes limit parallel sends by the data in flight to the
+	// follower. This much always fits in the socket buffer (tcp(7), tcp_wmem), so a stalled
+	// follower never blocks Raft's main loop.
 	maxParallelRequests = 4
 	maxParallelBytes    = 16 << 10
 	// commitDelay is how long a new commit index waits for an append to carry it, before it is sent

@@ -67,7 +67,7 @@ func (u *Uncommitted) Remove(index uint64) error {
 	return u.set(slices.DeleteFunc(slices.Clone(u.ends), func(end uint64) bool { return end <= index }))
 }
 
-// set writes the file if the first snapshot has changed. u.mu is held.
+// set stores ends, and updates the file if their minimum changed. u.mu is held.
 func (u *Uncommitted) set(ends []uint64) (err error) {
 	switch {
 	case u.file == "" || len(ends) == 0 && len(u.ends) == 0:
@@ -84,7 +84,6 @@ func (u *Uncommitted) set(ends []uint64) (err error) {
 
 // EndingAt returns the folders of the complete snapshots whose last entry is end.
 func EndingAt(dataDir string, end raftlog.Position) []string {
-	// Glob fails for a malformed pattern only.
 	var found []string
 	entries, _ := os.ReadDir(folder(dataDir)) // a missing folder has no snapshots
 	for _, e := range entries {

@@ -80,7 +80,7 @@ func (r *Reader) Hash(h *token.Hash) {
 	}
 }
 
-// Uint reads an unsigned integer up to most.
+// Uint reads an unsigned integer in [0, most].
 func (r *Reader) Uint(most uint64) uint64 {
 	n := r.head(majorUint)
 	if n > most {

@@ -1,5 +1,5 @@
 // Package idempotency stores the answers to requests with an idempotency key, so that a repeated
-// request gets the same answer (P5).
+// request gets the same answer (P5 in docs/concepts.md).
 //
 // Contract: a Table has no clock, lock or goroutine. A stored Record is immutable and every change
 // replaces it, so a frozen list of records may be read while the table changes.

@@ -78,8 +78,8 @@ func (t *Table) RetryNow(l *Lease, at token.Instant, forced bool) {
 	t.requeue(l, &after)
 }
 
-// requeue replaces the row old with the revocation l, or deletes it if l is nil. It keeps the first
-// revocation of the resource in the queue of the mount.
+// requeue replaces the row old with the revocation l, or deletes it if l is nil. The mount's queue
+// holds only the first revocation of each resource.
 func (t *Table) requeue(old, l *Lease) {
 	resource := old.resourceKey()
 	before := t.queueHead(resource)

@@ -127,7 +127,7 @@ func (j *joinSecrets) key(log hclog.Logger) (string, error) {
 	return key, nil
 }
 
-// readSealKey reads seal_key_file. It returns the zero key if file is empty.
+// readSealKey reads seal_key_file. It returns the zero key if file is "".
 func readSealKey(file string) (seal.Key, error) {
 	if file == "" {
 		return seal.Key{}, nil
