@@ -227,7 +227,7 @@ func ParsePolicies(names []string) []string {
 	return slices.Compact(out)
 }
 
-// SamePolicies reports whether two lists are the same policies, apart from "default".
+// SamePolicies reports whether two lists hold the same policies, ignoring "default".
 func SamePolicies(a, b []string) bool {
 	plain := func(names []string) []string {
 		return slices.DeleteFunc(ParsePolicies(names), func(n string) bool { return n == "default" })

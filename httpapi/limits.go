@@ -87,8 +87,8 @@ func newLimits(l Limits) limits {
 	}
 }
 
-// acquireSlot waits until the request may run, and returns the limiter to release. The body is read
-// before and the response is written after the slot is held, so a slow client occupies none.
+// acquireSlot waits until the request may run, and returns the limiter to release. The slot does
+// not cover reading the body or writing the response, so a slow client occupies none.
 func (p *pipeline) acquireSlot(isLogin bool) (*limit.Concurrency, error) {
 	slots := p.router.limits.requestSlots
 	if isLogin {

@@ -32,7 +32,7 @@ type pipeline struct {
 	loginCounted  bool // the login has been counted against the client's rate limit
 }
 
-// serve is the path of a request: decode, limit, authorize and handle, charge, audit.
+// serve runs a request's stages: decode, limit, authorize and handle, charge, audit.
 func (p *pipeline) serve() (*wire.Response, error) {
 	rq, rt := p.rq, p.route
 	if err := decodeRequest(rq, rt); err != nil {

@@ -61,8 +61,8 @@ func forEachName(ctx context.Context, tx *engine.Tx, prefix string, visit func(n
 	}
 }
 
-// sweep examines sweepSize secret IDs of the role, from a random position, and deletes the expired
-// ones. In the long run this leaves at most one in sixteen behind, so operators need not call tidy.
+// sweep deletes the expired ones among sweepSize secret IDs of the role, from a random position.
+// This keeps expired IDs at about one in sixteen or fewer, so operators need not call tidy.
 func (r *role) sweep(rq *engine.Request) error {
 	var from [4]byte
 	if _, err := io.ReadFull(rq.Rand, from[:]); err != nil {

@@ -116,7 +116,7 @@ func (d *DeathRecorder) recordBatch(ctx context.Context) (more bool) {
 	return d.purge(ctx, d.written)
 }
 
-// shouldRecord reports whether this node should record the batch at the purge position after.
+// shouldRecord reports whether this node should record the batch at a purge position.
 func (d *DeathRecorder) shouldRecord(after uint64) bool {
 	if after != d.after {
 		d.after, d.since = after, time.Now()

@@ -88,8 +88,8 @@ func (s *ocspConfig) applyFields(v engine.Values) error {
 }
 
 // checkOCSP checks whether the client's certificate, sent[0], is revoked, if the entry enables
-// OCSP. If the status is unknown and the entry fails open, the failure is returned as ignored, and
-// err is nil.
+// OCSP. If the status is unknown and the entry fails open, ignored holds the failure and err is
+// nil.
 func (m method) checkOCSP(ctx context.Context, e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate, now time.Time) (ignored, err error) {
 	if !e.OCSP.Enabled {
 		return nil, nil

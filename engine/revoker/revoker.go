@@ -163,8 +163,8 @@ func (b *tokenBucket) refill(now time.Time) int {
 	return int(b.left)
 }
 
-// attempt tries one revocation and replicates the result. It must stay in flight until then, or the
-// next scan would start the same revocation again.
+// attempt tries one revocation and replicates the result. The caller releases r only afterwards, or
+// the next scan would start it again.
 func (w *Worker) attempt(ctx context.Context, s Store, r *fsm.LeaseRevocation) {
 	err := w.revoke(ctx, s, r)
 	var c fsm.Command = &fsm.FinishRevocation{ID: r.ID, Turn: r.Revocation.Turn}

@@ -189,8 +189,8 @@ func ExplainParseError(text string, err error) error {
 // flagMark starts a string that stands for true or false.
 const flagMark = "\uFFFFflag:"
 
-// markFlags replaces the flags in the lists of a JSON policy by marked strings. The HCL parser
-// drops flags: a parameter restricted to false would accept any value.
+// markFlags replaces booleans in the lists of a JSON policy by marked strings. The HCL parser drops
+// such booleans: a parameter restricted to false would accept any value.
 func markFlags(text string) string {
 	if !strings.HasPrefix(strings.TrimSpace(text), "{") {
 		return text
@@ -216,7 +216,7 @@ func markFlags(text string) string {
 	return out.String() + text[done:]
 }
 
-// restoreFlags replaces the strings made by markFlags by flags.
+// restoreFlags turns the strings of markFlags back into booleans.
 func restoreFlags(v any) any {
 	switch v := v.(type) {
 	case string:

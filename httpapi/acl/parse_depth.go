@@ -33,8 +33,8 @@ func checkDepth(text string) error {
 	}
 }
 
-// hclSteps returns an iterator over the brackets of the text: 1 for an opening one, -1 for a
-// closing one.
+// hclSteps iterates over the tokens of text: 1 for an opening bracket, -1 for a closing one, else
+// 0.
 func hclSteps(text string) func() (int, bool) {
 	// The parser normalizes line ends in the same way, so both read the same bytes.
 	sc := scanner.New([]byte(strings.ReplaceAll(text, "\r\n", "\n")))

@@ -9,14 +9,13 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// wildcards holds all patterns with wildcards and finds those that match a path, by falling
-// priority.
+// wildcards holds all patterns with wildcards and finds those that match a path, highest priority
+// first.
 //
-// The position of the first wildcard decides first: the later one wins. Therefore patterns are
-// grouped by the text before their first wildcard, their literal prefix. Groups are sorted by that
-// prefix. The literal prefixes that a path starts with are prefixes of one another and form a
-// chain. The chain begins at or before the last literal prefix that does not sort after the path,
-// and each element refers to the next shorter one.
+// A later first wildcard means a higher priority. Therefore patterns are grouped and sorted by
+// their literal prefix, the text before the first wildcard. Each group links to the longest other
+// literal prefix that its own starts with. A lookup finds the last group that does not sort after
+// the path. The chain of links from there includes every literal prefix of the path.
 type wildcards []literalPrefix
 
 type literalPrefix struct {
@@ -111,7 +110,7 @@ func (p *pattern) matches(path string) bool {
 	}
 }
 
-// matchIterator iterates over the patterns that match a path, by falling priority. Of the patterns
+// matchIterator yields the patterns that match a path, highest priority first. Of the patterns
 // without "+", which are plain prefixes, only the longest counts.
 type matchIterator struct {
 	wild  wildcards

@@ -101,8 +101,8 @@ func withPendingWrap(rq *Context, c fsm.Command) (fsm.Command, *wrappedResponse,
 	return &p.command, p, p.command.Around(c)
 }
 
-// CheckWrapCapacity refuses a request for wrapping if cubbyhole storage is full. A write that
-// stores its wrapped response atomically does not need it, because apply checks before the effect.
+// CheckWrapCapacity refuses wrapping if cubbyhole storage is full. A write that stores its wrapped
+// response atomically can skip this call, because apply checks before the effect.
 func (rq *Context) CheckWrapCapacity() error {
 	full := false
 	if rq.Input.WrapTTL > 0 {

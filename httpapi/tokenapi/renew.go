@@ -90,7 +90,7 @@ func proposeRenewal(rq *request.Context, c fsm.Command, id token.ID, cappedPerio
 	return showRenewal(rq, id, cappedPeriod, &r, err)
 }
 
-// periodAboveMax returns period if it exceeds one of the maxima, and 0 otherwise.
+// periodAboveMax returns period if it exceeds MinNonZero(maxima), and 0 otherwise.
 func periodAboveMax(period time.Duration, maxima ...time.Duration) time.Duration {
 	if period <= request.MinNonZero(maxima...) {
 		return 0

@@ -26,7 +26,7 @@ var roleFields = engine.Fields{
 	"token_bound_cidrs": engine.Strings, "token_no_default_policy": engine.Boolean,
 }
 
-// tokenRole adds accessors to a role that fall back to the deprecated fields.
+// tokenRole is a role with getters that fall back to the deprecated fields.
 type tokenRole struct{ role.Role }
 
 func (ro *tokenRole) period() time.Duration { return cmp.Or(ro.TokenPeriod, ro.Period) }

@@ -132,7 +132,7 @@ func (f *found) judge(h *history.History) bool {
 	return len(broken) > 0
 }
 
-// countUntil adds the operations, faults and time up to end to the totals of all tries.
+// countUntil adds one try's operations, faults and time, up to end, to the totals.
 func (f *found) countUntil(h *history.History, end time.Duration) {
 	for i := range h.Operations {
 		if h.Operations[i].Return <= end {

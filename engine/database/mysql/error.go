@@ -17,8 +17,8 @@ import (
 // ALL, and from other REVOKE statements.
 var missingUserCodes = []uint16{1396, 1269, 1141}
 
-// transientCodes are the errors that may succeed on a retry: too many connections or errors, a
-// server that is stopping or offline, and lock conflicts.
+// transientCodes are the errors that a retry may resolve: too many connections or errors, a server
+// that is stopping or offline, and lock conflicts.
 var transientCodes = []uint16{1040, 1203, 1226, 1129, 1053, 3032, 1205, 1213}
 
 // isMissing reports whether a statement failed because its user does not exist.

@@ -60,7 +60,7 @@ func serverMessage(refusal *pgconn.PgError, secret string) string {
 	return text
 }
 
-// isTransient reports whether a SQLSTATE may succeed on a retry: connection failures, lack of
+// isTransient reports whether a retry may resolve a SQLSTATE: connection failures, lack of
 // resources, shutdown or startup, timeouts, and conflicts with other transactions.
 func isTransient(code string) bool {
 	switch code[:min(2, len(code))] {

@@ -15,7 +15,7 @@ const maxEffectDelay = time.Minute
 // never is later than everything.
 const never = time.Duration(math.MaxInt64)
 
-// token is the information of a history about one token.
+// token holds a history's facts about one token.
 type token struct {
 	create *history.Operation
 	parent history.Token // 0 if the parent is the root token or the token is an orphan
@@ -217,14 +217,13 @@ func (w *World) expiry(t *token) {
 		}
 		t.expires = max(t.expires, end(o)+o.Request.TTL)
 		if o.Outcome == history.Applied {
-			t.mayExpire = max(t.mayExpire, o.Invoke+o.Request.TTL)
+			t.mayExpire = max(t.mayExpire, o.Invoke+o.Request.TTL) // the token was alive
 		}
 	}
 	if p := t.parent; p != 0 {
 		t.mayExpire = min(t.mayExpire, w.tokens[p].mayExpire+w.h.Header.Skew+time.Second)
 	}
-	// A successful renewal proves that the token was alive. Servers round deadlines to whole
-	// seconds.
+	// Allow for clock skew, and for servers that round deadlines to whole seconds.
 	t.mayExpire -= w.h.Header.Skew + time.Second
 	t.expires += w.h.Header.Skew + time.Second
 }

@@ -47,7 +47,7 @@ func (w *network) each(ctx context.Context, step int, n *node, what string) erro
 	return w.set(ctx, step, rs)
 }
 
-// set replaces the rules of a step. Without rules the step has no effect any more.
+// set replaces the rules of a step. An empty rs removes them.
 func (w *network) set(ctx context.Context, step int, rs []rule) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -79,7 +79,7 @@ func withTimeout(ctx context.Context, d time.Duration) (context.Context, context
 	return context.WithTimeout(ctx, d)
 }
 
-// up starts the containers on the first free subnet.
+// up starts the containers on a random free subnet.
 func (c *Cluster) up(ctx context.Context) error {
 	var err error
 	for range 8 {

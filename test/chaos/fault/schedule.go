@@ -10,8 +10,7 @@ import (
 type Step struct {
 	Number int
 	Kind   string
-	// Nodes are the nodes that the fault hits. With Leader, the current leader replaces the first
-	// one.
+	// Nodes are the nodes that the fault hits. If Leader is set, the leader replaces the first.
 	Nodes  []int
 	Leader bool
 	Hold   time.Duration

@@ -52,8 +52,8 @@ type Outcome uint8
 const (
 	// Applied: the answer reports success.
 	Applied Outcome = 1
-	// Refused: the server refused the request with 400, 403 or 404. It changed nothing, except that
-	// a limited token lost a use.
+	// Refused: the server answered with a 4xx. Nothing changed, except that a limited token may
+	// have lost a use.
 	Refused Outcome = 2
 	// Not: the operation has certainly had no effect, because of a 503 or because the request was
 	// not sent.

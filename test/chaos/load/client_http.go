@@ -79,7 +79,7 @@ type body struct {
 	Errors []string `json:"errors"`
 }
 
-// send sends a to a node exactly once.
+// send sends a request to a node once.
 func (w *transport) send(ctx context.Context, node int, a request) response {
 	text, err := json.Marshal(a.body)
 	if err != nil {

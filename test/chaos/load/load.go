@@ -131,8 +131,8 @@ func (l *Load) pace(ctx context.Context) {
 	}
 }
 
-// record sends a and records it as o. The request ignores the context of the run, so that it gets
-// its answer after the end.
+// record sends a request and records it as o. It ignores the run's context, so the answer arrives
+// even if the run ends.
 func (l *Load) record(o history.Operation, a request, node int) response {
 	o.Number = l.number.Add(1)
 	o.Node = int32(node)

@@ -65,7 +65,7 @@ func (g *tokenPool) number() history.Token {
 	return g.lastNumber
 }
 
-// add adds a new token to its tree. The tree of a root gets a free slot in the pool.
+// add adds a new token to its tree. A new tree takes a free slot, if there is one.
 func (g *tokenPool) add(s *poolToken, accessor string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -22,8 +22,8 @@ import (
 // fault is a kind of fault.
 type fault struct {
 	kind string
-	// leader selects the leader as the target, all selects all nodes at once, and one selects all
-	// nodes one after the other. Without any of them the target is a random node.
+	// The target is the leader (leader), all nodes at once (all), each node in turn (one), or by
+	// default a random node.
 	leader, all, one bool
 	weight           int
 	do               func(c *Cluster, ctx context.Context, nodes []int, hold time.Duration) error

@@ -35,7 +35,7 @@ type Target interface {
 	Disturb(ctx context.Context, seed uint64, log *Log) error
 	// Heal ends all remaining faults. It returns when all nodes answer and know a leader.
 	Heal(ctx context.Context) error
-	// Stop ends all processes and removes all files of the target. It may be called at any time.
+	// Stop ends all processes of the target and may remove its files. It is safe at any time.
 	Stop() error
 }
 
