@@ -58,7 +58,7 @@ func newTokenTree(env *process.Env) *cobra.Command {
 // accessorOf returns arg, or its accessor if arg is a token. Proxies log URLs, so a token must not
 // appear in one.
 func (s *session) accessorOf(arg string) (string, error) {
-	if !strings.HasPrefix(arg, "hv") && !strings.HasPrefix(arg, "s.") {
+	if !strings.Contains(arg, ".") { // generated tokens have a prefix such as "hvs."
 		return arg, nil
 	}
 	a, err := s.put("looking up token", "auth/token/lookup", map[string]any{"token": arg})

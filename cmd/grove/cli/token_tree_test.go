@@ -75,3 +75,12 @@ func TestTreeOfAToken(t *testing.T) {
 		t.Errorf("%+v, %d requests, the last %+v", r, n, last)
 	}
 }
+
+func TestTreeOfAccessorThatResemblesAToken(t *testing.T) {
+	t.Parallel()
+	f := newFakeServer(t, respondWith(200, forestResponse))
+	runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", "token", "tree", "hvs1")
+	if last, n := f.requests(); n != 1 || last.uri != "/v1/sys/grove/forest?accessor=hvs1&limit=50" {
+		t.Errorf("got %d requests, the last to %s, want one for the accessor", n, last.uri)
+	}
+}
