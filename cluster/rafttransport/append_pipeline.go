@@ -12,6 +12,11 @@ import (
 // maxQueuedResponses limits the responses of one follower that wait for Raft.
 const maxQueuedResponses = 1024
 
+// maxPipelineBacklog is the number of committed entries that a follower may lack in pipeline mode.
+// Without new writes, the library pipelines only one batch per CommitTimeout, about 200 entries a
+// second. Outside a pipeline it sends batches until the follower has caught up.
+const maxPipelineBacklog = 256
+
 // appendPipeline wraps the library's pipeline. It lets parallelSender send entries and the commit
 // index before Raft does, and it buffers responses.
 //
@@ -124,6 +129,9 @@ func (p *appendPipeline) appendEntries(args *raft.AppendEntriesRequest, resp *ra
 			f := &pendingAppend{time.Now(), args, resp}
 			return f, p.respondWhenAcked(f)
 		}
+	}
+	if args.LeaderCommitIndex > end.Index+maxPipelineBacklog {
+		return nil, raft.ErrPipelineShutdown
 	}
 	if p.isRedundant(args) {
 		return &pendingAppend{time.Now(), args, resp}, nil // Raft does not wait for a response

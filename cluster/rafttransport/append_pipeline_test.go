@@ -267,3 +267,19 @@ func TestBrokenPipeline(t *testing.T) {
 func withFakeTime(test func(t *testing.T)) func(t *testing.T) {
 	return func(t *testing.T) { synctest.Test(t, test) }
 }
+
+func TestPipelineEndsForAFollowerFarBehind(t *testing.T) {
+	for backlog, wantEnd := range map[uint64]bool{maxPipelineBacklog: false, maxPipelineBacklog + 1: true} {
+		synctest.Test(t, func(t *testing.T) {
+			_, _, p := newTestPipeline(t)
+			args := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 10, PrevLogTerm: 2, Entries: commandLogs(3, 11), LeaderCommitIndex: 11 + backlog}
+			if _, err := p.AppendEntries(args, new(raft.AppendEntriesResponse)); err != nil {
+				t.Fatal(err)
+			}
+			f := nextResponse(p)
+			if ended := f != nil && !f.Response().Success; ended != wantEnd {
+				t.Errorf("%d entries behind: pipeline ended: got %v, want %v", backlog, ended, wantEnd)
+			}
+		})
+	}
+}
