@@ -45,9 +45,9 @@ func TestUnusablePasswordPolicy(t *testing.T) {
 	w.Write("config/other", engine.Values{"plugin_name": "fake", "username": "root", "password": "first", "allowed_roles": []string{"*"}})
 	w.Write("static-roles/app", engine.Values{"db_name": "main", "username": "app", "rotation_period": time.Hour})
 	w.Write("static-roles/web", engine.Values{"db_name": "other", "username": "web", "rotation_period": time.Hour})
-	w.Policies = map[string]string{}
-	for problem, text := range map[string]string{"allows characters": `length = 12 rule "charset" { charset = "a'" }`, "does not exist": ""} {
-		if w.Policies["mine"] = text; text == "" {
+	w.Policies = map[string]string{"mine": `length = 12 rule "charset" { charset = "a'" }`}
+	for _, problem := range []string{"allows characters", "does not exist"} {
+		if problem == "does not exist" {
 			delete(w.Policies, "mine")
 		}
 		rs, err := w.Do(engine.Write, "config/main", engine.Values{"password_policy": "mine"})
