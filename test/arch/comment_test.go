@@ -61,9 +61,12 @@ func visible(d *ast.FuncDecl) bool {
 	return d.Name.IsExported() && (d.Recv == nil || ast.IsExported(typeName(d.Recv.List[0].Type)))
 }
 
+var firstWord = regexp.MustCompile(`^(A |An |The )?(\w+)`)
+
 // startsWithName reports whether the comment starts with the name.
 func startsWithName(doc *ast.CommentGroup, name string) bool {
-	return doc != nil && regexp.MustCompile(`^(A |An |The )?`+regexp.QuoteMeta(name)+`\b`).MatchString(doc.Text())
+	words := firstWord.FindStringSubmatch(doc.Text())
+	return words != nil && (words[1] == name+" " || words[2] == name)
 }
 
 func (f *file) undocumented(d *ast.GenDecl) []string {
@@ -102,11 +105,12 @@ const maxCommentColumns = 100
 var commentWidthRule = rule{
 	name: "comment width",
 	check: func(f *file) []string {
-		lines := strings.Split(strings.ReplaceAll(string(f.text), "\t", "    "), "\n")
+		lines := strings.Split(string(f.text), "\n")
 		var found []string
 		for _, group := range f.ast.Comments {
 			for _, c := range group.List {
-				if n := utf8.RuneCountInString(lines[f.line(c)-1]); n > maxCommentColumns {
+				line := lines[f.line(c)-1]
+				if n := utf8.RuneCountInString(line) + 3*strings.Count(line, "\t"); n > maxCommentColumns {
 					found = append(found, f.at(c, "the comment ends at column %d, at most %d", n, maxCommentColumns))
 				}
 			}
@@ -128,6 +132,9 @@ var plainCommentRule = rule{
 	name: "comments name things with nouns",
 	check: func(f *file) []string {
 		return f.comments(func(text string) string {
+			if !containsAny(strings.ToLower(text), "who", "what", "nobody") {
+				return ""
+			}
 			if word := vagueWord.FindString(text); word != "" {
 				return fmt.Sprintf("replace the clause with %q by a noun", word)
 			}
@@ -145,7 +152,7 @@ var todoRule = rule{
 	name: "open work names an issue",
 	check: func(f *file) []string {
 		return f.comments(func(text string) string {
-			if todoMarker.MatchString(text) && !namesIssue.MatchString(text) {
+			if containsAny(text, "TODO", "FIXME", "XXX", "HACK") && todoMarker.MatchString(text) && !namesIssue.MatchString(text) {
 				return "write TODO(#issue): what"
 			}
 			return ""
@@ -166,7 +173,7 @@ var silencerRule = rule{
 	name: "a silenced check gives its reason",
 	check: func(f *file) []string {
 		return f.comments(func(text string) string {
-			if silencer.MatchString(text) && !withReason.MatchString(text) {
+			if strings.Contains(text, "lint") && silencer.MatchString(text) && !withReason.MatchString(text) {
 				return "say why the check is silenced"
 			}
 			return ""
@@ -223,26 +230,18 @@ var sleepRule = rule{
 		if !f.isTest() && !f.in("test") {
 			return nil
 		}
-		loops := map[ast.Node]bool{}
 		var found []string
-		var walk func(n ast.Node, inLoop bool)
-		walk = func(n ast.Node, inLoop bool) {
-			ast.Inspect(n, func(c ast.Node) bool {
-				switch c.(type) {
-				case *ast.ForStmt, *ast.RangeStmt:
-					if c != n && !loops[c] {
-						loops[c] = true
-						walk(c, true)
-						return false
-					}
+		loopEnd := f.ast.Pos() // the end of the outermost loop so far
+		for _, n := range f.nodes {
+			switch n.(type) {
+			case *ast.ForStmt, *ast.RangeStmt:
+				loopEnd = max(loopEnd, n.End())
+			case *ast.SelectorExpr:
+				if isSelector(n, "time", []string{"Sleep"}) && n.Pos() > loopEnd {
+					found = append(found, f.at(n, "time.Sleep outside of a loop: poll a condition with a deadline"))
 				}
-				if isSelector(c, "time", []string{"Sleep"}) && !inLoop {
-					found = append(found, f.at(c, "time.Sleep outside of a loop: poll a condition with a deadline"))
-				}
-				return true
-			})
+			}
 		}
-		walk(f.ast, false)
 		return found
 	},
 	bad: []snippet{

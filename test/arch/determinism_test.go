@@ -65,19 +65,16 @@ var coreCallRule = rule{
 		}
 		var found []string
 		sorted := map[ast.Node]bool{}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
+		for _, n := range f.nodes {
 			if call, ok := n.(*ast.CallExpr); ok && isSelector(call.Fun, "slices", sortsAtOnce) && len(call.Args) > 0 {
 				if inner, ok := call.Args[0].(*ast.CallExpr); ok {
 					sorted[inner.Fun] = true
 				}
 			}
-			for pkg, names := range coreCalls { // order: findings only
-				if isSelector(n, pkg, names) && !sorted[n] {
-					found = append(found, f.at(n, "the core must not use %s.%s here", pkg, n.(*ast.SelectorExpr).Sel.Name))
-				}
+			if sel, ok := n.(*ast.SelectorExpr); ok && slices.Contains(coreCalls[typeName(sel.X)], sel.Sel.Name) && !sorted[n] {
+				found = append(found, f.at(n, "the core must not use %s.%s here", sel.X, sel.Sel.Name))
 			}
-			return true
-		})
+		}
 		return found
 	},
 	bad: []snippet{
@@ -99,11 +96,7 @@ var coreCallRule = rule{
 // isSelector reports whether n is pkg.name with one of the names.
 func isSelector(n ast.Node, pkg string, names []string) bool {
 	sel, ok := n.(*ast.SelectorExpr)
-	if !ok || !slices.Contains(names, sel.Sel.Name) {
-		return false
-	}
-	id, ok := sel.X.(*ast.Ident)
-	return ok && id.Name == pkg
+	return ok && typeName(sel.X) == pkg && slices.Contains(names, sel.Sel.Name)
 }
 
 var coreSyntaxRule = rule{
@@ -113,7 +106,7 @@ var coreSyntaxRule = rule{
 			return nil
 		}
 		var found []string
-		ast.Inspect(f.ast, func(n ast.Node) bool {
+		for _, n := range f.nodes {
 			switch n := n.(type) {
 			case *ast.GoStmt:
 				found = append(found, f.at(n, "a goroutine in the core"))
@@ -124,8 +117,7 @@ var coreSyntaxRule = rule{
 					found = append(found, f.at(n, "a channel in the core"))
 				}
 			}
-			return true
-		})
+		}
 		return found
 	},
 	bad: []snippet{
@@ -170,12 +162,11 @@ var numberRule = rule{
 			return nil
 		}
 		var found []string
-		ast.Inspect(f.ast, func(n ast.Node) bool {
+		for _, n := range f.nodes {
 			if id, ok := n.(*ast.Ident); ok && id.Name == "iota" {
 				found = append(found, f.at(n, "iota: a line that moves would change what is on disk"))
 			}
-			return true
-		})
+		}
 		return found
 	},
 	bad: []snippet{
@@ -192,12 +183,11 @@ var raftClockRule = rule{
 	name: "raft's clock is not the cluster's",
 	check: func(f *file) []string {
 		var found []string
-		ast.Inspect(f.ast, func(n ast.Node) bool {
+		for _, n := range f.nodes {
 			if sel, ok := n.(*ast.SelectorExpr); ok && sel.Sel.Name == "AppendedAt" {
 				found = append(found, f.at(n, "Log.AppendedAt is not in the entry: replicas would differ"))
 			}
-			return true
-		})
+		}
 		return found
 	},
 	bad:  []snippet{{"cluster/a.go", `func f(l *raft.Log) time.Time { return l.AppendedAt }`}},

@@ -24,7 +24,7 @@ func danglingReferences(page string, files []*file) []string {
 	}
 	for _, name := range citedTest.FindAllString(page, -1) {
 		declaration := []byte("\nfunc " + name + "(")
-		if !slices.ContainsFunc(files, func(f *file) bool { return bytes.Contains(f.text, declaration) }) {
+		if !slices.ContainsFunc(files, func(f *file) bool { return f.isTest() && bytes.Contains(f.text, declaration) }) {
 			missing = append(missing, name)
 		}
 	}
@@ -47,9 +47,9 @@ func TestManualCitesExistingCode(t *testing.T) {
 }
 
 func TestManualCitesExistingCodeCanFail(t *testing.T) {
-	files := []*file{snippet{"a/node.go", "func TestJoin() {}"}.file(t)}
-	got := danglingReferences("`node.go`, `a/node.go`, `b/node.go`, `TestJoin`, `TestLeave`", files)
-	if want := []string{"b/node.go", "TestLeave"}; !slices.Equal(got, want) {
+	files := []*file{snippet{"a/node_test.go", "func TestJoin() {}"}.file(t)}
+	got := danglingReferences("`node_test.go`, `a/node_test.go`, `b/node_test.go`, `TestJoin`, `TestLeave`", files)
+	if want := []string{"b/node_test.go", "TestLeave"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

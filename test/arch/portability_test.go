@@ -12,11 +12,15 @@ import (
 
 // machineBound are texts that make a file work, or make sense, on one machine only. The
 // patterns are taken apart so that this file does not match itself.
-var machineBound = map[string]*regexp.Regexp{
-	"a path of somebody's machine": regexp.MustCompile(`(^|[\s"'=(:` + "`" + `])/` + `(work|root|home/\w+|Users/\w+|tmp/\w+)(/|\b)`),
-	"a package registry":           regexp.MustCompile(`\b(GOPROX[Y]|GONOSUMD[B]|GOPRIVAT[E]|PIP_INDEX_UR[L]|--index-ur[l]|--registr[y])\b`),
-	"a host inside a company":      regexp.MustCompile(`https?://[\w.-]+\.` + `(internal|corp|lan|intranet)\b`),
-	"a private key":                regexp.MustCompile(`-----BEGIN ` + `[A-Z ]*PRIVATE KEY-----`),
+var machineBound = []struct {
+	what    string
+	hints   []string // every match contains one of them
+	pattern *regexp.Regexp
+}{
+	{"a path of somebody's machine", []string{"/wor", "/roo", "/home", "/Users", "/tmp"}, regexp.MustCompile(`(^|[\s"'=(:` + "`" + `])/` + `(work|root|home/\w+|Users/\w+|tmp/\w+)(/|\b)`)},
+	{"a package registry", []string{"GOP", "GONO", "PIP_", "--index", "--reg"}, regexp.MustCompile(`\b(GOPROX[Y]|GONOSUMD[B]|GOPRIVAT[E]|PIP_INDEX_UR[L]|--index-ur[l]|--registr[y])\b`)},
+	{"a host inside a company", []string{"://"}, regexp.MustCompile(`https?://[\w.-]+\.` + `(internal|corp|lan|intranet)\b`)},
+	{"a private key", []string{"-----BEGIN"}, regexp.MustCompile(`-----BEGIN ` + `[A-Z ]*PRIVATE KEY-----`)},
 }
 
 func machineBoundLines(name string, text []byte) []string {
@@ -24,10 +28,14 @@ func machineBoundLines(name string, text []byte) []string {
 		return nil // a fixture in bytes
 	}
 	var found []string
-	for i, line := range strings.Split(string(text), "\n") {
-		for what, pattern := range machineBound { // order: findings only
-			if pattern.MatchString(line) {
-				found = append(found, fmt.Sprintf("%s:%d: %s: %s", name, i+1, what, strings.TrimSpace(line)))
+	whole := string(text)
+	for _, m := range machineBound {
+		if !containsAny(whole, m.hints...) {
+			continue
+		}
+		for i, line := range strings.Split(whole, "\n") {
+			if containsAny(line, m.hints...) && m.pattern.MatchString(line) {
+				found = append(found, fmt.Sprintf("%s:%d: %s: %s", name, i+1, m.what, strings.TrimSpace(line)))
 			}
 		}
 	}

@@ -60,8 +60,8 @@ var interfaceRule = rule{
 	check: func(f *file) []string {
 		var found []string
 		for name, typ := range f.types() { // order: findings only
-			if it, ok := typ.(*ast.InterfaceType); ok && width(it.Methods) > maxInterfaceMethods {
-				found = append(found, f.at(it, "%s has %d methods, at most %d", name, width(it.Methods), maxInterfaceMethods))
+			if it, ok := typ.(*ast.InterfaceType); ok && it.Methods.NumFields() > maxInterfaceMethods {
+				found = append(found, f.at(it, "%s has %d methods, at most %d", name, it.Methods.NumFields(), maxInterfaceMethods))
 			}
 		}
 		return found
@@ -73,22 +73,12 @@ var interfaceRule = rule{
 // types returns the declared types by name, including those inside functions.
 func (f *file) types() map[string]ast.Expr {
 	all := map[string]ast.Expr{}
-	ast.Inspect(f.ast, func(n ast.Node) bool {
+	for _, n := range f.nodes {
 		if spec, ok := n.(*ast.TypeSpec); ok {
 			all[spec.Name.Name] = spec.Type
 		}
-		return true
-	})
-	return all
-}
-
-// width counts fields or methods: "a, b int" are two, an embedded type is one.
-func width(list *ast.FieldList) int {
-	n := 0
-	for _, field := range list.List {
-		n += max(1, len(field.Names))
 	}
-	return n
+	return all
 }
 
 // p90 is the value that nine of ten do not exceed.

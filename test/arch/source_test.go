@@ -2,7 +2,6 @@ package arch
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -11,7 +10,6 @@ import (
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -23,24 +21,22 @@ const module = "github.com/tokengrove/grove"
 
 // file is one parsed Go file. Its path is relative to the root, with slashes.
 type file struct {
-	path string
-	fset *token.FileSet
-	ast  *ast.File
-	text []byte
+	path  string
+	ast   *ast.File
+	text  []byte
+	nodes []ast.Node // all nodes of ast, in preorder
 }
+
+// fset holds the positions of all parsed files.
+var fset = token.NewFileSet()
 
 // parse makes a file of Go source.
 func parse(name string, text []byte) (*file, error) {
-	return parseInto(token.NewFileSet(), name, text)
-}
-
-// parseInto is parse for one of several files that are checked together.
-func parseInto(fset *token.FileSet, name string, text []byte) (*file, error) {
 	parsed, err := parser.ParseFile(fset, name, text, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
 	}
-	return &file{path: name, fset: fset, ast: parsed, text: text}, nil
+	return &file{path: name, ast: parsed, text: text, nodes: slices.Collect(ast.Preorder(parsed))}, nil
 }
 
 // dir is the package folder: "fsm/token".
@@ -52,7 +48,7 @@ func (f *file) isTest() bool { return strings.HasSuffix(f.path, "_test.go") }
 // in reports whether the file is in one of the folders or below it.
 func (f *file) in(folders ...string) bool {
 	for _, d := range folders {
-		if f.dir() == d || strings.HasPrefix(f.path, d+"/") {
+		if strings.HasPrefix(f.path, d+"/") {
 			return true
 		}
 	}
@@ -62,10 +58,10 @@ func (f *file) in(folders ...string) bool {
 // lines is the length of the file.
 func (f *file) lines() int { return bytes.Count(f.text, []byte("\n")) }
 
-func (f *file) line(n ast.Node) int { return f.fset.Position(n.Pos()).Line }
+func (f *file) line(n ast.Node) int { return fset.Position(n.Pos()).Line }
 
 // span is the number of lines that n takes.
-func (f *file) span(n ast.Node) int { return f.fset.Position(n.End()).Line - f.line(n) + 1 }
+func (f *file) span(n ast.Node) int { return fset.Position(n.End()).Line - f.line(n) + 1 }
 
 // at formats a finding at n.
 func (f *file) at(n ast.Node, format string, args ...any) string {
@@ -73,47 +69,22 @@ func (f *file) at(n ast.Node, format string, args ...any) string {
 }
 
 // root is the folder of go.mod.
-var root = sync.OnceValues(func() (string, error) {
-	dir, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			return dir, nil
-		}
-		up := filepath.Dir(dir)
-		if up == dir {
-			return "", errors.New("no go.mod above the working directory")
-		}
-		dir = up
-	}
-})
+const root = "../.."
 
 // texts reads every file of the repository, by path, except git data and build output.
 var texts = sync.OnceValues(func() (map[string][]byte, error) {
-	dir, err := root()
-	if err != nil {
-		return nil, err
-	}
-	all := map[string][]byte{}
-	err = filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(dir, name)
-		if err != nil {
-			return err
-		}
-		rel = filepath.ToSlash(rel)
+	all, repository := map[string][]byte{}, os.DirFS(root)
+	err := fs.WalkDir(repository, ".", func(rel string, d fs.DirEntry, err error) error {
 		switch {
+		case err != nil:
+			return err
 		case d.IsDir() && (rel == ".git" || rel == "dist"):
-			return filepath.SkipDir
+			return fs.SkipDir
 		// in a worktree .git is a file
 		case !d.Type().IsRegular() || rel == ".git" || rel == "go.sum" || ignored(rel):
 			return nil
 		}
-		all[rel], err = os.ReadFile(name)
+		all[rel], err = fs.ReadFile(repository, rel)
 		return err
 	})
 	return all, err
@@ -155,4 +126,10 @@ func load(t *testing.T) []*file {
 		t.Fatalf("%d Go files found: the walk is broken", len(files))
 	}
 	return files
+}
+
+// containsAny is a cheap filter in front of a regular expression, which is slow under
+// the race detector.
+func containsAny(text string, parts ...string) bool {
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }
