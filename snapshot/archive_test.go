@@ -42,7 +42,7 @@ func TestArchiveIsRead(t *testing.T) {
 	if again := writeSnapshot(t, m); !bytes.Equal(again, state) {
 		t.Error("the restored state differs from the original")
 	}
-	long := make([]byte, 2*partSize+7)
+	long := make([]byte, inputSize(1, 2)*partSize+7)
 	rand.NewChaCha8([32]byte{}).Read(long)
 	if b, err := io.ReadAll(Unpack(bytes.NewReader(packArchive(t, long)))); err != nil || !bytes.Equal(b, long) {
 		t.Errorf("several parts: got %d bytes, %v, want %d", len(b), err, len(long))
@@ -55,7 +55,7 @@ func TestDamagedArchive(t *testing.T) {
 	t.Parallel()
 	state := writeSnapshot(t, sample(t, 30).machine)
 	good := packArchive(t, state)
-	for seed := range uint64(1000) {
+	for seed := range uint64(inputSize(50, 1000)) {
 		bad, what := corruptCopy(rand.New(rand.NewPCG(seed, 5)), good)
 		b, err := io.ReadAll(Unpack(bytes.NewReader(bad)))
 		if err == nil && !bytes.Equal(b, state) {
@@ -67,7 +67,7 @@ func TestDamagedArchive(t *testing.T) {
 			t.Errorf("seed %d: %s: %v, want ErrCorrupt", seed, what, err)
 		}
 	}
-	for cut := range len(good) {
+	for _, cut := range offsets(len(good)) {
 		if _, err := Inspect(bytes.NewReader(good[:cut])); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("cut after %d of %d bytes: %v, want ErrCorrupt", cut, len(good), err)
 		}
@@ -84,7 +84,7 @@ func TestUnfinishedArchive(t *testing.T) {
 	var b bytes.Buffer
 	want := errors.New("the node is closing")
 	err := Pack(&b, time.Now(), func(w io.Writer) error {
-		w.Write(make([]byte, 3*partSize))
+		w.Write(make([]byte, inputSize(1, 3)*partSize+1))
 		return want
 	})
 	if !errors.Is(err, want) {

@@ -10,15 +10,11 @@ import (
 // TestThousandCorruptions checks that Inspect and Read reject a thousand randomly damaged files.
 func TestThousandCorruptions(t *testing.T) {
 	t.Parallel()
-	good := writeSnapshot(t, sample(t, 300).machine)
+	good := writeSnapshot(t, sample(t, inputSize(30, 300)).machine)
 	if _, err := Inspect(bytes.NewReader(good)); err != nil {
 		t.Fatalf("the file itself: %v", err)
 	}
-	rounds := uint64(1000)
-	if testing.Short() {
-		rounds = 100
-	}
-	for seed := range rounds {
+	for seed := range uint64(inputSize(30, 1000)) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		bad, what := corruptCopy(r, good)
 		if bytes.Equal(bad, good) {

@@ -264,3 +264,11 @@ func writeSnapshot(t testing.TB, m *fsm.Machine) []byte {
 	}
 	return b.Bytes()
 }
+
+// inputSize returns short in a short run, which has the race detector, and full otherwise.
+func inputSize(short, full int) int {
+	if testing.Short() {
+		return short
+	}
+	return full
+}

@@ -55,45 +55,23 @@ func firstBlock(t testing.TB, file []byte) []byte {
 	return rows
 }
 
+// TestRoundTrip checks that the concurrent Read and a sequential restore both give the same state.
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*fsm.Machine{
 		"empty":      fsm.New(),
-		"tokens":     sample(t, 500).machine,
+		"tokens":     sample(t, inputSize(100, 12_000)).machine,
 		"reclaiming": sampleDeadTokens(t).machine,
 		"answers":    sampleIdempotency(t).machine,
+		// Each result has its own row, so the limit on the row size does not apply to their sum.
+		"large results": sampleRenewals(t, fsm.ClusterVersion, inputSize(20, 600)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := writeSnapshot(t, m)
-			got := wantRoundTrip(t, iotest.OneByteReader(bytes.NewReader(file)), file)
-			want := mustDigest(t, m)
-			if d := mustDigest(t, got); d != want {
-				t.Errorf("digest %x, want %x", d, want)
+			if large := name == "large results" || name == "tokens" && !testing.Short(); large && len(firstBlock(t, file)) < blockSize {
+				t.Fatal("the sample does not fill a block")
 			}
-		})
-	}
-}
-
-func TestSeveralBlocks(t *testing.T) {
-	t.Parallel()
-	m := sample(t, 12_000).machine
-	file := writeSnapshot(t, m)
-	first := binary.BigEndian.Uint32(file[len(magic)+2:])
-	if int(first) > len(file)*3/4 {
-		t.Fatalf("the first block has %d of %d bytes: the sample is too small", first, len(file))
-	}
-	wantRoundTrip(t, bytes.NewReader(file), file)
-}
-
-// TestReadIsRowByRow checks that the concurrent Read gives the same state as a sequential restore.
-func TestReadIsRowByRow(t *testing.T) {
-	t.Parallel()
-	for name, m := range map[string]*fsm.Machine{
-		"several blocks": sample(t, 12_000).machine,
-		"reclaiming":     sampleDeadTokens(t).machine,
-	} {
-		t.Run(name, func(t *testing.T) {
-			file := writeSnapshot(t, m)
+			fast := wantRoundTrip(t, iotest.OneByteReader(bytes.NewReader(file)), file)
 			restorer := fsm.NewRestorer()
 			if _, err := scanRows(bytes.NewReader(file), func(r *row) error { return restorer.Add(r.kind, []byte(r.body)) }); err != nil {
 				t.Fatal(err)
@@ -102,13 +80,8 @@ func TestReadIsRowByRow(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			fast, err := Read(bytes.NewReader(file))
-			if err != nil {
-				t.Fatal(err)
-			}
-			want := mustDigest(t, slow)
-			if got := mustDigest(t, fast); got != want {
-				t.Errorf("digest %x, want %x", got, want)
+			if a, b, want := mustDigest(t, fast), mustDigest(t, slow), mustDigest(t, m); a != want || b != want {
+				t.Errorf("digest %x, row by row %x, want %x", a, b, want)
 			}
 		})
 	}
@@ -117,7 +90,7 @@ func TestReadIsRowByRow(t *testing.T) {
 // TestDamagedRowsAreRefused checks that a malformed row is rejected even if its framing is valid.
 func TestDamagedRowsAreRefused(t *testing.T) {
 	t.Parallel()
-	file := writeSnapshot(t, sample(t, 300).machine)
+	file := writeSnapshot(t, sample(t, inputSize(10, 300)).machine)
 	whole := splitRows(firstBlock(t, file))
 	for i, r := range whole.rows {
 		if r.kind != fsm.RowToken {
@@ -182,7 +155,7 @@ func TestDigestFollowsTheState(t *testing.T) {
 func TestEveryTruncationIsRefused(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sample(t, 3).machine)
-	for n := range file {
+	for _, n := range offsets(len(file)) {
 		if _, err := Read(bytes.NewReader(file[:n])); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("first %d of %d bytes: %v, want ErrCorrupt", n, len(file), err)
 		}
@@ -204,22 +177,13 @@ func refusedFlip(at int, err error) bool {
 func TestEveryFlipIsRefused(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sample(t, 3).machine)
-	step := 1
-	if testing.Short() {
-		step = 16
-	}
-	for i := 0; i < len(file); i += step {
-		for bit := range 8 {
+	for _, i := range offsets(len(file)) {
+		for _, mask := range []byte{1, 2, 4, 8, 16, 32, 64, 128, 255} {
 			bad := bytes.Clone(file)
-			bad[i] ^= 1 << bit
+			bad[i] ^= mask
 			if _, err := Read(bytes.NewReader(bad)); !refusedFlip(i, err) {
-				t.Fatalf("bit %d of byte %d flipped: %v", bit, i, err)
+				t.Fatalf("bits %08b of byte %d flipped: %v", mask, i, err)
 			}
-		}
-		bad := bytes.Clone(file)
-		bad[i] = ^bad[i]
-		if _, err := Read(bytes.NewReader(bad)); !refusedFlip(i, err) {
-			t.Fatalf("byte %d inverted: %v", i, err)
 		}
 	}
 }
@@ -273,7 +237,7 @@ func TestReaderFails(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sample(t, 3).machine)
 	broken := errors.New("the disk is gone")
-	for n := range len(file) + 1 {
+	for _, n := range offsets(len(file) + 1) {
 		_, err := Read(io.MultiReader(bytes.NewReader(file[:n]), iotest.ErrReader(broken)))
 		if !errors.Is(err, broken) || errors.Is(err, ErrCorrupt) {
 			t.Fatalf("after %d bytes: %v, want %v and not ErrCorrupt", n, err, broken)
@@ -298,7 +262,7 @@ func TestWriterFails(t *testing.T) {
 	t.Parallel()
 	m := sample(t, 3).machine
 	size := len(writeSnapshot(t, m))
-	for n := range size {
+	for _, n := range offsets(size) {
 		if err := Write(&limitWriter{n}, m.Freeze()); !errors.Is(err, errFull) {
 			t.Fatalf("room for %d of %d bytes: %v, want %v", n, size, err, errFull)
 		}
@@ -365,19 +329,25 @@ func sampleRenewals(t *testing.T, version uint32, n int) *fsm.Machine {
 	return b.machine
 }
 
-// TestSessionWindowsOfAnySize checks that a session with many large results can be restored. Each
-// result has its own row, so the limit on the row size does not apply to their sum.
-func TestSessionWindowsOfAnySize(t *testing.T) {
-	t.Parallel()
-	file := writeSnapshot(t, sampleRenewals(t, fsm.ClusterVersion, 600))
-	wantRoundTrip(t, bytes.NewReader(file), file)
-}
-
 // TestUnreadableSnapshotIsAnError checks that Write fails on an oversized row. At cluster version
 // 0, all results of a session share one row.
 func TestUnreadableSnapshotIsAnError(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("makes a row of 75 MiB")
+	}
 	if err := Write(io.Discard, sampleRenewals(t, 0, 600).Freeze()); err == nil {
 		t.Error("a row that older builds cannot read was written without an error")
 	}
+}
+
+// offsets returns the offsets below size. A short run takes those of the header and the end, and a
+// sample of the others.
+func offsets(size int) (all []int) {
+	for i := range size {
+		if !testing.Short() || i < 16 || i >= size-4 || i%61 == 0 {
+			all = append(all, i)
+		}
+	}
+	return all
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/fxamacker/cbor/v2"
@@ -32,6 +33,9 @@ func TestReleasedLogsGiveTheSameState(t *testing.T) {
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
+			if testing.Short() && !strings.Contains(file, "random") {
+				t.Skip("a short run applies the random logs only")
+			}
 			m := fsm.New()
 			for i, e := range readReleased(t, file) {
 				compareReleased(t, m, uint64(i+1), e)
