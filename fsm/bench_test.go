@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"fmt"
 	"testing"
 	"time"
@@ -82,18 +81,11 @@ func (l *load) apply(entry []byte) {
 
 func (l *load) caller() Caller { return Caller{Token: benchRoot, Epoch: l.m.Epoch()} }
 
-// hash returns the hash of the token with a serial number.
-func hash(serial int) (h token.Hash) {
-	binary.BigEndian.PutUint64(h[:], uint64(serial)*0x9E3779B97F4A7C15) // evenly distributed
-	binary.BigEndian.PutUint64(h[8:], uint64(serial)+1)
-	return h
-}
-
 // create returns a command that creates a token with many uses.
 func (l *load) create() Command {
 	l.serial++
 	return &CreateToken{Caller: l.caller(), Token: token.Record{
-		Hash: hash(l.serial), Accessor: token.Accessor(fmt.Sprintf("%024d", l.serial)), Parent: benchRoot, Type: token.Service, DisplayName: "token",
+		Hash: nthHash(l.serial), Accessor: token.Accessor(fmt.Sprintf("%024d", l.serial)), Parent: benchRoot, Type: token.Service, DisplayName: "token",
 		Meta: map[string]string{"svc": "bench"}, Policies: []string{"default"}, Path: "auth/token/create", TTL: time.Hour, Renewable: true, NumUses: 1 << 30,
 	}}
 }
@@ -107,13 +99,13 @@ var hotCommands = []struct {
 }{
 	{"create", func(*load) {}, func(l *load, _ int) Command { return l.create() }},
 	{"use", func(*load) {}, func(l *load, i int) Command {
-		return &UseToken{Caller: Caller{Token: hash(1 + i*7919%benchTokens), Epoch: l.m.Epoch()}}
+		return &UseToken{Caller: Caller{Token: nthHash(1 + i*7919%benchTokens), Epoch: l.m.Epoch()}}
 	}},
 	{"renew", func(*load) {}, func(l *load, i int) Command {
-		return &RenewToken{Caller: l.caller(), Target: Target{Token: hash(1 + i*7919%benchTokens)}, DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour}
+		return &RenewToken{Caller: l.caller(), Target: Target{Token: nthHash(1 + i*7919%benchTokens)}, DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour}
 	}},
 	{"revoke", func(l *load) { l.apply(l.entry(benchChunk, l.create)) }, func(l *load, i int) Command {
-		return &RevokeToken{Caller: l.caller(), Target: Target{Token: hash(l.serial - i%benchChunk)}}
+		return &RevokeToken{Caller: l.caller(), Target: Target{Token: nthHash(l.serial - i%benchChunk)}}
 	}},
 }
 
@@ -162,22 +154,6 @@ func BenchmarkHotCodec(b *testing.B) {
 		runCodec(b, h.name+"/decode", body, func() error { _, err := DecodeCommand(kind, body); return err })
 		runCodec(b, h.name+"/decode/library", body, func() error { return decMode.Unmarshal(body, commandTypes[kind]()) })
 	}
-}
-
-// BenchmarkResults measures encoding and decoding the results of 32 token creations.
-func BenchmarkResults(b *testing.B) {
-	l := newLoad(b)
-	l.index++
-	rs, err := l.m.Apply(l.index, l.entry(32, l.create))
-	if err != nil {
-		b.Fatal(err)
-	}
-	bytes, err := AppendResults(nil, rs)
-	if err != nil {
-		b.Fatal(err)
-	}
-	runCodec(b, "encode", bytes, func() error { _, err := AppendResults(nil, rs); return err })
-	runCodec(b, "decode", bytes, func() error { _, err := DecodeResults(bytes); return err })
 }
 
 // runCodec runs a sub-benchmark of op, which writes or reads encoded.

@@ -81,11 +81,7 @@ func randomNumber(r *rand.Rand) uint64 {
 // bytes and fields as the CBOR library.
 func TestFastCodec(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	rounds := 2000
-	if testing.Short() {
-		rounds = 200
-	}
-	for round := range rounds {
+	for round := range inputSize(30, 2000) {
 		for _, k := range fastKinds {
 			c := commandTypes[k]()
 			randomize(reflect.ValueOf(c).Elem(), r)

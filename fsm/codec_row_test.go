@@ -15,11 +15,7 @@ import (
 func TestTokenRow(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))
-	rounds := 2000
-	if testing.Short() {
-		rounds = 200
-	}
-	for round := range rounds {
+	for round := range inputSize(30, 2000) {
 		var row, back forest.TokenRow
 		randomize(reflect.ValueOf(&row).Elem(), r)
 		want, err := encMode.Marshal(row)

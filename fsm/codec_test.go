@@ -1,9 +1,7 @@
 package fsm
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"flag"
 	"fmt"
@@ -136,26 +134,6 @@ func kinds() []Kind {
 	return slices.Sorted(maps.Keys(commandTypes))
 }
 
-func TestCommandRoundTrip(t *testing.T) {
-	for _, k := range kinds() {
-		want := filled(k)
-		if want.Kind() != k {
-			t.Errorf("catalogue kind %d makes %T of kind %d", k, want, want.Kind())
-		}
-		_, body, err := EncodeCommand(want)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, err := DecodeCommand(k, body)
-		if err != nil {
-			t.Fatalf("%T: %v", want, err)
-		}
-		if !reflect.DeepEqual(got, want) {
-			t.Errorf("%T:\n got %+v\nwant %+v", want, got, want)
-		}
-	}
-}
-
 // TestHostileCommands checks that unusual input either survives a round trip or is refused before
 // it is proposed. An entry that cannot be decoded would stop all nodes.
 func TestHostileCommands(t *testing.T) {
@@ -188,45 +166,29 @@ func TestResultRoundTrip(t *testing.T) {
 	}
 }
 
-// TestGoldenKinds checks that commands in the log of an older build decode to the same values.
+// TestGoldenKinds checks that every command survives a round trip with the bytes that it has in
+// the log of an older build.
 func TestGoldenKinds(t *testing.T) {
 	const file = "testdata/kinds.golden"
 	var now bytes.Buffer
 	for _, k := range kinds() {
-		_, body, err := EncodeCommand(filled(k))
-		if err != nil {
-			t.Fatal(err)
+		want := filled(k)
+		kind, body, err := EncodeCommand(want)
+		if err != nil || kind != k {
+			t.Fatalf("catalogue kind %d makes %T of kind %d, %v", k, want, kind, err)
 		}
-		fmt.Fprintf(&now, "%d %s\n", k, hex.EncodeToString(body))
+		if got, err := DecodeCommand(k, body); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%T:\n got %+v, %v\nwant %+v", want, got, err, want)
+		}
+		fmt.Fprintf(&now, "%d %x\n", k, body)
 	}
 	if *update {
 		if err := os.WriteFile(file, now.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	f, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	seen := 0
-	for sc := bufio.NewScanner(f); sc.Scan(); seen++ {
-		var k Kind
-		var text string
-		if _, err := fmt.Sscanf(sc.Text(), "%d %s", &k, &text); err != nil {
-			t.Fatal(err)
-		}
-		body, err := hex.DecodeString(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, err := DecodeCommand(k, body)
-		if err != nil || !reflect.DeepEqual(got, filled(k)) {
-			t.Errorf("kind %d: golden bytes decode to %+v, %v", k, got, err)
-		}
-	}
-	if seen != len(commandTypes) {
-		t.Errorf("%d golden kinds, the catalogue has %d: run scripts/golden", seen, len(commandTypes))
+	if golden, err := os.ReadFile(file); err != nil || !bytes.Equal(golden, now.Bytes()) {
+		t.Errorf("the commands differ from %s (%v); scripts/golden adds a new kind. Got\n%s", file, err, &now)
 	}
 }
 

@@ -36,7 +36,6 @@ const million = 1_000_000
 type largeState struct {
 	*fixture
 	auth, secrets mount.Mount
-	leases        int
 }
 
 func newLargeState(t *testing.T) *largeState {
@@ -71,8 +70,8 @@ func newLargeState(t *testing.T) *largeState {
 		binary.BigEndian.PutUint32(id[:], i+1)
 		c.m.dedup.sessions[id] = &session{node: fmt.Sprint(i), used: c.at, results: map[uint64]Result{}}
 	}
-	for c.leases < 20_000 {
-		c.addLeases(1000)
+	for i := range 20 {
+		c.issueLeases(c.secrets, c.root, numbered(fmt.Sprint("role/", i), 1000)...)
 	}
 	return c
 }
@@ -81,21 +80,6 @@ func nthHash(i int) (h token.Hash) {
 	binary.BigEndian.PutUint64(h[:], uint64(i)*0x9E3779B97F4A7C15)
 	binary.BigEndian.PutUint64(h[8:], uint64(i)+1)
 	return h
-}
-
-func (c *largeState) addLeases(n int) {
-	c.Helper()
-	var cs []Command
-	for range n {
-		step, draft := c.draft(c.secrets, c.root, fmt.Sprintf("role/%d", c.leases), "")
-		cs = append(cs, &IssueLease{step, draft})
-		c.leases++
-	}
-	for _, r := range c.applyEntry(cs...) {
-		if r.Code != 0 {
-			c.Fatal(r.Message)
-		}
-	}
 }
 
 type workCase struct {
@@ -233,9 +217,7 @@ var workCases = []workCase{
 // TestEveryCommandHasABound applies a command of each kind to a state of a million items. Work
 // beyond the bound must continue in later entries, because an entry blocks all requests.
 func TestEveryCommandHasABound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes a state of a million items")
-	}
+	largeTest(t)
 	for _, k := range kinds() {
 		if !slices.ContainsFunc(workCases, func(c workCase) bool { return c.kind == k }) {
 			t.Errorf("no case for commands of kind %d", k)
@@ -261,9 +243,7 @@ func TestEveryCommandHasABound(t *testing.T) {
 	for c.m.ReclaimPending() {
 		c.applyEntry(&Tick{})
 	}
-	if err := c.m.Check(); err != nil {
-		t.Error(err)
-	}
+	c.check()
 	if n := c.m.Tokens().Count(c.at); n > 10 {
 		t.Errorf("%d tokens live at the end, want those of the last commands", n)
 	}

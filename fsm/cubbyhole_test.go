@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -28,6 +27,13 @@ func (b *fixture) wantCubbyhole(h token.Hash, want ...string) {
 	})
 	if !alive || strings.Join(got, " ") != strings.Join(want, " ") {
 		b.Errorf("token %s… alive %v keeps %q, want %q", h.String()[:4], alive, got, want)
+	}
+}
+
+func (b *fixture) wantNoCubbyhole(h token.Hash) {
+	b.Helper()
+	if held, alive := b.m.CubbyholeStore().Get(h, b.at); alive || held.Len() > 0 {
+		b.Errorf("the cubbyhole is alive: %v, with %d entries, want it dead and empty", alive, held.Len())
 	}
 }
 
@@ -54,54 +60,6 @@ func TestCubbyholeIsPrivate(t *testing.T) {
 	b.wantCubbyhole(one, "d/e=2")
 	b.mustApply(&DeleteCubbyhole{Caller: b.as(one), Path: "d/e"})
 	b.wantCubbyholeCount(0)
-}
-
-// TestCubbyholeDiesWithItsToken checks that a cubbyhole is inaccessible after any kind of death,
-// and is removed with its token. Check, which runs after each step, detects leftovers.
-func TestCubbyholeDiesWithItsToken(t *testing.T) {
-	for name, kill := range map[string]func(b *fixture, parent, h token.Hash){
-		"revoked": func(b *fixture, _, h token.Hash) {
-			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
-		},
-		"with its tree": func(b *fixture, parent, _ token.Hash) {
-			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: parent}})
-		},
-		"revoke-orphan": func(b *fixture, _, h token.Hash) {
-			b.mustApply(&RevokeOrphan{Caller: b.as(b.root), Target: Target{Token: h}})
-		},
-		"by path": func(b *fixture, _, _ token.Hash) {
-			b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/token/create"})
-		},
-		"by time": func(b *fixture, _, h token.Hash) {
-			b.at = b.at.Add(2 * time.Hour)
-			if _, alive := b.m.CubbyholeStore().Get(h, b.at); alive {
-				b.Error("the cubbyhole of a token past its deadline is found before the token is swept")
-			}
-			b.mustApply(&ExpireTokens{Limit: 10})
-		},
-		"used up": func(b *fixture, _, h token.Hash) {
-			rec, _ := b.m.Lookup(h, b.at)
-			for range rec.UsesLeft {
-				b.mustApply(&UseToken{Caller: b.as(h)})
-			}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			b := newFixture(t)
-			parent := b.createToken(b.root, func(r *token.Record) { r.Path = "auth/token/create" })
-			h := b.createToken(parent, func(r *token.Record) { r.NumUses = 3 })
-			b.writeCubbyhole(h, "a", "1")
-			kill(b, parent, h)
-			if held, alive := b.m.CubbyholeStore().Get(h, b.at); alive || held.Len() > 0 {
-				t.Errorf("alive %v, %d entries", alive, held.Len())
-			}
-			b.mustApply(&Tick{})
-			b.wantCubbyholeCount(0)
-			again := b.createCommand(b.root, func(r *token.Record) { r.Hash = h })
-			b.mustApply(again)
-			b.wantCubbyhole(h)
-		})
-	}
 }
 
 func TestCubbyholeRefusals(t *testing.T) {

@@ -48,6 +48,7 @@ func TestFullCubbyholesLeaveRoomForWrapping(t *testing.T) {
 // TestWrappedResponsesAreBoundedPerCreator checks that the wrapped responses of one token are
 // limited to a share, that unwrapping frees it, and that the shares survive a restore.
 func TestWrappedResponsesAreBoundedPerCreator(t *testing.T) {
+	largeTest(t)
 	b := newFixture(t)
 	b.upgradeCluster()
 	creator, other := b.createToken(b.root, nil), b.createToken(b.root, func(r *token.Record) { r.Accessor = "other" })
@@ -71,9 +72,7 @@ func TestWrappedResponsesAreBoundedPerCreator(t *testing.T) {
 	if r := wrap(creator); r.Code != 0 {
 		t.Errorf("after one was taken: code %d %s", r.Code, r.Message)
 	}
-	if err := b.m.Check(); err != nil {
-		t.Error(err)
-	}
+	b.check()
 	if again := restoreFrozen(t, b.m.Freeze()); !maps.Equal(again.cubbyholes.wrapped, b.m.cubbyholes.wrapped) {
 		t.Errorf("after a restore %d creators, want %d", len(again.cubbyholes.wrapped), len(b.m.cubbyholes.wrapped))
 	}
@@ -131,12 +130,8 @@ func TestRepeatedRevocationsAreMerged(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	mt := b.enableLeaseMount("database/")
-	const leases = 10 * leaseStep
-	var names []string
-	for i := range leases {
-		names = append(names, fmt.Sprint("n", i))
-	}
-	b.issueLeases(mt, b.root, names...)
+	leases := inputSize(3, 10) * leaseStep
+	b.issueLeases(mt, b.root, numbered("n", leases)...)
 	entries := 0
 	for ; entries < 3*leases/leaseStep; entries++ {
 		b.applyEntry(&RevokePrefix{Caller: b.as(b.root), Prefix: "database/none"}, &RevokePrefix{Caller: b.as(b.root), Prefix: "database"}, &RevokeForce{Caller: b.as(b.root), Prefix: "database"})
@@ -153,9 +148,7 @@ func TestRepeatedRevocationsAreMerged(t *testing.T) {
 	if got := b.m.leases.table.RevocationCounts().Pending; got != leases {
 		t.Errorf("%d leases are being revoked, want %d", got, leases)
 	}
-	if err := b.m.Check(); err != nil {
-		t.Error(err)
-	}
+	b.check()
 }
 
 // TestLifetimesAreCapped checks that lifetimes that would overflow token.Instant are capped at

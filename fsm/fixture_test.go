@@ -52,9 +52,7 @@ func (b *fixture) applyEntry(cs ...Command) []Result {
 func (b *fixture) apply(c Command) Result {
 	b.Helper()
 	rs := b.applyEntry(c)
-	if err := b.m.Check(); err != nil {
-		b.Fatalf("after %T: %v", c, err)
-	}
+	b.check()
 	return rs[0]
 }
 
@@ -153,4 +151,38 @@ func mustLookup(b *fixture, h token.Hash) token.Record {
 		b.Fatalf("token %s is dead", h)
 	}
 	return rec
+}
+
+// inputSize returns short in a short run, which has the race detector, and full otherwise.
+func inputSize(short, full int) int {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
+
+// mustApplyAll applies commands in one entry, and checks the state once.
+func (b *fixture) mustApplyAll(cs []Command) {
+	b.Helper()
+	for i, r := range b.applyEntry(cs...) {
+		if r.Code != 0 || r.Stale {
+			b.Fatalf("%T %d: code %d %s stale %v, want it applied", cs[i], i, r.Code, r.Message, r.Stale)
+		}
+	}
+	b.check()
+}
+
+func (b *fixture) check() {
+	b.Helper()
+	if err := b.m.Check(); err != nil {
+		b.Fatalf("after entry %d: %v", b.index, err)
+	}
+}
+
+// largeTest skips a test in a short run: under the race detector, its memory takes seconds.
+func largeTest(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("a large state")
+	}
 }

@@ -69,9 +69,7 @@ func TestOnceRemembersRefusals(t *testing.T) {
 	b.wantAnswer(b.root, 1, r)
 	b.wantRefused(Replayed, "", b.once(1, &RevokeOrphan{Caller: b.as(b.root), Target: Target{Token: token.Hash{9}}}))
 	stale := b.once(2, &CreateToken{Caller: Caller{Token: b.root, Epoch: 99}})
-	if r := b.apply(stale); !r.Stale {
-		t.Fatalf("%+v", r)
-	}
+	b.wantStale(stale)
 	b.wantNoAnswer(b.root, 2)
 	b.wantRefused(Forbidden, "", b.once(3, &UseToken{Caller: Caller{Token: token.Hash{8}}}))
 	b.wantNoAnswer(token.Hash{8}, 3)
@@ -156,16 +154,18 @@ func TestRevokingOneself(t *testing.T) {
 // TestAnswersDieWithTheirCaller checks that answers end with their caller, and that a later token
 // with the same ID does not inherit them.
 func TestAnswersDieWithTheirCaller(t *testing.T) {
-	b := newFixture(t)
-	for name, kill := range map[string]func(h token.Hash){
-		"revoked": func(h token.Hash) { b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}}) },
-		"expired": func(token.Hash) { b.at = b.at.Add(time.Hour); b.mustApply(&ExpireTokens{Limit: 100}) },
-		"used up": func(h token.Hash) { b.mustApply(&UseToken{Caller: b.as(h)}) },
+	for name, kill := range map[string]func(*fixture, token.Hash){
+		"revoked": func(b *fixture, h token.Hash) {
+			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+		},
+		"expired": func(b *fixture, _ token.Hash) { b.at = b.at.Add(time.Hour); b.mustApply(&ExpireTokens{Limit: 100}) },
+		"used up": func(b *fixture, h token.Hash) { b.mustApply(&UseToken{Caller: b.as(h)}) },
 	} {
+		b := newFixture(t)
 		c := b.createCommand(b.root, func(r *token.Record) { r.NumUses = 2 })
 		h := b.mustApply(c).Token.Hash
 		b.mustApply(b.once(1, &UseToken{Caller: b.as(h)}))
-		kill(h)
+		kill(b, h)
 		if name != "used up" {
 			b.wantNoAnswer(h, 1)
 			b.mustApply(&Tick{})
@@ -186,22 +186,13 @@ func TestAnswersDieWithTheirCaller(t *testing.T) {
 func TestOnceIsBounded(t *testing.T) {
 	b := newFixture(t)
 	h := b.createToken(b.root, func(r *token.Record) { r.NumUses = idempotency.MaxKeys + 5; r.TTL = 100 * time.Hour })
-	entry := Entry{At: b.at}
+	var all []Command
 	for i := range idempotency.MaxKeys {
-		o, err := NewOnce(idempotency.Key{byte(i), byte(i >> 8), 1}, idempotency.Digest{}, nil, &UseToken{Caller: b.as(h)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		k, body, err := EncodeCommand(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		entry.Groups = append(entry.Groups, Group{Items: []Item{{Kind: k, Body: body}}})
+		o := b.once(0, &UseToken{Caller: b.as(h)})
+		o.Key = idempotency.Key{byte(i), byte(i >> 8), 1}
+		all = append(all, o)
 	}
-	b.index++
-	if _, err := b.m.Apply(b.index, AppendEntry(nil, entry)); err != nil {
-		t.Fatal(err)
-	}
+	b.mustApplyAll(all)
 	b.wantRefused(TooMany, fmt.Sprintf("%d idempotency keys", idempotency.MaxKeys), b.once(7, &UseToken{Caller: b.as(h)}))
 	if rec, _ := b.m.Lookup(h, b.at); rec.UsesLeft != 5 {
 		t.Errorf("%d uses left, want 5: a refusal for want of room charges nothing", rec.UsesLeft)
@@ -221,9 +212,7 @@ func TestOnceKnowsMissingPolicies(t *testing.T) {
 	b := newFixture(t)
 	c := b.createCommand(b.root, func(r *token.Record) { r.Policies = []string{"new"} })
 	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "new"}})
-	if r := b.apply(b.once(1, c)); !r.Stale {
-		t.Errorf("%+v, want stale", r)
-	}
+	b.wantStale(b.once(1, c))
 	c.Caller = b.as(b.root)
 	b.mustApply(b.once(1, c))
 }

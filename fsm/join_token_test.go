@@ -44,9 +44,11 @@ func TestJoinTokens(t *testing.T) {
 
 func TestJoinTokensAreBounded(t *testing.T) {
 	b := newFixture(t)
+	var all []Command
 	for n := range maxJoinTokens {
-		b.mustApply(&PutJoinToken{Caller: b.as(b.root), Hash: JoinHash{1, byte(n), byte(n >> 8)}, TTL: time.Minute})
+		all = append(all, &PutJoinToken{Caller: b.as(b.root), Hash: JoinHash{1, byte(n), byte(n >> 8)}, TTL: time.Minute})
 	}
+	b.mustApplyAll(all)
 	one := &PutJoinToken{Caller: b.as(b.root), Hash: JoinHash{2}, TTL: time.Minute}
 	b.wantRefused(Invalid, "are open", one)
 	b.at = b.at.Add(time.Minute)

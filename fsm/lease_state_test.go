@@ -103,9 +103,9 @@ func (b *fixture) failRevocation(id string, park bool) {
 	b.mustApply(&FailRevocation{ID: id, Turn: v.Turn, Attempts: v.Attempts, Error: "down", Wait: time.Minute, Park: park})
 }
 
-// TestLeaseDiesWithItsToken checks that any kind of death of a token ends its lease in the same
-// transaction, and queues the revocation.
-func TestLeaseDiesWithItsToken(t *testing.T) {
+// TestLeaseAndCubbyholeDieWithTheirToken checks that any kind of death of a token ends both in the
+// same transaction, and queues the revocation. Check detects leftovers after each step.
+func TestLeaseAndCubbyholeDieWithTheirToken(t *testing.T) {
 	for name, kill := range map[string]func(b *fixture, parent, h token.Hash){
 		"revoked": func(b *fixture, _, h token.Hash) {
 			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
@@ -122,6 +122,7 @@ func TestLeaseDiesWithItsToken(t *testing.T) {
 		"by time": func(b *fixture, _, h token.Hash) {
 			b.at = b.at.Add(50 * time.Minute)
 			b.wantLeasesAlive(false, "hook/leases/1")
+			b.wantNoCubbyhole(h)
 			if n := b.m.Leases().CountRevocations(b.at).Pending; n != 1 {
 				b.Errorf("%d revocations before the sweep, want 1", n)
 			}
@@ -135,15 +136,20 @@ func TestLeaseDiesWithItsToken(t *testing.T) {
 			b := newFixture(t)
 			mt := b.enableLeaseMount("hook/")
 			parent := b.createToken(b.root, nil)
-			h := b.createToken(parent, func(r *token.Record) { r.NumUses, r.TTL = 2, 50*time.Minute })
+			h := b.createToken(parent, func(r *token.Record) { r.NumUses, r.TTL = 3, 50*time.Minute })
+			b.writeCubbyhole(h, "a", "1")
 			other := b.createToken(b.root, func(r *token.Record) { r.Path = "auth/token/create-orphan" })
 			id, kept := b.issueLease(mt, h, "leases/1", ""), b.issueLease(mt, other, "leases/2", "")
 			b.wantLeasesAlive(true, id, kept)
 			kill(b, parent, h)
+			b.wantNoCubbyhole(h)
 			b.wantAlive(false, h)
 			b.wantLeasesAlive(false, id)
 			b.wantLeasesAlive(true, kept)
 			b.mustApply(&Tick{})
+			b.wantCubbyholeCount(0)
+			b.createToken(b.root, func(r *token.Record) { r.Hash = h })
+			b.wantCubbyhole(h)
 			b.wantDue(id)
 			b.snapshotAndRestore()
 			b.wantDue(id)
@@ -389,4 +395,12 @@ func TestLeasesIssuedBefore(t *testing.T) {
 	if found() {
 		t.Error("found a lease though those from before are gone")
 	}
+}
+
+// numbered returns n names with a common prefix, in sorted order.
+func numbered(prefix string, n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprintf("%s%04d", prefix, i))
+	}
+	return names
 }

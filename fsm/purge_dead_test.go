@@ -184,7 +184,5 @@ func TestLeasesEndBeforeAudit(t *testing.T) {
 	}
 	b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps})
 	b.finishRevocation(id)
-	if err := b.m.Check(); err != nil {
-		t.Error(err)
-	}
+	b.check()
 }

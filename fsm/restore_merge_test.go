@@ -39,9 +39,7 @@ func TestMergeFromLongerLog(t *testing.T) {
 
 	b.m.MergeClusterState(now.m)
 	b.index = now.index
-	if err := b.m.Check(); err != nil {
-		t.Fatal(err)
-	}
+	b.check()
 	if !bytes.Equal(portable(t, b.m), before) {
 		t.Error("the merge changed the portable state")
 	}

@@ -83,11 +83,7 @@ func TestPrefixRevokesLeasesImmediately(t *testing.T) {
 	b := newFixture(t)
 	mt := b.enableLeaseMount("hook/")
 	const n = leaseStep + 300
-	var names []string
-	for i := range n {
-		names = append(names, fmt.Sprintf("a/%04d", i))
-	}
-	ids := b.issueLeases(mt, b.root, names...)
+	ids := b.issueLeases(mt, b.root, numbered("a/", n)...)
 	other := b.issueLease(mt, b.root, "ab/1", "")
 	b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "hook/a/"})
 	b.wantLeasesAlive(false, ids...)
@@ -217,9 +213,7 @@ func TestRestoreRevokesNewerLeases(t *testing.T) {
 	one, two, intent := b.issueLease(mt, b.root, "leases/new", "r"), b.issueLease(late, b.root, "leases/new", "r"), b.beginLease(late, b.root, "leases/x")
 	past.MergeClusterState(b.m)
 	b.m = past
-	if err := b.m.Check(); err != nil {
-		t.Fatal(err)
-	}
+	b.check()
 	b.wantLeasesAlive(true, old)
 	b.wantLeasesAlive(false, one, two)
 	b.wantDue(one, two)
@@ -234,17 +228,15 @@ func TestRestoreRevokesNewerLeases(t *testing.T) {
 }
 
 // TestTreeWithLeasesDiesInOneStep checks that the leases of a large tree die immediately and are
-// dueRevocations in bounded steps.
+// queued in bounded steps.
 func TestTreeWithLeasesDiesInOneStep(t *testing.T) {
 	b := newFixture(t)
 	mt := b.enableLeaseMount("hook/")
 	parent := b.createToken(b.root, nil)
 	var ids []string
-	for i := range 40 {
+	for i := range 10 {
 		h := b.createToken(parent, nil)
-		for j := range 25 {
-			ids = append(ids, b.issueLeases(mt, h, fmt.Sprintf("leases/%d-%d", i, j))...)
-		}
+		ids = append(ids, b.issueLeases(mt, h, numbered(fmt.Sprint("leases/", i), 100)...)...)
 	}
 	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: parent}})
 	b.wantLeasesAlive(false, ids...)

@@ -12,21 +12,21 @@ func (b *fixture) openSession(n uint32, node string) Result {
 	b.Helper()
 	c := &OpenSession{Node: node}
 	binary.BigEndian.PutUint32(c.Session[:], n)
-	return b.apply(c)
+	return b.applyEntry(c)[0]
 }
 
 // TestRestartingNodeTakesNoSessionsOfOthers checks that a node that restarts often keeps only its
 // latest sessions, so that other nodes can open theirs.
 func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
+	largeTest(t)
 	b := newFixture(t)
 	for i := range uint32(MaxSessions) { // before the cluster version is raised
 		if r := b.openSession(i+1, "restarting"); r.Code != 0 {
 			t.Fatalf("session %d: %s", i+1, r.Message)
 		}
-		if i%512 != 0 {
-			continue
+		if i%512 == 0 {
+			b.at = b.at.Add(time.Second)
 		}
-		b.at = b.at.Add(time.Second)
 	}
 	if r := b.openSession(1<<20, "healthy"); r.Code != Unavailable {
 		t.Errorf("at cluster version 0, beyond the bound: code %d, want Unavailable", r.Code)
@@ -44,6 +44,7 @@ func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
 	if got := len(b.m.dedup.sessions); got != MaxNodeSessions+1 {
 		t.Errorf("%d sessions, want %d of the one node and 1 of the other", got, MaxNodeSessions)
 	}
+	b.check()
 	latest := SessionID{}
 	binary.BigEndian.PutUint32(latest[:], 1<<21+19)
 	if b.m.dedup.sessions[latest] == nil {
@@ -73,6 +74,7 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 // TestLargeTokensAreBounded checks that large tokens have a common bound that never blocks small
 // ones.
 func TestLargeTokensAreBounded(t *testing.T) {
+	largeTest(t)
 	b := newFixture(t)
 	b.upgradeCluster()
 	large := func(size int) func(*token.Record) {

@@ -56,14 +56,9 @@ func TestTransactIsStaleAfterChange(t *testing.T) {
 	b.mustApply(b.transaction(mt, put("users/amy", "1"), put("users/bob", "1")))
 	version := b.m.MountTable().Storage(mt.UUID).Find("users/amy").Version
 	listed := Listing{Prefix: "users/", Sum: storage.SumNames([]string{"amy", "bob"})}
-	reader := func() *Transact {
-		c := b.transaction(mt, put("x", "y"))
-		c.Reads = []Read{{Key: "users/amy", Version: version}, {Key: "users/eve"}}
-		c.Listed = []Listing{listed}
-		return c
-	}
-	b.mustApply(reader())
-	before := reader() // at the current epoch
+	before := b.transaction(mt, put("x", "y"))
+	before.Reads = []Read{{Key: "users/amy", Version: version}, {Key: "users/eve"}}
+	before.Listed = []Listing{listed}
 	for name, change := range map[string]Command{
 		"a value":   b.transaction(mt, put("users/amy", "1")),
 		"a new key": b.transaction(mt, put("users/eve", "1")),
@@ -72,12 +67,11 @@ func TestTransactIsStaleAfterChange(t *testing.T) {
 		"its end":   &DisableMount{Caller: b.as(b.root), Path: mt.Path},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &fixture{T: t, m: b.m, at: b.at, index: b.index, root: b.root}
-			image := c.clone()
+			c := &fixture{T: t, m: b.clone(), at: b.at, index: b.index, root: b.root}
+			c.mustApply(before) // caches the digest of the listing
 			c.mustApply(change)
 			c.wantStale(before)
 			c.mustApply(c.transaction(other, put("k", "v"))) // other mounts are unaffected
-			b.m = image
 		})
 	}
 }
@@ -110,14 +104,11 @@ func TestTransactDoesAllOrNothing(t *testing.T) {
 		"unknown kind 9":             func(c *Transact) { c.Writes = []Write{{Kind: 9, Key: "a"}} },
 		"at most 4096 reads":         func(c *Transact) { c.Writes = make([]Write, 4097) },
 		"writes at most 8388608":     func(c *Transact) { c.Writes = many(9, storage.MaxValue) },
-		"needs a source path":        func(c *Transact) { c.Login.Token.Path = "" },
+		"a source path below":        func(c *Transact) { c.Login.Token.Path = "" },
 		"only root tokens may live ": func(c *Transact) { c.Login.Token.TTL = 0 },
 	} {
 		one := b.login(mt, "bob")
 		c(one)
-		if text == "needs a source path" {
-			text = "source path below"
-		}
 		b.wantRefused(Invalid, text, one)
 	}
 	b.wantRefused(Invalid, "only a login", &CreateToken{Token: b.login(mt, "x").Login.Token})
@@ -152,20 +143,14 @@ func TestTransactOnce(t *testing.T) {
 	mt := b.enableAuthMount("a")
 	b.mustApply(b.transaction(mt, put("uses", "1")))
 	read := Read{Key: "uses", Version: b.index}
-	var g Group
+	var both []Command
 	for _, user := range []string{"amy", "bob"} {
 		c := b.login(mt, user)
 		c.Reads, c.Writes = []Read{read}, []Write{{Kind: WriteDelete, Key: "uses"}}
-		k, body, err := EncodeCommand(c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		g.Items = append(g.Items, Item{Kind: k, Body: body})
+		both = append(both, c)
 	}
-	b.index++
-	rs, err := b.m.Apply(b.index, AppendEntry(nil, Entry{At: b.at, Groups: []Group{g}}))
-	if err != nil || rs[0].Token == nil || !rs[1].Stale || rs[1].Token != nil {
-		t.Errorf("%+v %v, want the first done and the second stale", rs, err)
+	if rs := b.applyEntry(both...); rs[0].Token == nil || !rs[1].Stale || rs[1].Token != nil {
+		t.Errorf("%+v, want the first done and the second stale", rs)
 	}
 }
 

@@ -51,65 +51,12 @@ func BenchmarkMemory(b *testing.B) {
 	}
 }
 
-func BenchmarkInsert(b *testing.B) {
-	f := benchForest(b, benchTokens)
-	rec := plainRecord(0, "auth/token/create", 0)
-	n := benchTokens
-	b.ReportAllocs()
-	for b.Loop() {
-		rec.Hash, rec.Deadline = hashOf(n), token.Instant(2e15+n)
-		rec.Accessor = accessorOf(n)
-		n++
-		if _, err := f.Insert(rec, 0); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
 func BenchmarkFind(b *testing.B) {
 	f := benchForest(b, benchTokens)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	b.ReportAllocs()
 	for b.Loop() {
 		f.Find(hashOf(rnd.IntN(benchTokens)))
-	}
-}
-
-func BenchmarkAlive(b *testing.B) {
-	for _, pending := range []bool{false, true} {
-		b.Run(fmt.Sprint("pending=", pending), func(b *testing.B) {
-			f := benchForest(b, benchTokens)
-			rnd := rand.New(rand.NewPCG(1, 2))
-			if pending {
-				f.Revoke(f.Find(hashOf(0)))
-			}
-			refs := make([]Ref, 0, benchTokens)
-			f.Walk(func(r Ref) bool { refs = append(refs, r); return true })
-			b.ReportAllocs()
-			for b.Loop() {
-				f.Alive(refs[rnd.IntN(len(refs))], 1)
-			}
-		})
-	}
-}
-
-func BenchmarkRecord(b *testing.B) {
-	f := benchForest(b, 1000)
-	r := f.Find(hashOf(7))
-	b.ReportAllocs()
-	for b.Loop() {
-		f.Record(r)
-	}
-}
-
-func BenchmarkRenew(b *testing.B) {
-	f := benchForest(b, benchTokens)
-	rnd := rand.New(rand.NewPCG(1, 2))
-	now := token.Instant(2e15)
-	b.ReportAllocs()
-	for b.Loop() {
-		now++
-		f.Renew(f.Find(hashOf(rnd.IntN(benchTokens))), now, now-1, 1)
 	}
 }
 
@@ -168,45 +115,4 @@ func BenchmarkFreeze(b *testing.B) {
 	for b.Loop() {
 		f.Freeze()
 	}
-}
-
-// BenchmarkAfterFreeze measures the first write to a page after a snapshot.
-func BenchmarkAfterFreeze(b *testing.B) {
-	f := benchForest(b, benchTokens)
-	r := Ref(1)
-	f.Freeze()
-	for b.Loop() {
-		f.Token(r).Charge()
-		if r += pageSize; r >= benchTokens {
-			r = 1
-			f.Freeze()
-		}
-	}
-}
-
-func BenchmarkRestore(b *testing.B) {
-	z := benchForest(b, benchTokens).Freeze()
-	for b.Loop() {
-		builder := NewBuilder()
-		if err := builder.Header(z.Header()); err != nil {
-			b.Fatal(err)
-		}
-		if err := z.Tokens(builder.Add); err != nil {
-			b.Fatal(err)
-		}
-		if _, err := builder.Finish(); err != nil {
-			b.Fatal(err)
-		}
-	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchTokens, "ns/token")
-}
-
-func BenchmarkCheck(b *testing.B) {
-	f := benchForest(b, benchTokens)
-	for b.Loop() {
-		if err := f.Check(); err != nil {
-			b.Fatal(err)
-		}
-	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchTokens, "ns/token")
 }

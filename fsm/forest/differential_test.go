@@ -285,7 +285,7 @@ func (p *pair) freeze() {
 
 func TestAgainstModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range uint64(inputSize(3, 60)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			// Some runs reclaim seldom, and some grow large.
@@ -294,11 +294,7 @@ func TestAgainstModel(t *testing.T) {
 	}
 	t.Run("long", func(t *testing.T) {
 		t.Parallel()
-		steps := 6000
-		if testing.Short() {
-			steps = 2500
-		}
-		run(t, 1000, steps, 1, 50)
+		run(t, 1000, inputSize(600, 6000), 1, 50)
 	})
 }
 

@@ -287,10 +287,7 @@ func TestRecordIsACopy(t *testing.T) {
 	rec.ExplicitMax, rec.Period, rec.NumUses, rec.UsesLeft, rec.Role = math.MaxInt64, math.MinInt64, math.MaxUint32, 7, "ro"
 	want := *rec
 	want.Meta, want.BoundCIDRs, want.Policies = map[string]string{"team": "a"}, []string{"10.0.0.0/8"}, slices.Clone(rec.Policies)
-	r, err := f.Insert(rec, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := mustInsert(t, f, rec, 0)
 	rec.Meta["team"], rec.BoundCIDRs[0], rec.Policies[0] = "b", "", "root"
 	got := f.Record(r)
 	sameRecord(t, got, want)
@@ -304,10 +301,7 @@ func TestAccessorsOfAnyLength(t *testing.T) {
 	for n := 1; n <= 300; n++ {
 		rec := plainRecord(n, "auth/token/create", 0)
 		rec.Accessor = token.Accessor(strings.Repeat("x", n))
-		r, err := f.Insert(rec, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		r := mustInsert(t, f, rec, 0)
 		if got := f.Record(r).Accessor; got != rec.Accessor || f.FindAccessor(rec.Accessor) != r {
 			t.Fatalf("accessor of %d characters comes back as %q", n, got)
 		}
@@ -354,9 +348,7 @@ func TestExpireOrder(t *testing.T) {
 	t.Parallel()
 	f := New()
 	for n := range 3000 {
-		if _, err := f.Insert(plainRecord(n, "p", token.Instant(1+n%7)), 0); err != nil {
-			t.Fatal(err)
-		}
+		mustInsert(t, f, plainRecord(n, "p", token.Instant(1+n%7)), 0)
 	}
 	for n := 0; n < 3000; n += 5 {
 		// 0 for every 55th: no deadline
@@ -423,9 +415,7 @@ func TestExpireOrderOfNearHashes(t *testing.T) {
 	for _, last := range []byte{5, 2, 9, 1, 7, 3, 8, 4, 6} {
 		rec := plainRecord(int(last), "p", 10)
 		rec.Hash = token.Hash{0: 1, 31: last}
-		if _, err := f.Insert(rec, 0); err != nil {
-			t.Fatal(err)
-		}
+		mustInsert(t, f, rec, 0)
 	}
 	for want := byte(1); want <= 9; want++ {
 		r := f.Find(token.Hash{0: 1, 31: want})
@@ -446,9 +436,7 @@ func TestEqualPropertiesAreStoredOnce(t *testing.T) {
 			k := (i*5 + n) % 12
 			rec.Meta[fmt.Sprint("key", k)] = fmt.Sprint(k)
 		}
-		if _, err := f.Insert(rec, 0); err != nil {
-			t.Fatal(err)
-		}
+		mustInsert(t, f, rec, 0)
 	}
 	if got := f.properties.count; got != 1 {
 		t.Errorf("equal properties are stored %d times", got)

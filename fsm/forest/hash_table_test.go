@@ -96,7 +96,7 @@ func TestIndexDoesNotGrowWithoutNeed(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 3))
 	hashes := map[uint32]uint64{}
 	x := newIndex(func(i uint32) uint64 { return hashes[i] })
-	for i := uint32(1); i < 200_000; i++ {
+	for i := uint32(1); i < uint32(inputSize(20_000, 200_000)); i++ {
 		hashes[i] = rnd.Uint64()
 		x.add(hashes[i], i)
 		if i > 300 {

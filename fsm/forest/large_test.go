@@ -97,9 +97,7 @@ func TestPrefixOf50000Paths(t *testing.T) {
 		if k >= 50_000 {
 			path = fmt.Sprintf("auth/zz/login/u%06d", k)
 		}
-		if _, err := f.Insert(plainRecord(i, path, 0), 0); err != nil {
-			t.Fatal(err)
-		}
+		mustInsert(t, f, plainRecord(i, path, 0), 0)
 	}
 	check(t, f)
 	if got := f.RevokePrefix("auth/ci/"); got != 50_000 || f.CountAlive(1) != 10_000 {
@@ -144,9 +142,7 @@ func TestMemoryIsReleased(t *testing.T) {
 	}
 	check(t, f)
 	for n := range 50_000 {
-		if _, err := f.Insert(plainRecord(200_000+n, "p", 0), 0); err != nil {
-			t.Fatal(err)
-		}
+		mustInsert(t, f, plainRecord(200_000+n, "p", 0), 0)
 	}
 	check(t, f)
 }
@@ -178,4 +174,12 @@ func largeTest(t *testing.T) {
 		t.Skip("a large forest")
 	}
 	t.Parallel()
+}
+
+// inputSize returns short in a short run, which has the race detector, and full otherwise.
+func inputSize(short, full int) int {
+	if testing.Short() {
+		return short
+	}
+	return full
 }

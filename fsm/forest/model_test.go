@@ -283,3 +283,12 @@ func randomRecord(rnd *rand.Rand, n int, now token.Instant) *token.Record {
 func byDeadline(a, b *modelToken) int {
 	return cmp.Or(cmp.Compare(a.rec.Deadline, b.rec.Deadline), slices.Compare(a.rec.Hash[:], b.rec.Hash[:]))
 }
+
+func mustInsert(tb testing.TB, f *Forest, rec *token.Record, parent Ref) Ref {
+	tb.Helper()
+	r, err := f.Insert(rec, parent)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return r
+}

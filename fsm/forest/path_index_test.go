@@ -2,6 +2,7 @@ package forest
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ func TestPathIndexAgainstSlice(t *testing.T) {
 	o := pathIndex{name: func(i uint32) string { return names[i] }}
 	byName := map[string]uint32{}
 	next := uint32(1)
-	for round := range 300 {
+	for round := range inputSize(40, 300) {
 		for range 100 {
 			name := fmt.Sprintf("%c/%03d", 'a'+rnd.IntN(4), rnd.IntN(1500))
 			item, ok := byName[name]
@@ -48,12 +49,9 @@ func TestPathIndexAgainstSlice(t *testing.T) {
 
 func sameOrder(t *testing.T, o *pathIndex, byName map[string]uint32) {
 	t.Helper()
-	var got, want []string
+	var got []string
 	o.walk("", func(i uint32) bool { got = append(got, o.name(i)); return true })
-	for name := range byName { // order: sorted below
-		want = append(want, name)
-	}
-	slices.Sort(want)
+	want := slices.Sorted(maps.Keys(byName))
 	if !slices.Equal(got, want) {
 		t.Fatalf("%d names, want %d", len(got), len(want))
 	}

@@ -127,15 +127,9 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 	f := New()
 	root := plainRecord(0, "p", 0)
 	root.Hash = rec.Parent
-	parent, err := f.Insert(root, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	parent := mustInsert(t, f, root, 0)
 	rec.UsesLeft = rec.NumUses
-	r, err := f.Insert(&rec, parent)
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := mustInsert(t, f, &rec, parent)
 	sameRecord(t, f.Record(r), rec)
 	sameRecord(t, rows(t, f.Freeze())[1].Record, rec)
 	again := restored(t, f.Freeze())
@@ -146,10 +140,8 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 func TestFrozenIsReadDuringWrites(t *testing.T) {
 	t.Parallel()
 	f := New()
-	for n := range 5000 {
-		if _, err := f.Insert(plainRecord(n, fmt.Sprint("p", n%50), token.Instant(1000+n)), f.Find(hashOf(n/3))); err != nil {
-			t.Fatal(err)
-		}
+	for n := range inputSize(1000, 5000) {
+		mustInsert(t, f, plainRecord(n, fmt.Sprint("p", n%50), token.Instant(1000+n)), f.Find(hashOf(n/3)))
 	}
 	want := rows(t, f.Freeze())
 	z := f.Freeze()
@@ -163,7 +155,7 @@ func TestFrozenIsReadDuringWrites(t *testing.T) {
 			}
 		})
 	}
-	for n := range 5000 {
+	for n := range inputSize(1000, 5000) {
 		if r := f.Find(hashOf(n)); f.Alive(r, 1) {
 			f.Renew(r, token.Instant(9000-n), 1, 1)
 			f.Token(r).Charge()

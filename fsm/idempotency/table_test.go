@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,22 +18,20 @@ func TestTableAgainstList(t *testing.T) {
 	b, now := New(), token.Instant(1)
 	var list []Record
 	keep := func(ok func(*Record) bool) {
-		var left []Record
-		for i := range list {
-			if ok(&list[i]) {
-				left = append(left, list[i])
-			}
-		}
-		list = left
+		list = slices.DeleteFunc(list, func(r Record) bool { return !ok(&r) })
 	}
-	for step := range 4000 {
+	steps := 4000
+	if testing.Short() {
+		steps = 600
+	}
+	for step := range steps {
 		now = now.Add(time.Duration(r.IntN(int(2 * time.Minute))))
 		h := token.Hash{byte(1 + r.IntN(12))}
 		k := Key{byte(r.IntN(8))}
 		switch n := r.IntN(100); {
 		case n < 70:
 			rec := Record{Caller: h, Accessor: token.Accessor(h[:1]), Key: k, At: now, Result: make([]byte, r.IntN(9))}
-			if b.Find(h, k, now) == nil && (len(list) == 0 || !deadCaller(list, h)) {
+			if b.Find(h, k, now) == nil && !slices.ContainsFunc(list, func(o Record) bool { return o.Caller == h && o.AfterDeath != nil }) {
 				keep(func(o *Record) bool { return o.Caller != h || o.Key != k })
 				b.Add(rec)
 				list = append(list, rec)
@@ -66,15 +65,6 @@ func TestTableAgainstList(t *testing.T) {
 		}
 		compareTable(t, step, b, list)
 	}
-}
-
-func deadCaller(list []Record, h token.Hash) bool {
-	for i := range list {
-		if list[i].Caller == h && list[i].AfterDeath != nil {
-			return true
-		}
-	}
-	return false
 }
 
 func compareTable(t *testing.T, step int, b *Table, want []Record) {

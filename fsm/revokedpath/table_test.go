@@ -134,7 +134,11 @@ func TestMergeLargestMount(t *testing.T) {
 		b.Add(Entry{prefix, Version{0, at}, 1})
 	}
 	add("auth/victim/old")
-	for i := range 3 * MaxEntries {
+	entries := 3 * MaxEntries
+	if testing.Short() {
+		entries = MaxEntries + 10
+	}
+	for i := range entries {
 		add(fmt.Sprint("auth/mine/", i))
 	}
 	if err := b.Check(Version{0, at}); err != nil {
