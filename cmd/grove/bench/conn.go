@@ -2,10 +2,14 @@ package bench
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -15,6 +19,12 @@ import (
 // maxIdle is the idle time after which a client reconnects. Servers close idle connections, and a
 // request on a closed connection would count as failed.
 const maxIdle = 20 * time.Second
+
+// maxResponseBytes limits the size of a response body.
+const maxResponseBytes = 16 << 20
+
+// errMalformed reports a response that is not valid HTTP/1.x.
+var errMalformed = errors.New("the response is not valid HTTP")
 
 // request is one API call. Its body is read-only.
 type request struct {
@@ -27,12 +37,13 @@ type request struct {
 // than net/http's client, which passes each request through two more goroutines. That matters when
 // client and server share a machine.
 type conn struct {
-	node      *node
-	raw       net.Conn // nil: not connected
-	in        *bufio.Reader
-	out, body []byte // reused buffers
-	lastUsed  time.Time
-	unhook    func() bool
+	node     *node
+	raw      net.Conn // nil: not connected
+	in       *bufio.Reader
+	out      []byte       // reused for requests
+	body     bytes.Buffer // reused for responses
+	lastUsed time.Time
+	unhook   func() bool
 }
 
 func newConn(n *node) *conn { return &conn{node: n} }
@@ -70,10 +81,31 @@ func (c *conn) exchange(ctx context.Context, deadline time.Time, q *request) (in
 	if _, err := c.raw.Write(c.out); err != nil {
 		return 0, nil, false, fmt.Errorf("sending: %w", err)
 	}
-	a := response{in: c.in, body: c.body[:0]}
-	err := a.read()
-	c.body = a.body
-	return a.status, a.body, a.keepAlive, err
+	resp, err := readResponse(c.in, &c.body)
+	if err != nil {
+		return 0, nil, false, err
+	}
+	return resp.StatusCode, c.body.Bytes(), !resp.Close, nil
+}
+
+// readResponse reads the next final response, and replaces the content of body with its body.
+func readResponse(in *bufio.Reader, body *bytes.Buffer) (*http.Response, error) {
+	resp, err := http.ReadResponse(in, nil)
+	for err == nil && resp.StatusCode < 200 {
+		resp, err = http.ReadResponse(in, nil)
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(net.Error)) {
+		return nil, fmt.Errorf("reading the response: %w", err)
+	} else if err != nil {
+		return nil, fmt.Errorf("%w: %w", errMalformed, err)
+	}
+	body.Reset()
+	if n, err := body.ReadFrom(io.LimitReader(resp.Body, maxResponseBytes+1)); err != nil {
+		return nil, fmt.Errorf("reading the response's body: %w", err)
+	} else if n > maxResponseBytes {
+		return nil, fmt.Errorf("the response's body has more than %d bytes", maxResponseBytes)
+	}
+	return resp, nil
 }
 
 func (c *conn) connect(ctx context.Context, deadline time.Time) error {

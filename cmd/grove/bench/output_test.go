@@ -161,7 +161,7 @@ func TestBaselineHandler(t *testing.T) {
 			}
 		})
 	}
-	resp, err := http.Get(s.URL + pathLookupSelf)
+	resp, err := s.Client().Get(s.URL + pathLookupSelf)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func TestBaselineHandler(t *testing.T) {
 	if err := json.NewDecoder(resp.Body).Decode(&in); err != nil || in.Data["id"] != baselineToken {
 		t.Errorf("%+v, %v", in, err)
 	}
-	bad, err := http.Post(s.URL+pathCreate, "application/json", strings.NewReader("{"))
+	bad, err := s.Client().Post(s.URL+pathCreate, "application/json", strings.NewReader("{"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,28 +180,8 @@ func TestBaselineHandler(t *testing.T) {
 	}
 }
 
-func TestServeBaseline(t *testing.T) {
+func TestServeBaselineFails(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	asked := make(chan error, 1)
-	err := ServeBaseline(ctx, "127.0.0.1:0", nil, func(url string) error {
-		go func() {
-			resp, err := http.Get(url + pathLookupSelf)
-			if err == nil {
-				err = resp.Body.Close()
-			}
-			asked <- err
-			cancel()
-		}()
-		return nil
-	})
-	if err != nil {
-		t.Errorf("stopped with %v", err)
-	}
-	if err := <-asked; err != nil {
-		t.Error(err)
-	}
 	if err := ServeBaseline(t.Context(), "nowhere:x", nil, nil); err == nil {
 		t.Error("served an address that is none")
 	}

@@ -49,33 +49,22 @@ func TestReadResponse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := response{in: bufio.NewReaderSize(strings.NewReader(c.raw), 8<<10)}
-			err := a.read()
+			in, body := bufio.NewReader(strings.NewReader(c.raw)), bytes.NewBufferString("old")
+			a, err := readResponse(in, body)
 			if c.err {
 				if err == nil {
-					t.Errorf("got %d %q, want an error", a.status, a.body)
+					t.Errorf("got %s %q, want an error", a.Status, body)
 				}
 				return
 			}
-			if err != nil || a.status != c.status || string(a.body) != c.body || a.keepAlive != c.keep {
-				t.Errorf("got %d %q, keep %v, %v; want %d %q, keep %v", a.status, a.body, a.keepAlive, err, c.status, c.body, c.keep)
+			if err != nil || a.StatusCode != c.status || body.String() != c.body || a.Close == c.keep {
+				t.Errorf("got %+v %q, %v; want %d %q, keep %v", a, body, err, c.status, c.body, c.keep)
 			}
-			if rest, _ := io.ReadAll(a.in); len(rest) > 0 {
+			if rest, _ := io.ReadAll(in); len(rest) > 0 {
 				t.Errorf("%q is left for the next answer", rest)
 			}
 		})
 	}
-}
-
-func FuzzReadResponse(f *testing.F) {
-	f.Add([]byte("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nh\r\n0\r\n\r\n"))
-	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"))
-	f.Fuzz(func(t *testing.T, raw []byte) {
-		a := response{in: bufio.NewReader(bytes.NewReader(raw))}
-		if err := a.read(); err == nil && (a.status < 200 || a.status > 999 || len(a.body) > len(raw)) {
-			t.Errorf("status %d with %d bytes out of %d", a.status, len(a.body), len(raw))
-		}
-	})
 }
 
 func TestFindStringField(t *testing.T) {

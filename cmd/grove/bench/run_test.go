@@ -186,17 +186,11 @@ func oneHangs(t *testing.T, timeout time.Duration) (Result, error) {
 	release := make(chan struct{})
 	// This runs before the server's Close, which waits for its handlers.
 	t.Cleanup(func() { close(release) })
-	once := make(chan struct{}, 1)
-	once <- struct{}{}
 	f.fault = func(_ http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path == pathLookupSelf {
-			select {
-			case <-once:
-				f.mu.Unlock()
-				<-release
-				f.mu.Lock()
-			default:
-			}
+		if r.URL.Path == pathLookupSelf && f.requests[pathLookupSelf] == 1 {
+			f.mu.Unlock()
+			<-release
+			f.mu.Lock()
 		}
 		return false
 	}
