@@ -23,25 +23,7 @@ func newAuditList(env *process.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		devices := a.Data()
-		switch {
-		case !s.print.ForHumans():
-			return s.print.Object(devices, nil)
-		case len(devices) == 0:
-			return process.Exit(2, fmt.Errorf("no audit devices are enabled"))
-		}
-		cs := []column{{"Path", "path"}, {"Type", "type"}, {"Description", "description"}}
-		if detailed {
-			cs = append(cs, column{"Local", "local"}, column{"Options", "options"})
-		}
-		var list []any
-		for _, path := range slices.Sorted(maps.Keys(devices)) {
-			if d, ok := devices[path].(map[string]any); ok {
-				d["options"] = output.Pairs(d["options"])
-				list = append(list, d)
-			}
-		}
-		return s.printColumns(list, cs)
+		return s.printAuditDevices(a.Data(), detailed)
 	})
 	c.Flags().BoolVar(&detailed, "detailed", false, "also show the options")
 	return c
@@ -77,4 +59,25 @@ func newAuditDisable(env *process.Env) *cobra.Command {
 		}
 		return s.printLine("Success! Disabled audit device (if it was enabled) at: %s/", at)
 	})
+}
+
+func (s *session) printAuditDevices(devices map[string]any, detailed bool) error {
+	switch {
+	case !s.print.ForHumans():
+		return s.print.Object(devices, nil)
+	case len(devices) == 0:
+		return process.Exit(2, fmt.Errorf("no audit devices are enabled"))
+	}
+	cs := []column{{"Path", "path"}, {"Type", "type"}, {"Description", "description"}}
+	if detailed {
+		cs = append(cs, column{"Local", "local"}, column{"Options", "options"})
+	}
+	var list []any
+	for _, path := range slices.Sorted(maps.Keys(devices)) {
+		if d, ok := devices[path].(map[string]any); ok {
+			d["options"] = output.Pairs(d["options"])
+			list = append(list, d)
+		}
+	}
+	return s.printColumns(list, cs)
 }

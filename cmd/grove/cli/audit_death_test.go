@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
 // auditLog holds the decoded records of an audit file.
@@ -25,16 +25,13 @@ type auditLog []struct {
 
 func readAuditLog(t *testing.T, file string) (out auditLog) {
 	t.Helper()
-	b, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range bytes.Lines(b) {
-		if !bytes.HasSuffix(line, []byte("\n")) {
+	content := cmdtest.ReadFile(t, file)
+	for line := range strings.Lines(content) {
+		if !strings.HasSuffix(line, "\n") {
 			break // incomplete last line
 		}
 		out = append(out, auditLog{{}}...)
-		if err := json.Unmarshal(line, &out[len(out)-1]); err != nil {
+		if err := json.Unmarshal([]byte(line), &out[len(out)-1]); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
 	}
@@ -94,37 +91,38 @@ func TestEndedTokensAreAudited(t *testing.T) {
 		do("POST", s.root, "auth/"+mount+"/users/amy", `{"password":"wonderland","token_policies":"root-like"}`)
 	}
 	do("PUT", s.root, "sys/policies/acl/root-like", `{"policy":"path \"*\" { capabilities = [\"create\",\"read\",\"update\",\"delete\",\"list\",\"sudo\"] }"}`)
-	for name, c := range map[string]struct {
+	for _, c := range []struct {
+		name string
 		kill func(id, accessor string)
 		want string
 		n    int
 		by   string // the mount that the parent logs in at; "": a plain token
 	}{
-		"revoke":   {func(id, _ string) { do("POST", s.root, "auth/token/revoke", `{"token":"`+id+`"}`) }, "revoked auth/token/revoke", 3, ""},
-		"self":     {func(id, _ string) { do("POST", id, "auth/token/revoke-self", "") }, "revoked auth/token/revoke-self", 3, ""},
-		"accessor": {func(_, a string) { do("POST", s.root, "auth/token/revoke-accessor", `{"accessor":"`+a+`"}`) }, "revoked auth/token/revoke-accessor", 3, ""},
-		"orphan":   {func(id, _ string) { do("POST", s.root, "auth/token/revoke-orphan", `{"token":"`+id+`"}`) }, "revoked auth/token/revoke-orphan", 1, ""},
-		"prefix":   {func(_, _ string) { do("PUT", s.root, "sys/leases/revoke-prefix/auth/one", "") }, "revoked sys/leases/revoke-prefix/auth/one", 2, "one"},
-		"force":    {func(_, _ string) { do("PUT", s.root, "sys/leases/revoke-force/auth/two", "") }, "revoked sys/leases/revoke-force/auth/two", 2, "two"},
-		"disable":  {func(_, _ string) { do("DELETE", s.root, "sys/auth/three", "") }, "revoked sys/auth/three", 2, "three"},
+		{"revoke", func(id, _ string) { do("POST", s.root, "auth/token/revoke", `{"token":"`+id+`"}`) }, "revoked auth/token/revoke", 3, ""},
+		{"self", func(id, _ string) { do("POST", id, "auth/token/revoke-self", "") }, "revoked auth/token/revoke-self", 3, ""},
+		{"accessor", func(_, a string) { do("POST", s.root, "auth/token/revoke-accessor", `{"accessor":"`+a+`"}`) }, "revoked auth/token/revoke-accessor", 3, ""},
+		{"orphan", func(id, _ string) { do("POST", s.root, "auth/token/revoke-orphan", `{"token":"`+id+`"}`) }, "revoked auth/token/revoke-orphan", 1, ""},
+		{"prefix", func(_, _ string) { do("PUT", s.root, "sys/leases/revoke-prefix/auth/one", "") }, "revoked sys/leases/revoke-prefix/auth/one", 2, "one"},
+		{"force", func(_, _ string) { do("PUT", s.root, "sys/leases/revoke-force/auth/two", "") }, "revoked sys/leases/revoke-force/auth/two", 2, "two"},
+		{"disable", func(_, _ string) { do("DELETE", s.root, "sys/auth/three", "") }, "revoked sys/auth/three", 2, "three"},
 		// Shorten the TTL only now, because creating the children takes time.
-		"the parent's end": {func(id, _ string) {
+		{"the parent's end", func(id, _ string) {
 			do("POST", s.root, "auth/token/renew", `{"token":"`+id+`","increment":"1s"}`)
 		}, "expired", 3, ""},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(c.name, func(t *testing.T) {
 			var id, accessor string
 			if c.by == "" {
-				id, accessor = mustIssueToken(t, s.addrs[0], s.root, "auth/token/create", fmt.Sprintf(`{"policies":"root-like","ttl":"1h","meta":{"case":%q}}`, name))
+				id, accessor = mustIssueToken(t, s.addrs[0], s.root, "auth/token/create", fmt.Sprintf(`{"policies":"root-like","ttl":"1h","meta":{"case":%q}}`, c.name))
 			} else { // the parent has the login's metadata and is not counted
 				id, accessor = mustIssueToken(t, s.addrs[0], "", "auth/"+c.by+"/login/amy", `{"password":"wonderland"}`)
 			}
 			for range 2 {
-				mustIssueToken(t, s.addrs[2], id, "auth/token/create", fmt.Sprintf(`{"policies":"default","ttl":"1h","meta":{"case":%q}}`, name))
+				mustIssueToken(t, s.addrs[2], id, "auth/token/create", fmt.Sprintf(`{"policies":"default","ttl":"1h","meta":{"case":%q}}`, c.name))
 			}
 			c.kill(id, accessor)
 			var got []string
-			eventually(t, "the records", func() bool { got = readAuditLog(t, file).deaths(name); return len(got) >= c.n })
+			eventually(t, "the records", func() bool { got = readAuditLog(t, file).deaths(c.name); return len(got) >= c.n })
 			if want := strings.Repeat(","+c.want, c.n)[1:]; strings.Join(got, ",") != want {
 				t.Errorf("got %q, want %s", got, want)
 			}

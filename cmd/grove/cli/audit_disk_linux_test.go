@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
 // smallDisk mounts a tiny file system, which requires root.
@@ -47,12 +49,9 @@ func fillDisk(t *testing.T, dir string) (file string) {
 // countRecords counts records by request ID and by type. It skips truncated lines.
 func countRecords(t *testing.T, file string) map[string]int {
 	t.Helper()
-	b, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := cmdtest.ReadFile(t, file)
 	out := map[string]int{}
-	for line := range strings.Lines(string(b)) {
+	for line := range strings.Lines(content) {
 		var e struct {
 			Type    string
 			Request struct{ ID string }

@@ -15,27 +15,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
 // recordedPaths returns "type path" for each record in an audit file.
 func recordedPaths(t *testing.T, file string) (paths []string) {
 	t.Helper()
-	b, err := os.ReadFile(file)
-	if os.IsNotExist(err) {
+	if _, err := os.Stat(file); os.IsNotExist(err) {
 		return nil
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range bytes.Lines(b) {
-		var e struct {
-			Type    string
-			Request struct{ Path string }
-		}
-		if err := json.Unmarshal(line, &e); err != nil {
-			t.Fatalf("%q: %v", line, err)
-		}
+	for _, e := range readAuditLog(t, file) {
 		paths = append(paths, e.Type+" "+e.Request.Path)
 	}
 	return paths
@@ -50,7 +39,7 @@ func callAPI(t *testing.T, addr, token, method, path, body string) (status int, 
 			t.Fatal(err)
 		}
 		r.Header.Set("X-Vault-Token", token)
-		a, err := http.DefaultClient.Do(r)
+		a, err := httpClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -81,18 +70,13 @@ func fileDevice(file, more string) string {
 func TestAuditOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	s := startDevServer(t, "-dev-nodes=3")
-	defer s.stopAndWait(t)
 	file := filepath.Join(t.TempDir(), "audit.log")
-	do := func(node int, want string, args ...string) string {
+	do := func(node int, want string, args ...string) {
 		t.Helper()
-		var out, errs bytes.Buffer
-		vars := map[string]string{"VAULT_ADDR": s.addrs[node], "VAULT_TOKEN": s.root}
-		env := &process.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Getenv: func(k string) string { return vars[k] }}
-		Run(t.Context(), args, env)
-		if !strings.Contains(out.String()+errs.String(), want) {
-			t.Fatalf("%v: %s%s, want %q", args, out.String(), errs.String(), want)
+		r := runWithRetry(t, map[string]string{"VAULT_ADDR": s.addrs[node], "VAULT_TOKEN": s.root}, args...)
+		if !strings.Contains(r.out+r.errOut, want) {
+			t.Fatalf("%v: %+v, want %q", args, r, want)
 		}
-		return out.String()
 	}
 	do(0, "No audit devices are enabled", "audit", "list")
 	do(1, "Success! Enabled the file audit device at: log/", "audit", "enable", "-path=log", "-description=all", "file", "file_path="+file, "write_timeout=30s")
@@ -126,52 +110,20 @@ func writeSingleNodeConfig(t *testing.T, dir string) string {
 	t.Helper()
 	config := filepath.Join(dir, "grove.hcl")
 	text := fmt.Sprintf("storage \"raft\" {\n path = %q\n node_id = \"n1\"\n}\nlistener \"tcp\" {\n address = \"127.0.0.1:0\"\n cluster_address = \"127.0.0.1:0\"\n tls_disable = true\n}\naudit_directory = %q\nallow_audit_log_prefixing = true\n", filepath.Join(dir, "data"), dir)
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	cmdtest.WriteFile(t, config, text)
 	return config
 }
 
-// TestAuditRotation checks that SIGHUP and a restart reopen the audit file.
-func TestAuditRotation(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	config := writeSingleNodeConfig(t, dir)
-	hangup := make(chan os.Signal, 1)
-	s := startServer(t, nil, hangup, "-config="+config)
-	addr := "http://" + s.addrs[0]
-	root := initCluster(t, addr)
-	file := filepath.Join(dir, "audit.log")
-	if got := callStatus(t, addr, root, "PUT", "sys/audit/f", fileDevice(file, "")); got != http.StatusNoContent {
-		t.Fatalf("enable: %d", got)
-	}
-	if err := os.Rename(file, file+".1"); err != nil {
-		t.Fatal(err)
-	}
-	hangup <- syscall.SIGHUP
-	eventually(t, "the new file", func() bool {
-		return callStatus(t, addr, root, "GET", "auth/token/lookup-self", "") == 200 && len(recordedPaths(t, file)) > 0
-	})
-	s.stopAndWait(t)
-	before := len(recordedPaths(t, file))
-	s = startServer(t, nil, nil, "-config="+config)
-	defer s.stopAndWait(t)
-	addr = "http://" + s.addrs[0]
-	eventually(t, "an answer after the restart", func() bool { return callStatus(t, addr, root, "GET", "auth/token/lookup-self", "") == 200 })
-	if n := len(recordedPaths(t, file)); n < before+2 {
-		t.Errorf("%d records after the restart, %d before", n, before)
-	}
-}
-
 // TestRotationUnderLoad rotates the audit file repeatedly under load. Every successful request must
-// have exactly two records, and every file the configured mode and prefix.
+// have exactly two records, also after a restart, and every file the configured mode and prefix.
 func TestRotationUnderLoad(t *testing.T) {
 	t.Parallel()
 	hangup := make(chan os.Signal, 1)
 	dir := t.TempDir()
-	s := startServer(t, nil, hangup, "-config="+writeSingleNodeConfig(t, dir))
+	config := "-config=" + writeSingleNodeConfig(t, dir)
+	s := startServer(t, nil, hangup, config)
 	addr := "http://" + s.addrs[0]
-	root := initCluster(t, addr)
+	root := mustRun(t, addr, "", "operator", "init", "-field=root_token")
 	file := filepath.Join(dir, "audit.log")
 	if got := callStatus(t, addr, root, "PUT", "sys/audit/f", fileDevice(file, `,"mode":"0640","prefix":"@cee: "`)); got != http.StatusNoContent {
 		t.Fatalf("enable: %d", got)
@@ -201,21 +153,24 @@ func TestRotationUnderLoad(t *testing.T) {
 		}
 		files = append(files, old)
 		hangup <- syscall.SIGHUP
-		eventually(t, "lines in the new file", func() bool { st, err := os.Stat(file); return err == nil && st.Size() > 100_000 })
+		eventually(t, "lines in the new file", func() bool { st, err := os.Stat(file); return err == nil && st.Size() > 20_000 })
 	}
 	done.Store(true)
 	wg.Wait()
 	s.stopAndWait(t)
+	s = startServer(t, nil, nil, config)
+	status, id := createToken(t, "http://"+s.addrs[0], root)
+	if status != http.StatusOK {
+		t.Errorf("status %d after the restart", status)
+	}
+	served[0] = append(served[0], id)
 	records := map[string]int{}
 	for _, f := range files {
 		if st, err := os.Stat(f); err != nil || st.Mode() != 0o640 {
 			t.Errorf("%s: %v, %v, want mode 0640", f, st.Mode(), err)
 		}
-		b, err := os.ReadFile(f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(b)) {
+		content := cmdtest.ReadFile(t, f)
+		for line := range strings.Lines(content) {
 			var e struct{ Request struct{ ID string } }
 			text, ok := strings.CutPrefix(line, "@cee: ")
 			if err := json.Unmarshal([]byte(text), &e); err != nil || !ok {
@@ -233,23 +188,6 @@ func TestRotationUnderLoad(t *testing.T) {
 		}
 	}
 	t.Logf("%d requests during %d rotations", all, rotations)
-}
-
-// initCluster makes the cluster and returns its root token.
-func initCluster(t *testing.T, addr string) string {
-	t.Helper()
-	var out struct {
-		Root string `json:"root_token"`
-	}
-	eventually(t, "init", func() bool {
-		a, err := http.Post(addr+"/v1/sys/init", "application/json", strings.NewReader(`{"secret_shares":1,"secret_threshold":1}`))
-		if err != nil {
-			return false
-		}
-		defer a.Body.Close()
-		return a.StatusCode == 200 && json.NewDecoder(a.Body).Decode(&out) == nil
-	})
-	return out.Root
 }
 
 // createToken creates a token and returns the status, and the request's ID if it was answered.

@@ -113,15 +113,8 @@ func (f *benchFlags) run(ctx context.Context, env *process.Env, args []string) e
 		return err
 	}
 	if f.plot != "" {
-		chart, err := bench.NewChart(f.plot)
-		if err != nil {
+		if emit, err = withChart(emit, f.plot); err != nil {
 			return err
-		}
-		print := emit
-		emit = func(r bench.Result) error {
-			chart.Add(r)
-			// Save after each workload, so that a later failure loses no results.
-			return errors.Join(print(r), chart.Save())
 		}
 	}
 	err = bench.Run(ctx, f.cfg, emit)
@@ -174,4 +167,17 @@ func (f *benchFlags) resultWriter(env *process.Env) (func(bench.Result) error, e
 	default:
 		return nil, fmt.Errorf("format %q: table and json are allowed", format)
 	}
+}
+
+// withChart returns a function that prints a result and also plots it in file.
+func withChart(print func(bench.Result) error, file string) (func(bench.Result) error, error) {
+	chart, err := bench.NewChart(file)
+	if err != nil {
+		return nil, err
+	}
+	return func(r bench.Result) error {
+		chart.Add(r)
+		// Save after each workload, so that a later failure loses no results.
+		return errors.Join(print(r), chart.Save())
+	}, nil
 }

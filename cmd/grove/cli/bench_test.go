@@ -74,7 +74,9 @@ func TestBenchRefuses(t *testing.T) {
 		"lookup -clients=-1":          "-clients=-1",
 		"lookup -ca-cert=/none":       "CA certificate",
 		"lookup -bogus":               "Unknown flag: --bogus",
-		"-null=nowhere:x":             "Baseline server: listen",
+		"-null-cert=x lookup":         "require -null",
+		"-null=127.0.0.1:0 -null-cert=/none -null-key=/none": "-null-cert and -null-key: open /none",
+		"-null=nowhere:x": "Baseline server: listen",
 	} {
 		r := runCLI(t.Context(), vars, "", append([]string{"bench"}, strings.Fields(args)...)...)
 		if r.code != 1 || !strings.Contains(r.errOut, want) || r.out != "" {
@@ -107,7 +109,7 @@ func TestBenchBaseline(t *testing.T) {
 	if !ok {
 		t.Fatalf("%q", out)
 	}
-	r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": url, "VAULT_TOKEN": "t"}, "", "bench", "-count=10", "-warmup=0", "lookup")
+	r := runAt(t, url, "bench", "-count=10", "-warmup=0", "lookup")
 	if r.code != 0 {
 		t.Errorf("%+v", r)
 	}
@@ -119,22 +121,5 @@ func TestBenchBaseline(t *testing.T) {
 		}
 	case <-time.After(time.Minute):
 		t.Error("the baseline server does not stop")
-	}
-}
-
-func TestBenchBaselineFlags(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		args []string
-		want string
-	}{
-		"a certificate without -null": {[]string{"-null-cert=x", "lookup"}, "require -null"},
-		"no such certificate":         {[]string{"-null=127.0.0.1:0", "-null-cert=/nowhere", "-null-key=/nowhere"}, "-null-cert and -null-key: open /nowhere"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			if r := runCLI(t.Context(), nil, "", append([]string{"bench"}, c.args...)...); r.code != 1 || !strings.Contains(r.errOut, c.want) {
-				t.Errorf("%+v, want %q", r, c.want)
-			}
-		})
 	}
 }

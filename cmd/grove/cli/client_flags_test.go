@@ -139,15 +139,8 @@ func TestCertificatesInVariables(t *testing.T) {
 	s.StartTLS()
 	t.Cleanup(s.Close)
 	cert, key := cmdtest.WriteCert(t, t.TempDir(), 1)
-	read := func(file string) string {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(b)
-	}
 	vars := map[string]string{
-		"VAULT_ADDR": s.URL, "VAULT_CLIENT_CERT_BYTES": read(cert), "VAULT_CLIENT_KEY_BYTES": read(key),
+		"VAULT_ADDR": s.URL, "VAULT_CLIENT_CERT_BYTES": cmdtest.ReadFile(t, cert), "VAULT_CLIENT_KEY_BYTES": cmdtest.ReadFile(t, key),
 		"VAULT_CACERT_BYTES": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})),
 	}
 	if r := runCLI(t.Context(), vars, "", "token", "lookup", "-field=id"); r.out != "shown" {

@@ -77,7 +77,7 @@ func TestRefusedRedirects(t *testing.T) {
 		"to plain HTTP":  {secure.URL, "-tls-skip-verify", "without TLS"},
 		"not to be done": {once.URL, "-disable-redirects", "307 Temporary Redirect"},
 	} {
-		r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": c.addr, "VAULT_TOKEN": "t"}, "", strings.Fields("delete a "+c.args)...)
+		r := runAt(t, c.addr, strings.Fields("delete a "+c.args)...)
 		if r.code != 2 || !strings.Contains(r.errOut, c.want) || r.out != "" {
 			t.Errorf("%s: %+v, want code 2 and %q", name, r, c.want)
 		}

@@ -73,6 +73,11 @@ func runCLI(ctx context.Context, vars map[string]string, stdin string, args ...s
 	return result{code, out.String(), errOut.String()}
 }
 
+// runAt runs a client command against addr with the token "t".
+func runAt(t *testing.T, addr string, args ...string) result {
+	return runCLI(t.Context(), map[string]string{"VAULT_ADDR": addr, "VAULT_TOKEN": "t"}, "", args...)
+}
+
 func TestRequests(t *testing.T) {
 	t.Parallel()
 	dir := cmdtest.WriteFiles(t, map[string]string{"p.hcl": `path "a" {}`, "f": "text", "o.json": `{"n": 10000000000000001, "s": "x"}`})
@@ -92,7 +97,8 @@ func TestRequests(t *testing.T) {
 		{"token lookup", "", recordedRequest{"GET", "/v1/auth/token/lookup-self", "t", ""}},
 		{"token tree", "", recordedRequest{"GET", "/v1/sys/grove/forest?limit=50", "t", ""}},
 		{"token tree -limit=3 -path=auth/ci", "", recordedRequest{"GET", "/v1/sys/grove/forest?limit=3&path=auth%2Fci", "t", ""}},
-		{"token tree x", "", recordedRequest{"GET", "/v1/sys/grove/forest?accessor=x&limit=50", "t", ""}},
+		{"token tree hvs456789012345678901234", "", recordedRequest{"GET", "/v1/sys/grove/forest?accessor=hvs456789012345678901234&limit=50", "t", ""}},
+		{"operator join-token -ttl=1m", "", recordedRequest{"POST", "/v1/sys/grove/join-token", "t", `{"ttl":"1m"}`}},
 		{"token lookup x", "", recordedRequest{"POST", "/v1/auth/token/lookup", "t", `{"token":"x"}`}},
 		{"token lookup -accessor x", "", recordedRequest{"POST", "/v1/auth/token/lookup-accessor", "t", `{"accessor":"x"}`}},
 		{"token renew", "", recordedRequest{"PUT", "/v1/auth/token/renew-self", "t", `{}`}},
@@ -186,28 +192,28 @@ func TestWrongCalls(t *testing.T) {
 		"token revoke -self x":              "-self takes no argument",
 		"token revoke -self -accessor":      "-self cannot be combined",
 		"token revoke -accessor -mode=path": "Want a token",
-		"token revoke -mode=tree x":         "-mode=tree: orphan and path are allowed",
-		"token tree -path=a x":              "-path cannot be combined with an accessor",
-		"token tree -plot=a.pdf":            "-plot=a.pdf: want a name that ends with .svg or .png",
-		"token capabilities":                "Accepts between 1 and 2 arg(s)",
-		"lease revoke -force x":             "-force needs -prefix",
-		"write a":                           "Must supply data",
-		"write a b":                         "key=value argument 1: want key=value",
-		"write a k=@/none":                  "no such file",
-		"policy write n /none":              "Reading the policy",
-		"status -format=xml":                `Format "xml": table, json and yaml are allowed`,
-		"status -address=localhost:8200":    `Address "localhost:8200": want http`,
-		"status -ca-cert=/none":             "CA certificate",
-		"status -client-cert=/none":         "Client certificate",
-		"login -method=nonsense x":          `Login method "nonsense" is not supported`,
-		"login -":                           "No token was given",
-		"server":                            "A node needs -config=FILE, or -dev",
-		"server -dev -config=x":             "-dev and -config are mutually exclusive",
-		"server -dev -dev-nodes=2":          "-dev-nodes=2: 1, 3 and 5 are allowed",
-		"server -dev -dev-listen-address=x": "-dev-listen-address=x: want host:port",
-		"server -dev -log-level=loud":       `Log level "loud"`,
+		"token revoke -mode=tree hvs456789012345678901234": "-mode=tree: orphan and path are allowed",
+		"token tree -path=a x":                             "-path cannot be combined with an accessor",
+		"token tree -plot=a.pdf":                           "-plot=a.pdf: want a name that ends with .svg or .png",
+		"token capabilities":                               "Accepts between 1 and 2 arg(s)",
+		"lease revoke -force x":                            "-force needs -prefix",
+		"write a":                                          "Must supply data",
+		"write a b":                                        "key=value argument 1: want key=value",
+		"write a k=@/none":                                 "no such file",
+		"policy write n /none":                             "Reading the policy",
+		"status -format=xml":                               `Format "xml": table, json and yaml are allowed`,
+		"status -address=localhost:8200":                   `Address "localhost:8200": want http`,
+		"status -ca-cert=/none":                            "CA certificate",
+		"status -client-cert=/none":                        "Client certificate",
+		"login -method=nonsense x":                         `Login method "nonsense" is not supported`,
+		"login -":                                          "No token was given",
+		"server":                                           "A node needs -config=FILE, or -dev",
+		"server -dev -config=x":                            "-dev and -config are mutually exclusive",
+		"server -dev -dev-nodes=2":                         "-dev-nodes=2: 1, 3 and 5 are allowed",
+		"server -dev -dev-listen-address=x":                "-dev-listen-address=x: want host:port",
+		"server -dev -log-level=loud":                      `Log level "loud"`,
 	} {
-		r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", strings.Fields(args)...)
+		r := runAt(t, f.URL, strings.Fields(args)...)
 		if r.code != 1 || !strings.Contains(r.errOut, want) || r.out != "" {
 			t.Errorf("grove %s: code %d, error %q, output %q; want code 1 and %q", args, r.code, r.errOut, r.out, want)
 		}

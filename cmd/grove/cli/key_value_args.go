@@ -35,24 +35,11 @@ func (s *session) parseFields(args []string) (map[string]any, error) {
 		if !ok || k == "" {
 			return nil, fmt.Errorf("key=value argument %d: want key=value, @file or -", i+1)
 		}
-		text, err := s.expand(v)
-		if err != nil && strings.HasPrefix(v, "@") {
-			return nil, fmt.Errorf(`key=value argument %d: %s=@… names a file: %w. If the value itself begins with @, write %s=\@…`, i+1, k, withoutPath(err), k)
-		}
+		text, err := s.fieldValue(i+1, k, v)
 		if err != nil {
-			return nil, fmt.Errorf("key=value argument %d, %s: %w", i+1, k, err)
+			return nil, err
 		}
-		if text != v && isCredential(k) {
-			text = strings.TrimRight(text, "\r\n")
-		}
-		switch old := out[k].(type) {
-		case nil:
-			out[k] = text
-		case []any:
-			out[k] = append(old, text)
-		default:
-			out[k] = []any{old, text}
-		}
+		out[k] = addValue(out[k], text)
 	}
 	return out, nil
 }
@@ -136,4 +123,31 @@ func isCredential(name string) bool {
 		}
 	}
 	return false
+}
+
+// fieldValue expands the value of the n-th argument, k=v.
+func (s *session) fieldValue(n int, k, v string) (string, error) {
+	text, err := s.expand(v)
+	if err != nil && strings.HasPrefix(v, "@") {
+		return "", fmt.Errorf(`key=value argument %d: %s=@… names a file: %w. If the value itself begins with @, write %s=\@…`, n, k, withoutPath(err), k)
+	}
+	if err != nil {
+		return "", fmt.Errorf("key=value argument %d, %s: %w", n, k, err)
+	}
+	if text != v && isCredential(k) {
+		text = strings.TrimRight(text, "\r\n")
+	}
+	return text, nil
+}
+
+// addValue returns the value of a key after one more argument: a repeated key makes a list.
+func addValue(value any, text string) any {
+	switch old := value.(type) {
+	case nil:
+		return text
+	case []any:
+		return append(old, text)
+	default:
+		return []any{old, text}
+	}
 }

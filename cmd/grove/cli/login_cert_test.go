@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,30 +19,20 @@ func TestLoginByCertificate(t *testing.T) {
 	dir := t.TempDir()
 	serverCert, serverKey := cmdtest.WriteCert(t, dir, 1)
 	file := filepath.Join(dir, "a.hcl")
-	if err := os.WriteFile(file, []byte(tlsNode(dir, "a", serverCert, serverKey, "")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	cmdtest.WriteFile(t, file, tlsNode(dir, "a", serverCert, serverKey, ""))
 	s := startServer(t, nil, nil, "-config="+file, "-log-level=warn")
 	vars := map[string]string{"VAULT_ADDR": "https://" + s.addrs[0], "VAULT_CACERT": serverCert}
-	must := func(args ...string) string {
-		t.Helper()
-		r := runCLI(t.Context(), vars, "", args...)
-		if r.code != 0 {
-			t.Fatalf("grove %q: %+v", args, r)
-		}
-		return r.out
-	}
-	vars["VAULT_TOKEN"] = must("operator", "init", "-field=root_token")
+	vars["VAULT_TOKEN"] = mustRunWith(t, vars, "operator", "init", "-field=root_token")
 	ca := testservices.NewAuthority(t, "ca", time.Now())
 	cert, key := testservices.Files(t, ca.Below("middle").Issue("web-1"))
-	must("auth", "enable", "-path=tls", "cert")
-	must("write", "auth/tls/certs/web", "certificate="+ca.PEM(), "allowed_common_names=web-*", "token_ttl=5m")
+	mustRunWith(t, vars, "auth", "enable", "-path=tls", "cert")
+	mustRunWith(t, vars, "write", "auth/tls/certs/web", "certificate="+ca.PEM(), "allowed_common_names=web-*", "token_ttl=5m")
 
 	login := []string{"login", "-method=cert", "-path=tls", "-token-only"}
 	if r := runCLI(t.Context(), vars, "", login...); r.code != 2 || !strings.Contains(r.errOut, "client certificate must be supplied") {
 		t.Errorf("without a certificate: %+v", r)
 	}
-	id := must(append(login, "-client-cert="+cert, "-client-key="+key, "name=web")...)
+	id := mustRunWith(t, vars, append(login, "-client-cert="+cert, "-client-key="+key, "name=web")...)
 	if !strings.HasPrefix(id, "hvs.") {
 		t.Errorf("the token is %q", id)
 	}
@@ -69,8 +58,5 @@ func TestLoginByCertificate(t *testing.T) {
 	vars["VAULT_TOKEN"] = got.Auth.ClientToken
 	if r := runCLI(t.Context(), vars, "", "token", "renew"); r.code != 2 || !strings.Contains(r.errOut, "client certificate must be supplied") {
 		t.Errorf("renewing without it: %+v", r)
-	}
-	if code := s.stopAndWait(t); code != 0 {
-		t.Errorf("exit code %d:\n%s", code, s.stderr)
 	}
 }

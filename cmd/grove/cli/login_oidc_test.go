@@ -27,6 +27,7 @@ type oidcServer struct {
 	posted  url.Values
 	stderr  bytes.Buffer
 	visited bool
+	browser sync.WaitGroup
 }
 
 func newOIDCServer(t *testing.T, visit func(s *oidcServer, back, state string)) *oidcServer {
@@ -88,7 +89,7 @@ func (s *oidcServer) Write(b []byte) (int, error) {
 			s.Errorf("the URL: %v", err)
 			return len(b), nil
 		}
-		go s.visit(s, u.Query().Get("redirect_uri"), u.Query().Get("state"))
+		s.browser.Go(func() { s.visit(s, u.Query().Get("redirect_uri"), u.Query().Get("state")) })
 	}
 	return len(b), nil
 }
@@ -105,12 +106,13 @@ func (s *oidcServer) login(ctx context.Context, args ...string) (code int, out s
 	vars := map[string]string{"VAULT_ADDR": s.URL, "HOME": s.TempDir()}
 	env := &process.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: s, Getenv: func(k string) string { return vars[k] }}
 	code = Run(ctx, append([]string{"login", "-method=oidc", "-path=sso", "-no-store", "-field=token"}, args...), env)
+	s.browser.Wait()
 	return code, stdout.String()
 }
 
 // get fetches a page as the browser.
 func (s *oidcServer) get(at string) (int, string) {
-	r, err := http.Get(at)
+	r, err := httpClient.Get(at)
 	if err != nil {
 		s.Errorf("the browser: %v", err)
 		return 0, ""
@@ -141,7 +143,7 @@ func TestLoginWithBrowser(t *testing.T) {
 func TestLoginWithFormPost(t *testing.T) {
 	t.Parallel()
 	s := newOIDCServer(t, func(s *oidcServer, back, state string) {
-		r, err := http.PostForm(back, url.Values{"state": {state}, "code": {"the-code"}, "id_token": {"a.b.c"}})
+		r, err := httpClient.PostForm(back, url.Values{"state": {state}, "code": {"the-code"}, "id_token": {"a.b.c"}})
 		if err != nil {
 			s.Errorf("the browser: %v", err)
 			return

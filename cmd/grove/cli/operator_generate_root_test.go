@@ -12,7 +12,6 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/cmd/grove/server"
-	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
 // TestGenerateRoot generates a root token with -data-dir, with the individual steps, and with
@@ -41,10 +40,7 @@ func TestGenerateRoot(t *testing.T) {
 	if out := step("-status"); !strings.Contains(out, nonce) || !strings.Contains(out, "0/1") {
 		t.Errorf("the status is %q, want nonce %s and progress 0/1", out, nonce)
 	}
-	key, err := textfile.Read(server.RootKeyFile(data))
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := cmdtest.ReadFile(t, server.RootKeyFile(data))
 	mustRun(t, s.addrs[0], step("-otp="+otp, "-decode="+step("-nonce="+nonce, "-field=encoded_token", strings.TrimSpace(key))), "policy", "list")
 	step("-init")
 	if out := step("-cancel"); !strings.Contains(out, "Success!") || !strings.Contains(step("-status"), "false") {
@@ -59,9 +55,7 @@ func TestGenerateRoot(t *testing.T) {
 	if err != nil || started.OTPLength != len(started.OTP) || started.Required != 1 {
 		t.Fatalf("started %+v, %v", started, err)
 	}
-	if key, err = textfile.Read(server.RootKeyFile(data)); err != nil {
-		t.Fatal(err)
-	}
+	key = cmdtest.ReadFile(t, server.RootKeyFile(data))
 	done, err := c.Sys().GenerateRootUpdate(strings.TrimSpace(key), started.Nonce)
 	if err != nil || !done.Complete {
 		t.Fatalf("Vault's client: %+v, %v", done, err)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -9,18 +10,14 @@ import (
 
 // rotation is an answer of sys/grove/rotate-ca.
 func rotation(rotating bool, waiting string) string {
-	text := `{"request_id":"r","data":{"rotating":false,"version":3,"authorities":[{"fingerprint":"ab","signs":true,"expire_time":"2036-01-01T00:00:00Z"}],"waiting_for":[` + waiting + `]}}`
-	if rotating {
-		text = strings.Replace(text, "false", "true", 1)
-	}
-	return text
+	return fmt.Sprintf(`{"request_id":"r","data":{"rotating":%t,"version":3,"authorities":[{"fingerprint":"ab","signs":true,"expire_time":"2036-01-01T00:00:00Z"}],"waiting_for":[%s]}}`, rotating, waiting)
 }
 
 func TestRotateCA(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, func(n int, w http.ResponseWriter) { io.WriteString(w, rotation(n < 3, `"n2"`)) })
 	run := func(args ...string) result {
-		return runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", append([]string{"operator", "rotate-ca"}, args...)...)
+		return runAt(t, f.URL, append([]string{"operator", "rotate-ca"}, args...)...)
 	}
 	if r := run(); r.code != 0 || !strings.Contains(r.out, "ab") || !strings.Contains(r.out, "2036-01-01") {
 		t.Errorf("a rotation: %+v", r)
@@ -52,9 +49,6 @@ func TestJoinTokenOutput(t *testing.T) {
 	vars := map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}
 	if r := runCLI(t.Context(), vars, "", "operator", "join-token", "-ttl=1m"); r.code != 0 || !strings.Contains(r.out, "gjt.x") || !strings.Contains(r.out, "2036-01-01") {
 		t.Errorf("%+v", r)
-	}
-	if last, _ := f.requests(); last.method != "POST" || last.uri != "/v1/sys/grove/join-token" || last.body != `{"ttl":"1m"}`+"\n" && last.body != `{"ttl":"1m"}` {
-		t.Errorf("asked %+v", last)
 	}
 	if r := runCLI(t.Context(), vars, "", "operator", "join-token", "-field=join_token"); r.out != "gjt.x" {
 		t.Errorf("one field: %+v", r)

@@ -64,31 +64,33 @@ ttl                 1h1m1s
 		"YAML":                       {args: "token lookup -format=yaml", body: `{"data":{"n":3,"f":1.5,"l":["x"],"z":null}}`, out: "data:\n  f: 1.5\n  l:\n    - x\n  \"n\": 3\n  z: null\n"},
 		"lease":                      {args: "lease lookup l", body: `{"lease_id":"l","lease_duration":3600,"renewable":true,"data":null}`, out: "Key                Value\n---                -----\nlease_id           l\nlease_duration     1h\nlease_renewable    true\n"},
 		"secret with a refresh":      {args: "read a", body: `{"lease_id":"","lease_duration":60,"data":{"k":"v"}}`, out: "Key                 Value\n---                 -----\nrefresh_interval    1m\nk                   v\n"},
-		"bare answer":                {args: "read sys/health", body: `{"sealed":false,"version":"1"}`, out: "Key        Value\n---        -----\nsealed     false\nversion    1\n"},
-		"list":                       {args: "list a", body: `{"data":{"keys":["b","a/"]}}`, out: "Keys\n----\na/\nb\n"},
-		"field request_id":           {args: "read a -field=request_id", body: `{"request_id":"r","data":{"k":"v"}}`, out: "r"},
-		"field renewable":            {args: "read a -field=renewable", body: `{"renewable":true,"data":{"k":"v"}}`, out: "true"},
-		"field data":                 {args: "read a -field=data -format=json", body: `{"data":{"k":"v"}}`, out: "{\n  \"k\": \"v\"\n}\n"},
-		"field data of data":         {args: "read a -field=data", body: `{"data":{"data":"v"}}`, out: "v"},
-		"field data of a token":      {args: "token create -field=data", body: `{"data":null,"auth":{"client_token":"x"}}`, errOut: "Field \"data\" is not in the response\n", wantCode: 1},
-		"list -detailed":             {args: "list -detailed a", body: `{"data":{"keys":["b","a/"],"key_info":{"b":{"n":1,"of":"x"}}}}`, out: "Keys    n      of\n----    -      --\na/      n/a    n/a\nb       1      x\n"},
-		"revocations":                {args: "read sys/grove/revocations", body: `{"data":{"revocations":[{"a":1,"b":"x y","c":null}]}}`, out: "Key           Value\n---           -----\nrevocation    a=1 b=\"x y\"\n"},
-		"audit options":              {args: "audit list -detailed", body: `{"data":{"a/":{"path":"a/","type":"file","description":"","local":false,"options":{"k":"v"}}}}`, out: "Path    Type    Description    Local    Options\n----    ----    -----------    -----    -------\na/      file    n/a            false    k=v\n"},
-		"list -detailed of names":    {args: "list -detailed a", body: `{"data":{"keys":["b"]}}`, out: "Keys\n----\nb\n"},
-		"nothing as JSON":            {args: "list a -format=json", status: 404, body: `{"errors":[]}`, out: "{}\n", wantCode: 2},
-		"no keys as JSON":            {args: "list a -format=json", body: `{"data":{"k":"v"}}`, out: "{}\n", wantCode: 2},
-		"nothing":                    {args: "list a", status: 404, body: `{"errors":[]}`, errOut: "No value found at a\n", wantCode: 2},
-		"refused list as JSON":       {args: "list a -format=json", status: 403, body: `{"errors":["x"]}`, wantCode: 2, errOut: "Error listing a: Error making API request.\n\nURL: GET ADDR/v1/a?list=true\nCode: 403. Errors:\n\n* x\n"},
-		"list as JSON":               {args: "list a -format=json", body: `{"data":{"keys":["b","a<"]}}`, out: "[\n  \"b\",\n  \"a<\"\n]\n"},
-		"policies":                   {args: "policy list", body: `{"data":{"keys":["default","root"]}}`, out: "default\nroot\n"},
-		"policy":                     {args: "policy read p", body: `{"data":{"name":"p","policy":"\npath \"a\" {}\n"}}`, out: "path \"a\" {}\n"},
-		"policy as JSON":             {args: "policy read p -format=json", body: `{"data":{"policy":"x"}}`, out: "{\n  \"policy\": \"x\"\n}\n"},
-		"capabilities":               {args: "token capabilities p", body: `{"data":{"capabilities":["update","read"]}}`, out: "read, update\n"},
-		"peers, maybe old":           {args: "operator raft list-peers", body: `{"data":{"config":{"servers":[]}},"warnings":["x"]}`, out: "Node    Address    State    Voter\n----    -------    -----    -----\n", errOut: "WARNING! The following warnings were returned from the server:\n\n  * x\n\n"},
-		"written":                    {args: "write a k=v", status: 204, out: "Success! Data written to: a\n"},
-		"deleted":                    {args: "delete a", status: 204, out: "Success! Data deleted (if it existed) at: a\n"},
-		"revoked":                    {args: "token revoke x", status: 204, out: "Success! Revoked token (if it existed)\n"},
-		"joined":                     {args: "operator raft join http://x", body: `{"joined":true}`, out: "Key       Value\n---       -----\nJoined    true\n"},
+		"durations": {args: "read x", body: `{"data":{"a_ttl":0,"b_ttl":45,"c_ttl":3600,"d_ttl":3601,"e_ttl":90,"f_ttl":36060,"ttl_x":60,"g_ttl":"60"}}`,
+			out: "Key      Value\n---      -----\na_ttl    0s\nb_ttl    45s\nc_ttl    1h\nd_ttl    1h1s\ne_ttl    1m30s\nf_ttl    10h1m\ng_ttl    60\nttl_x    60\n"},
+		"bare answer":             {args: "read sys/health", body: `{"sealed":false,"version":"1"}`, out: "Key        Value\n---        -----\nsealed     false\nversion    1\n"},
+		"list":                    {args: "list a", body: `{"data":{"keys":["b","a/"]}}`, out: "Keys\n----\na/\nb\n"},
+		"field request_id":        {args: "read a -field=request_id", body: `{"request_id":"r","data":{"k":"v"}}`, out: "r"},
+		"field renewable":         {args: "read a -field=renewable", body: `{"renewable":true,"data":{"k":"v"}}`, out: "true"},
+		"field data":              {args: "read a -field=data -format=json", body: `{"data":{"k":"v"}}`, out: "{\n  \"k\": \"v\"\n}\n"},
+		"field data of data":      {args: "read a -field=data", body: `{"data":{"data":"v"}}`, out: "v"},
+		"field data of a token":   {args: "token create -field=data", body: `{"data":null,"auth":{"client_token":"x"}}`, errOut: "Field \"data\" is not in the response\n", wantCode: 1},
+		"list -detailed":          {args: "list -detailed a", body: `{"data":{"keys":["b","a/"],"key_info":{"b":{"n":1,"of":"x"}}}}`, out: "Keys    n      of\n----    -      --\na/      n/a    n/a\nb       1      x\n"},
+		"revocations":             {args: "read sys/grove/revocations", body: `{"data":{"revocations":[{"a":1,"b":"x y","c":null}]}}`, out: "Key           Value\n---           -----\nrevocation    a=1 b=\"x y\"\n"},
+		"audit options":           {args: "audit list -detailed", body: `{"data":{"a/":{"path":"a/","type":"file","description":"","local":false,"options":{"k":"v"}}}}`, out: "Path    Type    Description    Local    Options\n----    ----    -----------    -----    -------\na/      file    n/a            false    k=v\n"},
+		"list -detailed of names": {args: "list -detailed a", body: `{"data":{"keys":["b"]}}`, out: "Keys\n----\nb\n"},
+		"nothing as JSON":         {args: "list a -format=json", status: 404, body: `{"errors":[]}`, out: "{}\n", wantCode: 2},
+		"no keys as JSON":         {args: "list a -format=json", body: `{"data":{"k":"v"}}`, out: "{}\n", wantCode: 2},
+		"nothing":                 {args: "list a", status: 404, body: `{"errors":[]}`, errOut: "No value found at a\n", wantCode: 2},
+		"refused list as JSON":    {args: "list a -format=json", status: 403, body: `{"errors":["x"]}`, wantCode: 2, errOut: "Error listing a: Error making API request.\n\nURL: GET ADDR/v1/a?list=true\nCode: 403. Errors:\n\n* x\n"},
+		"list as JSON":            {args: "list a -format=json", body: `{"data":{"keys":["b","a<"]}}`, out: "[\n  \"b\",\n  \"a<\"\n]\n"},
+		"policies":                {args: "policy list", body: `{"data":{"keys":["default","root"]}}`, out: "default\nroot\n"},
+		"policy":                  {args: "policy read p", body: `{"data":{"name":"p","policy":"\npath \"a\" {}\n"}}`, out: "path \"a\" {}\n"},
+		"policy as JSON":          {args: "policy read p -format=json", body: `{"data":{"policy":"x"}}`, out: "{\n  \"policy\": \"x\"\n}\n"},
+		"capabilities":            {args: "token capabilities p", body: `{"data":{"capabilities":["update","read"]}}`, out: "read, update\n"},
+		"peers, maybe old":        {args: "operator raft list-peers", body: `{"data":{"config":{"servers":[]}},"warnings":["x"]}`, out: "Node    Address    State    Voter\n----    -------    -----    -----\n", errOut: "WARNING! The following warnings were returned from the server:\n\n  * x\n\n"},
+		"written":                 {args: "write a k=v", status: 204, out: "Success! Data written to: a\n"},
+		"deleted":                 {args: "delete a", status: 204, out: "Success! Data deleted (if it existed) at: a\n"},
+		"revoked":                 {args: "token revoke x", status: 204, out: "Success! Revoked token (if it existed)\n"},
+		"joined":                  {args: "operator raft join http://x", body: `{"joined":true}`, out: "Key       Value\n---       -----\nJoined    true\n"},
 		"initialized": {args: "operator init", body: `{"keys":[],"keys_base64":[],"root_token":"hvs.r"}`, out: "Initial Root Token: hvs.r\n\n" +
 			"The cluster is initialized. Grove is never sealed: there are no unseal keys. Keep the root\ntoken in a safe place: it is shown only this once.\n"},
 		"initialized, field": {args: "operator init -field=root_token", body: `{"root_token":"hvs.r"}`, out: "hvs.r"},
@@ -124,7 +126,7 @@ ttl                 1h1m1s
 				c.status = 200
 			}
 			f := newFakeServer(t, respondWith(c.status, c.body))
-			got := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", strings.Fields(c.args)...)
+			got := runAt(t, f.URL, strings.Fields(c.args)...)
 			want := result{c.wantCode, c.out, strings.ReplaceAll(c.errOut, "ADDR", f.URL)}
 			if got != want {
 				t.Errorf("code %d, output\n%s\nerror\n%s\nwant code %d, output\n%s\nerror\n%s", got.code, got.out, got.errOut, want.code, want.out, want.errOut)
@@ -145,15 +147,6 @@ func TestFormatVariable(t *testing.T) {
 	}
 }
 
-func TestDurations(t *testing.T) {
-	t.Parallel()
-	f := newFakeServer(t, respondWith(200, `{"data":{"a_ttl":0,"b_ttl":45,"c_ttl":3600,"d_ttl":3601,"e_ttl":90,"f_ttl":36060,"ttl_x":60,"g_ttl":"60"}}`))
-	want := "Key      Value\n---      -----\na_ttl    0s\nb_ttl    45s\nc_ttl    1h\nd_ttl    1h1s\ne_ttl    1m30s\nf_ttl    10h1m\ng_ttl    60\nttl_x    60\n"
-	if r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL}, "", "read", "x"); r.out != want {
-		t.Errorf("got\n%s\nwant\n%s", r.out, want)
-	}
-}
-
 // TestRevokedCount checks that the number of revoked tokens is printed.
 func TestRevokedCount(t *testing.T) {
 	t.Parallel()
@@ -165,7 +158,7 @@ func TestRevokedCount(t *testing.T) {
 		"token revoke x":               "Success! Revoked token (if it existed)\n",
 		"lease revoke -prefix auth/ci": "Success! Revoked any leases with prefix: auth/ci\n",
 	} {
-		got := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", strings.Fields(args)...)
+		got := runAt(t, f.URL, strings.Fields(args)...)
 		if want += "Tokens revoked: 12, and all below them\n"; got.out != want {
 			t.Errorf("%s: got %+v, want %q", args, got, want)
 		}

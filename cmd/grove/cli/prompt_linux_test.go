@@ -6,11 +6,9 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
@@ -55,12 +53,7 @@ func TestPasswordIsNotShown(t *testing.T) {
 	env := &process.Env{Stdin: program, Stdout: &out, Stderr: &errOut, Getenv: func(k string) string { return vars[k] }}
 	ended := make(chan int)
 	go func() { ended <- Run(t.Context(), []string{"login", "-method=ldap", "-no-store", "username=amy"}, env) }()
-	for deadline := time.Now().Add(cmdtest.Timeout); echoEnabled(t, program); {
-		if time.Now().After(deadline) {
-			t.Fatal("the terminal still shows what is typed")
-		}
-		time.Sleep(time.Millisecond) // polling interval
-	}
+	eventually(t, "the terminal hides the input", func() bool { return !echoEnabled(t, program) })
 	if _, err := keyboard.WriteString("s3cret\n"); err != nil {
 		t.Fatal(err)
 	}

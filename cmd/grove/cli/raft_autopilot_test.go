@@ -34,7 +34,7 @@ Servers:
 `
 	run := func(body string, args ...string) (result, *fakeServer) {
 		f := newFakeServer(t, respondWith(200, body))
-		return runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", append([]string{"operator", "raft", "autopilot"}, args...)...), f
+		return runAt(t, f.URL, append([]string{"operator", "raft", "autopilot"}, args...)...), f
 	}
 	if r, f := run(state, "state"); r.code != 0 || !strings.HasPrefix(r.out, want) {
 		t.Errorf("state:\n%s%s\nwant\n%s", r.out, r.errOut, want)

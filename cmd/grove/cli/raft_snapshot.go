@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/snapshot"
 )
 
@@ -134,11 +136,38 @@ func newSnapshotInspect(env *process.Env) *cobra.Command {
 }
 
 // kindNames are the display names of snapshot row kinds. Other kinds are shown by number.
-var kindNames = map[int]string{
-	2: "edge_sessions", 3: "policies", 4: "roles", 5: "mounts", 6: "members", 7: "changes",
-	8: "tokens", 30: "join_tokens", 31: "trust", 32: "autopilot", 33: "births", 50: "stored",
-	51: "failed_logins", 60: "audit_devices", 61: "audit_headers", 70: "lineage",
-	71: "automatic_snapshots", 90: "idempotent_answers",
+var kindNames = map[fsm.RowKind]string{
+	fsm.RowSession:               "edge_sessions",
+	fsm.RowPolicy:                "policies",
+	fsm.RowRole:                  "roles",
+	fsm.RowMount:                 "mounts",
+	fsm.RowMember:                "members",
+	fsm.RowChange:                "changes",
+	fsm.RowToken:                 "tokens",
+	fsm.RowJoinToken:             "join_tokens",
+	fsm.RowTrust:                 "trust",
+	fsm.RowAutopilot:             "autopilot",
+	fsm.RowIncarnation:           "births",
+	fsm.RowStorage:               "stored",
+	fsm.RowFailures:              "failed_logins",
+	fsm.RowAuditDevice:           "audit_devices",
+	fsm.RowAuditHeader:           "audit_headers",
+	fsm.RowPurgeProgress:         "purge_progress",
+	fsm.RowRequest:               "revoking_requests",
+	fsm.RowLastRestore:           "lineage",
+	fsm.RowSchedule:              "automatic_snapshots",
+	fsm.RowCubbyhole:             "cubbyhole_entries",
+	fsm.RowAnswer:                "idempotent_answers",
+	fsm.RowKeyring:               "keyring",
+	fsm.RowRevokedPath:           "revoked_paths",
+	fsm.RowLostRange:             "lost_ranges",
+	fsm.RowLeases:                "lease_header",
+	fsm.RowLease:                 "leases",
+	fsm.RowRemovedOwner:          "removed_lease_owners",
+	fsm.RowLeasePrefixRevocation: "lease_prefix_revocations",
+	fsm.RowDisabledMount:         "disabled_mounts",
+	fsm.RowSessionResult:         "session_results",
+	fsm.RowPathPrefixRevocation:  "token_prefix_revocations",
 }
 
 // inspectSnapshot restores the file in memory, which is the only proof that it can be restored.
@@ -156,6 +185,10 @@ func (s *session) inspectSnapshot(file string) error {
 	if err != nil {
 		return fmt.Errorf("inspecting %s: %w", file, err)
 	}
+	return s.printSnapshotSummary(info, m, st.Size())
+}
+
+func (s *session) printSnapshotSummary(info snapshot.Info, m *fsm.Machine, size int64) error {
 	image := m.Freeze()
 	whole, err := snapshot.Digest(image)
 	if err != nil {
@@ -167,7 +200,7 @@ func (s *session) inspectSnapshot(file string) error {
 	}
 	h, counts := image.Header(), countsByName(info)
 	all := map[string]any{
-		"id": fmt.Sprintf("%s-%d", h.ClusterID, h.Index), "size": st.Size(), "index": h.Index, "version": info.Version, "rows": info.Rows,
+		"id": fmt.Sprintf("%s-%d", h.ClusterID, h.Index), "size": size, "index": h.Index, "version": info.Version, "rows": info.Rows,
 		"time": h.At.Time().UTC().Format(time.RFC3339Nano), "cluster_id": h.ClusterID, "cluster_name": h.ClusterName,
 		"counts": counts, "live_tokens": m.Tokens().Count(h.At), "sha256": fmt.Sprintf("%x", info.SHA256),
 		"state_hash": fmt.Sprintf("%x", portable), "replica_hash": fmt.Sprintf("%x", whole),
@@ -186,13 +219,9 @@ func (s *session) inspectSnapshot(file string) error {
 func countsByName(info snapshot.Info) map[string]any {
 	counts := map[string]any{}
 	for kind, n := range info.ByKind {
-		name := kindNames[int(kind)]
-		if kind == 1 {
-			continue
-		} else if name == "" {
-			name = fmt.Sprintf("kind_%d", kind)
+		if kind != fsm.RowHeader {
+			counts[cmp.Or(kindNames[kind], fmt.Sprintf("kind_%d", kind))] = n
 		}
-		counts[name] = n
 	}
 	return counts
 }

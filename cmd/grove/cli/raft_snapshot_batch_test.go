@@ -38,5 +38,4 @@ func TestRestoreOfBatchTokens(t *testing.T) {
 		mustRun(t, s.addrs[0], after, "token", "lookup")
 		since = append(since, after)
 	}
-	s.stopAndWait(t)
 }

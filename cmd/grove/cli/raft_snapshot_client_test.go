@@ -3,12 +3,12 @@ package cli
 import (
 	"bytes"
 	"io"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/snapshot"
 )
 
@@ -27,15 +27,13 @@ func TestSnapshotWithVaultClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for form, content := range map[string][]byte{"archive": archive.Bytes(), "state alone": plain} {
+	for form, content := range [][]byte{archive.Bytes(), plain} {
 		file := filepath.Join(t.TempDir(), "a.snap")
-		if err := os.WriteFile(file, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		for how, restore := range map[string]func() error{
-			"client":           func() error { return cl.Sys().RaftSnapshotRestore(bytes.NewReader(content), false) },
-			"client, by force": func() error { return cl.Sys().RaftSnapshotRestore(bytes.NewReader(content), true) },
-			"command": func() error {
+		cmdtest.WriteFile(t, file, content)
+		for how, restore := range []func() error{
+			func() error { return cl.Sys().RaftSnapshotRestore(bytes.NewReader(content), false) },
+			func() error { return cl.Sys().RaftSnapshotRestore(bytes.NewReader(content), true) },
+			func() error {
 				mustRun(t, s.addrs[0], s.root, "operator", "raft", "snapshot", "restore", file)
 				return nil
 			},
@@ -43,15 +41,14 @@ func TestSnapshotWithVaultClient(t *testing.T) {
 			mustRun(t, s.addrs[0], s.root, "token", "revoke", id)
 			mustBeDenied(t, s.addrs[0], id, "token", "lookup")
 			if err := restore(); err != nil {
-				t.Errorf("%s, %s: %v", form, how, err)
+				t.Errorf("form %d, way %d: %v", form, how, err)
 			}
 			mustRun(t, s.addrs[0], id, "token", "lookup")
 		}
 		if got := inspectFile(t, file); got["live_tokens"].(float64) < 2 {
-			t.Errorf("%s: inspect: %v", form, got)
+			t.Errorf("form %d: inspect: %v", form, got)
 		}
 	}
-	s.stopAndWait(t)
 }
 
 // vaultClient returns Vault's API client with the root token.

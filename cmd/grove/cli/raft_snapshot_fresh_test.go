@@ -13,7 +13,7 @@ func TestRestoreOnAFreshCluster(t *testing.T) {
 	from := startDevServer(t)
 	run := func(args ...string) string { return strings.TrimSpace(mustRun(t, from.addrs[0], from.root, args...)) }
 	for range 100 {
-		run("token", "create", "-ttl=1h")
+		mustIssueToken(t, from.addrs[0], from.root, "auth/token/create", `{"ttl":"1h"}`)
 	}
 	run("auth", "enable", "userpass")
 	run("write", "auth/userpass/users/amy", "password=pw")
@@ -42,6 +42,4 @@ func TestRestoreOnAFreshCluster(t *testing.T) {
 		t.Errorf("unwrapped %q", got)
 	}
 	mustRun(t, to.addrs[0], from.root, "operator", "check")
-	from.stopAndWait(t)
-	to.stopAndWait(t)
 }

@@ -3,12 +3,15 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
 // inspectFile returns the JSON output of `snapshot inspect`.
@@ -41,7 +44,7 @@ func TestSnapshotCommands(t *testing.T) {
 	if before["counts"].(map[string]any)["tokens"].(float64) < 2 || before["live_tokens"].(float64) < 2 {
 		t.Errorf("inspect: %v", before)
 	}
-	r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": to.addrs[0], "VAULT_TOKEN": to.root}, "", snap("restore", file)...)
+	r := runWithRetry(t, map[string]string{"VAULT_ADDR": to.addrs[0], "VAULT_TOKEN": to.root}, snap("restore", file)...)
 	if r.code != 2 || !strings.Contains(r.errOut, "-force") {
 		t.Errorf("a snapshot of another cluster without force: %+v", r)
 	}
@@ -57,13 +60,11 @@ func TestSnapshotCommands(t *testing.T) {
 	if after := inspectFile(t, again); after["state_hash"] != before["state_hash"] || after["cluster_id"] == before["cluster_id"] {
 		t.Errorf("after the restore: %v, before %v", after, before)
 	}
-	if r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": to.addrs[0], "VAULT_TOKEN": from.root}, "", snap("restore", again)...); r.code != 0 || !strings.Contains(r.errOut, "WORK AGAIN") {
+	if r := runWithRetry(t, map[string]string{"VAULT_ADDR": to.addrs[0], "VAULT_TOKEN": from.root}, snap("restore", again)...); r.code != 0 || !strings.Contains(r.errOut, "WORK AGAIN") {
 		t.Errorf("a restore with a table says nothing of its consequences: %+v", r)
 	}
 	checkCorruptFiles(t, to.addrs, from.root, file)
 	mustRun(t, to.addrs[0], id, "token", "lookup")
-	from.stopAndWait(t)
-	to.stopAndWait(t)
 }
 
 // checkCorruptFiles checks that the commands and the API reject damaged copies of file.
@@ -77,9 +78,7 @@ func checkCorruptFiles(t *testing.T, addrs []string, root, file string) {
 	flipped[len(b)/3] ^= 0x10
 	bad := filepath.Join(t.TempDir(), "bad.snap")
 	for name, content := range map[string][]byte{"flipped": flipped, "cut": b[:len(b)-3], "longer": append(bytes.Clone(b), "x"...), "large garbage": make([]byte, 33<<20)} {
-		if err := os.WriteFile(bad, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		cmdtest.WriteFile(t, bad, content)
 		for _, command := range []string{"restore", "inspect"} {
 			r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": addrs[0], "VAULT_TOKEN": root}, "", "operator", "raft", "snapshot", command, bad)
 			if r.code == 0 || !strings.Contains(r.errOut, "corrupt snapshot") {
@@ -87,33 +86,14 @@ func checkCorruptFiles(t *testing.T, addrs []string, root, file string) {
 			}
 		}
 		for _, addr := range addrs[:2] {
-			if status, text := postSnapshot(t, addr, root, content); status != http.StatusBadRequest || !strings.Contains(text, "corrupt snapshot") {
+			if status, text := callAPI(t, addr, root, "POST", snapshotPath+"-force", string(content)); status != http.StatusBadRequest || !strings.Contains(string(text), "corrupt snapshot") {
 				t.Errorf("a %s file sent to the API: %d %s", name, status, text)
 			}
 		}
 	}
-	if status, _ := postSnapshot(t, addrs[0], "wrong", b); status != http.StatusForbidden {
+	if status := callStatus(t, addrs[0], "wrong", "POST", snapshotPath+"-force", string(b)); status != http.StatusForbidden {
 		t.Errorf("without a token: %d", status)
 	}
-}
-
-func postSnapshot(t *testing.T, addr, token string, body []byte) (int, string) {
-	t.Helper()
-	req, err := http.NewRequest(http.MethodPost, addr+"/v1/sys/storage/raft/snapshot-force", bytes.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.Header.Set("X-Vault-Token", token)
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp.StatusCode, string(text)
 }
 
 // TestPartialSnapshotIsNotSaved checks that a failed download keeps the old file and leaves no
@@ -131,10 +111,8 @@ func TestPartialSnapshotIsNotSaved(t *testing.T) {
 		f := newFakeServer(t, answer)
 		dir := t.TempDir()
 		file := filepath.Join(dir, "x.snap")
-		if err := os.WriteFile(file, []byte("old"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", "operator", "raft", "snapshot", "save", file)
+		cmdtest.WriteFile(t, file, "old")
+		r := runAt(t, f.URL, "operator", "raft", "snapshot", "save", file)
 		if r.code == 0 {
 			t.Errorf("%s: saved: %+v", name, r)
 		}
@@ -142,6 +120,17 @@ func TestPartialSnapshotIsNotSaved(t *testing.T) {
 		entries, _ := os.ReadDir(dir)
 		if err != nil || string(b) != "old" || len(entries) != 1 {
 			t.Errorf("%s: the old file is %q, %v; the folder has %v", name, b, err, entries)
+		}
+	}
+}
+
+// TestInspectNamesAllRows inspects the fixtures of the snapshot format.
+func TestInspectNamesAllRows(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{"sealing": "keyring:1", "cubbyholes": "cubbyhole_entries:", "leases": " leases:", "restored": "lost_ranges:"} {
+		counts := fmt.Sprint(inspectFile(t, "../../../snapshot/testdata/v1-"+name+".snap")["counts"])
+		if strings.Contains(counts, "kind_") || !strings.Contains(counts, want) {
+			t.Errorf("%s: got %s, want only names, with %q", name, counts, want)
 		}
 	}
 }

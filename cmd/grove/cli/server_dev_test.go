@@ -51,9 +51,7 @@ func TestDevCluster(t *testing.T) {
 	if got := mustRun(t, a, s.root, "list", "auth/token/roles"); got != "Keys\n----\nr\n" {
 		t.Errorf("roles: %q", got)
 	}
-	if code := s.stopAndWait(t); code != 0 {
-		t.Errorf("exit code %d:\n%s", code, s.stderr)
-	}
+	s.stopAndWait(t)
 	if left, err := os.ReadDir(tmp); err != nil || len(left) != 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
@@ -66,9 +64,7 @@ func TestDevDataIsKept(t *testing.T) {
 	vars := map[string]string{"VAULT_DEV_ROOT_TOKEN_ID": "root"}
 	s := startServer(t, vars, nil, args...)
 	child := mustRun(t, s.addrs[0], "root", "token", "create", "-field=token")
-	if code := s.stopAndWait(t); code != 0 {
-		t.Fatalf("exit code %d:\n%s", code, s.stderr)
-	}
+	s.stopAndWait(t)
 	s = startServer(t, vars, nil, args...)
 	mustRun(t, s.addrs[0], "root", "token", "lookup", child)
 	mustRun(t, s.addrs[0], child, "token", "lookup")

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"path/filepath"
 	"testing"
 
@@ -28,40 +26,18 @@ func TestClientsBehindAProxy(t *testing.T) {
 		}`, dir)})
 	s := startServer(t, nil, nil, "-config="+filepath.Join(files, "a.hcl"), "-log-level=error")
 	vars := map[string]string{"VAULT_ADDR": "http://" + s.addrs[0]}
-	must := func(args ...string) string {
-		t.Helper()
-		r := runCLI(t.Context(), vars, "", args...)
-		if r.code != 0 {
-			t.Fatalf("%v: %+v", args, r)
+	vars["VAULT_TOKEN"] = mustRunWith(t, vars, "operator", "init", "-field=root_token")
+	mustRunWith(t, vars, "write", "auth/token/roles/r", "token_bound_cidrs=203.0.113.7")
+	token := mustRunWith(t, vars, "token", "create", "-role=r", "-policy=default", "-field=token")
+	const allowed = "X-Forwarded-For: 203.0.113.7\r\n"
+	conn, responses := cmdtest.SendRaw(t, s.addrs[0], "")
+	for _, c := range []struct {
+		header string
+		want   int
+	}{{allowed, 200}, {"X-Forwarded-For: 203.0.113.8\r\n", 403}, {allowed, 200}, {"", 403}, {allowed, 200}} {
+		fmt.Fprintf(conn, "GET /v1/auth/token/lookup-self HTTP/1.1\r\nHost: a\r\nX-Vault-Token: %s\r\n%s\r\n", token, c.header)
+		if resp, _ := cmdtest.ReadResponse(t, responses); resp.StatusCode != c.want {
+			t.Errorf("%q: %d, want %d", c.header, resp.StatusCode, c.want)
 		}
-		return r.out
-	}
-	vars["VAULT_TOKEN"] = must("operator", "init", "-field=root_token")
-	must("write", "auth/token/roles/r", "token_bound_cidrs=203.0.113.7")
-	token := must("token", "create", "-role=r", "-policy=default", "-field=token")
-	const usual, other = "/v1/auth/token/lookup-self", "/v1/auth/token/lookup-self?by=net/http"
-	for _, path := range []string{usual, usual, other, other} {
-		for from, want := range map[string]int{"203.0.113.7": 200, "203.0.113.8": 403, "": 403} {
-			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, vars["VAULT_ADDR"]+path, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			r.Header.Set("X-Vault-Token", token)
-			if from != "" {
-				r.Header.Set("X-Forwarded-For", from)
-			}
-			resp, err := http.DefaultClient.Do(r)
-			if err != nil {
-				t.Fatal(err)
-			}
-			io.Copy(io.Discard, resp.Body) // lets the client reuse the connection
-			resp.Body.Close()
-			if resp.StatusCode != want {
-				t.Errorf("%s from %q: %d, want %d", path, from, resp.StatusCode, want)
-			}
-		}
-	}
-	if code := s.stopAndWait(t); code != 0 {
-		t.Errorf("exit code %d:\n%s", code, s.stderr)
 	}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -36,7 +37,10 @@ func startServer(t *testing.T, vars map[string]string, hangup chan os.Signal, ar
 			close(ready)
 		},
 	}
-	go func() { s.code <- Run(ctx, append([]string{"server"}, args...), env) }()
+	go func() {
+		s.code <- Run(ctx, append([]string{"server"}, args...), env)
+		close(s.code)
+	}()
 	select {
 	case <-ready:
 	case code := <-s.code:
@@ -46,7 +50,8 @@ func startServer(t *testing.T, vars map[string]string, hangup chan os.Signal, ar
 		cancel()
 		t.Fatalf("the server did not start:\n%s", s.stderr)
 	}
-	t.Cleanup(cancel)
+	// The server must end before the folders that it writes to are removed.
+	t.Cleanup(func() { s.stopAndWait(t) })
 	return s
 }
 
@@ -56,16 +61,17 @@ func startDevServer(t *testing.T, flags ...string) *testServer {
 	return startServer(t, nil, nil, append([]string{"-dev", "-dev-listen-address=127.0.0.1:0"}, flags...)...)
 }
 
-// stopAndWait stops the server and returns its exit code.
-func (s *testServer) stopAndWait(t *testing.T) int {
+// stopAndWait stops the server and expects exit code 0. Further calls have no effect.
+func (s *testServer) stopAndWait(t *testing.T) {
 	t.Helper()
 	s.stop()
 	select {
 	case code := <-s.code:
-		return code
+		if code != 0 {
+			t.Errorf("exit code %d:\n%s", code, s.stderr)
+		}
 	case <-time.After(cmdtest.Timeout):
 		t.Fatalf("the server does not stop:\n%s", s.stderr)
-		return -1
 	}
 }
 
@@ -86,9 +92,14 @@ func runWithRetry(t *testing.T, vars map[string]string, args ...string) (r resul
 // mustRun runs a client command that must succeed, and returns its output.
 func mustRun(t *testing.T, addr, token string, args ...string) string {
 	t.Helper()
-	r := runWithRetry(t, map[string]string{"VAULT_ADDR": addr, "VAULT_TOKEN": token}, args...)
+	return mustRunWith(t, map[string]string{"VAULT_ADDR": addr, "VAULT_TOKEN": token}, args...)
+}
+
+func mustRunWith(t *testing.T, vars map[string]string, args ...string) string {
+	t.Helper()
+	r := runWithRetry(t, vars, args...)
 	if r.code != 0 {
-		t.Fatalf("grove %q at %s: code %d\n%s", args, addr, r.code, r.errOut)
+		t.Fatalf("grove %q at %s: code %d\n%s", args, vars["VAULT_ADDR"], r.code, r.errOut)
 	}
 	return r.out
 }
@@ -113,3 +124,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 		}
 	}
 }
+
+// httpClient has its own transport. Closing any httptest.Server closes the idle connections of the
+// default one, which can fail a request of a parallel test.
+var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 8}}

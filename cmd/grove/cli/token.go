@@ -139,16 +139,7 @@ func newTokenCapabilities(env *process.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		list, _ := a.Data()["capabilities"].([]any)
-		words := make([]string, len(list))
-		for i, e := range list {
-			words[i] = output.Text(e)
-		}
-		sort.Strings(words)
-		if !s.print.IsTable() {
-			return s.print.Encode(words)
-		}
-		return s.printLine("%s", strings.Join(words, ", "))
+		return s.printCapabilities(a.Data())
 	})
 	c.Flags().BoolVar(&accessor, "accessor", false, "the first argument is an accessor")
 	return c
@@ -242,4 +233,17 @@ func (f *createFlags) body() (map[string]any, error) {
 		body["num_uses"] = f.uses
 	}
 	return body, nil
+}
+
+func (s *session) printCapabilities(data map[string]any) error {
+	list, _ := data["capabilities"].([]any)
+	words := make([]string, len(list))
+	for i, e := range list {
+		words[i] = output.Text(e)
+	}
+	sort.Strings(words)
+	if !s.print.IsTable() {
+		return s.print.Encode(words)
+	}
+	return s.printLine("%s", strings.Join(words, ", "))
 }

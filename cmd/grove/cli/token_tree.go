@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/drawing"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // treeStats is the response of sys/grove/forest. It lists the largest branches instead of the top
@@ -55,10 +56,12 @@ func newTokenTree(env *process.Env) *cobra.Command {
 	return c
 }
 
+var accessorForm = regexp.MustCompile(fmt.Sprintf(`^[0-9A-Za-z]{%d}$`, token.AccessorLength))
+
 // accessorOf returns arg, or its accessor if arg is a token. Proxies log URLs, so a token must not
-// appear in one.
+// appear in one. A custom token ID has no prefix, so arg is a token unless it matches accessorForm.
 func (s *session) accessorOf(arg string) (string, error) {
-	if !strings.Contains(arg, ".") { // generated tokens have a prefix such as "hvs."
+	if accessorForm.MatchString(arg) {
 		return arg, nil
 	}
 	a, err := s.put("looking up token", "auth/token/lookup", map[string]any{"token": arg})

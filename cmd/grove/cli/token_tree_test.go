@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
 const forestResponse = `{"data":{"tokens":1204,"trees":3,"branches":[
@@ -37,12 +37,9 @@ func TestTokenTree(t *testing.T) {
 		if r := runCLI(t.Context(), vars, "", "token", "tree", "-plot="+file); r.out != want || r.code != 0 {
 			t.Errorf("-plot: %+v", r)
 		}
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if name == "a.svg" && (!strings.Contains(string(b), "token-ci: 1000 tokens") || strings.Contains(string(b), "ci-amy")) {
-			t.Errorf("the picture lacks the name of a wide box, or has that of one without room:\n%s", b)
+		content := cmdtest.ReadFile(t, file)
+		if name == "a.svg" && (!strings.Contains(content, "token-ci: 1000 tokens") || strings.Contains(content, "ci-amy")) {
+			t.Errorf("the picture lacks the name of a wide box, or has that of one without room:\n%s", content)
 		}
 	}
 }
@@ -52,7 +49,7 @@ func TestEmptyForest(t *testing.T) {
 	t.Parallel()
 	f := newFakeServer(t, respondWith(200, `{"data":{"tokens":0,"trees":0,"branches":[]}}`))
 	file := filepath.Join(t.TempDir(), "a.svg")
-	if r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", "token", "tree", "-path=auth/ci", "-plot="+file); r.out != "0 tokens in 0 trees\n" || r.code != 0 {
+	if r := runAt(t, f.URL, "token", "tree", "-path=auth/ci", "-plot="+file); r.out != "0 tokens in 0 trees\n" || r.code != 0 {
 		t.Errorf("%+v", r)
 	}
 	if _, err := os.Stat(file); err != nil {
@@ -63,24 +60,11 @@ func TestEmptyForest(t *testing.T) {
 // TestTreeOfAToken checks that a token never appears in a URL, which proxies log.
 func TestTreeOfAToken(t *testing.T) {
 	t.Parallel()
-	f := newFakeServer(t, func(n int, w http.ResponseWriter) {
-		if n == 1 {
-			io.WriteString(w, `{"data":{"accessor":"a1"}}`)
-			return
+	for _, id := range []string{"hvs.secret", "root", "a-custom-ID-of-24-bytes!", strings.Repeat("x", 25)} {
+		f := newFakeServer(t, respondWith(200, `{"data":{"accessor":"a1"}}`))
+		r := runAt(t, f.URL, "token", "tree", id)
+		if last, n := f.requests(); r.code != 0 || n != 2 || last.uri != "/v1/sys/grove/forest?accessor=a1&limit=50" {
+			t.Errorf("%s: %+v, %d requests, the last %+v", id, r, n, last)
 		}
-		io.WriteString(w, forestResponse)
-	})
-	r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", "token", "tree", "hvs.secret")
-	if last, n := f.requests(); r.code != 0 || n != 2 || last.uri != "/v1/sys/grove/forest?accessor=a1&limit=50" {
-		t.Errorf("%+v, %d requests, the last %+v", r, n, last)
-	}
-}
-
-func TestTreeOfAccessorThatResemblesAToken(t *testing.T) {
-	t.Parallel()
-	f := newFakeServer(t, respondWith(200, forestResponse))
-	runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}, "", "token", "tree", "hvs1")
-	if last, n := f.requests(); n != 1 || last.uri != "/v1/sys/grove/forest?accessor=hvs1&limit=50" {
-		t.Errorf("got %d requests, the last to %s, want one for the accessor", n, last.uri)
 	}
 }

@@ -105,23 +105,6 @@ func TestVaultConfiguration(t *testing.T) {
 	}
 }
 
-// TestListenerOptionsOfOpenBao checks that these options only cause warnings.
-func TestListenerOptionsOfOpenBao(t *testing.T) {
-	t.Parallel()
-	dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.RaftStorage + `
-listener "tcp" {
-  tls_disable = true
-  tls_acme_domains = ["a.example"]
-  tls_acme_disable_http_challenge = true
-  disable_unauthed_generate_root_endpoints = false
-}
-`})
-	_, warnings, err := loadConfig([]string{dir}, cmdtest.Env(nil))
-	if err != nil || len(warnings) != 3 {
-		t.Errorf("got %q, %v, want a warning for each", warnings, err)
-	}
-}
-
 func TestBadConfiguration(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ text, want string }{
@@ -207,7 +190,7 @@ func TestAddressTemplates(t *testing.T) {
 	}
 }
 
-// TestIgnoredOptions checks that ignored Vault options only cause warnings.
+// TestIgnoredOptions checks that ignored options of Vault and OpenBao only cause warnings.
 func TestIgnoredOptions(t *testing.T) {
 	t.Parallel()
 	dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.RaftStorage + `
@@ -219,6 +202,9 @@ func TestIgnoredOptions(t *testing.T) {
 		ha_backend "consul" { path = "x" }
 		listener "tcp" {
 			tls_disable = true
+			tls_acme_domains = ["a.example"]
+			tls_acme_disable_http_challenge = true
+			disable_unauthed_generate_root_endpoints = false
 			cors_enabled = true
 			cors_allowed_origins = ["*"]
 			cors_allowed_headers = ["X-Custom"]
@@ -227,8 +213,8 @@ func TestIgnoredOptions(t *testing.T) {
 			proxy_protocol_behavior = ""
 		}`})
 	_, warnings, err := loadConfig([]string{dir}, cmdtest.Env(nil))
-	if err != nil || len(warnings) != 11 {
-		t.Errorf("%v, %d warnings, want 11: %q", err, len(warnings), warnings)
+	if err != nil || len(warnings) != 14 {
+		t.Errorf("%v, %d warnings, want 14: %q", err, len(warnings), warnings)
 	}
 }
 

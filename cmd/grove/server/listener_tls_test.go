@@ -39,9 +39,7 @@ func TestCertificateIsReloaded(t *testing.T) {
 	if err := l.load(); err != nil || serial() != 2 {
 		t.Errorf("serial %d after load (%v), want 2", serial(), err)
 	}
-	if err := os.WriteFile(cert, []byte("junk"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	cmdtest.WriteFile(t, cert, "junk")
 	if err := l.load(); err == nil || serial() != 2 {
 		t.Errorf("a bad file: error %v, serial %d; want an error and the old certificate", err, serial())
 	}
@@ -55,9 +53,7 @@ func TestClientCAIsReloaded(t *testing.T) {
 	old, next := testservices.NewAuthority(t, "old", time.Now()), testservices.NewAuthority(t, "new", time.Now())
 	file := filepath.Join(t.TempDir(), "clients.pem")
 	trust := func(ca *testservices.Authority) {
-		if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Cert.Raw}), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		cmdtest.WriteFile(t, file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Cert.Raw}))
 	}
 	trust(old)
 	l, err := (&tlsBlock{CertFile: cert, KeyFile: key, RequireClient: true, ClientCAFile: file}).open()

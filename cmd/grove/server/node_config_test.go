@@ -117,15 +117,11 @@ func TestSealKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "seal.key")
-	if err := os.WriteFile(file, []byte(want.Text()+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	cmdtest.WriteFile(t, file, want.Text()+"\n")
 	if back, err := readSealKey(file); err != nil || back != want {
 		t.Errorf("from the file %v, %v", back == want, err)
 	}
-	if err := os.WriteFile(file, []byte("secret"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	cmdtest.WriteFile(t, file, "secret")
 	if _, err := readSealKey(file); err == nil {
 		t.Error("a malformed file is taken")
 	}
