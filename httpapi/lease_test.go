@@ -336,6 +336,24 @@ func TestHandlerWithFollowUp(t *testing.T) {
 	}
 }
 
+// TestRefusalWithWrites: the client gets an engine's refusal only if its writes are stored.
+func TestRefusalWithWrites(t *testing.T) {
+	s, b := newLeaseServer(t)
+	var failure error = fsm.Errorf(fsm.Unavailable, "no leader")
+	b.then = func(context.Context, *engine.Request) (*engine.Response, error) {
+		return &engine.Response{Then: func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+			rq.Storage.Delete("next")
+			s.store.propose = func() error { return failure }
+			return &engine.Response{Refusal: engine.Invalid("no such user")}, nil
+		}}, nil
+	}
+	s.post(rootID, "bank/key", nil).refused(503, "no leader")
+	s.get(rootID, "bank/key").is("data.next", "2")
+	failure = nil
+	s.post(rootID, "bank/key", nil).refused(400, "no such user")
+	s.get(rootID, "bank/key").is("data.next", "")
+}
+
 // TestLeaseOnAReplicaThatLags: lag does not cause a refusal.
 func TestLeaseOnAReplicaThatLags(t *testing.T) {
 	s, _ := newLeaseServer(t)

@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -87,10 +88,12 @@ func recordExternalResult(rq *request.Context, ctx context.Context, then engine.
 			return nil, externalFailure(rq, err)
 		}
 		if rs != nil && rs.Refusal != nil {
-			if r, err = rq.ProposeFirstStep(&fsm.Prepare{Step: *transaction(rq)}); !errors.Is(err, apierror.ErrStale) {
-				return nil, externalFailure(rq, rs.Refusal)
+			r, err = rq.ProposeFirstStep(&fsm.Prepare{Step: *transaction(rq)})
+			if errors.Is(err, apierror.ErrStale) {
+				continue
 			}
-			continue
+			// A failed proposal takes precedence: the refusal implies that the writes are stored.
+			return nil, externalFailure(rq, cmp.Or(apierror.AsUnavailable(err), rs.Refusal))
 		}
 		if r, out, err = commitNextHandler(rq, rs); !errors.Is(err, apierror.ErrStale) || rq.Idempotency != nil {
 			return out, err
