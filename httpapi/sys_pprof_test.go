@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -35,15 +36,20 @@ func (d *deadlineRecorder) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
-// TestProfileExtendsWriteDeadline: a profile may take longer than the server's write timeout. The
-// test is not parallel, because a process can run only one trace at a time.
-func TestProfileExtendsWriteDeadline(t *testing.T) {
+// TestLongProfile: a profile may take longer than the server's write timeout, and ends with its
+// client's connection. The test is not parallel, because a process runs only one trace at a time.
+func TestLongProfile(t *testing.T) {
 	s := newServer(t)
-	r := httptest.NewRequest("GET", "/v1/sys/pprof/trace?seconds=1", nil)
+	ctx, disconnect := context.WithCancel(t.Context())
+	disconnect()
+	r := httptest.NewRequestWithContext(ctx, "GET", "/v1/sys/pprof/trace?seconds=120", nil)
 	r.Header.Set("X-Vault-Token", rootID)
 	w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
-	end := time.Now().Add(time.Second)
+	end := time.Now().Add(2 * time.Minute)
 	s.handler.ServeHTTP(w, r)
+	if time.Now().After(end) {
+		t.Error("the trace continued after the client had disconnected")
+	}
 	if w.Code != 200 || !w.deadline.After(end) {
 		t.Errorf("status %d, write deadline %v; want 200 and a deadline after %v", w.Code, w.deadline, end)
 	}

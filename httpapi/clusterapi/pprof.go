@@ -50,6 +50,7 @@ func readProfile(rq *request.Context) (*wire.Response, error) {
 }
 
 // recordProfile runs a profiler for the requested time and extends the write deadline to match.
+// It stops early if the client disconnects, because a running profiler blocks the next one.
 func recordProfile(rq *request.Context, start func() error, stop func()) error {
 	d := defaultProfileTime
 	if rq.Fields.Has("seconds") {
@@ -65,6 +66,9 @@ func recordProfile(rq *request.Context, start func() error, stop func()) error {
 		return errProfileRunning
 	}
 	defer stop()
-	<-time.After(d)
+	select {
+	case <-time.After(d):
+	case <-rq.Input.HTTP.Context().Done():
+	}
 	return nil
 }
