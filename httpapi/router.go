@@ -75,8 +75,9 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 	for i := range routes {
 		rt := &routes[i]
 		path, h := "/v1/"+rt.Path, ro.routeHandler(rt, metrics)
-		ro.patterns.Handle(path, h)
-		if !strings.ContainsRune(path, '{') {
+		if strings.ContainsRune(path, '{') {
+			ro.patterns.Handle(path, h)
+		} else {
 			ro.static[path] = staticRoute{h, rt.Unauthenticated, rt.Streamed}
 		}
 	}
