@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/fsm"
@@ -19,7 +18,7 @@ func (s *server) createAppRole(role obj) (roleID, secretID string) {
 // role changes before a login is applied, the new role applies.
 func TestSecretIDUseIsAtomic(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	roleID, secret := s.createAppRole(obj{"secret_id_num_uses": 2})
 	login := func() *answer { return s.post("", "auth/m/login", obj{"role_id": roleID, "secret_id": secret}) }
 	s.store.beforePropose = func() { s.post(rootID, "auth/m/role/r", obj{"token_policies": "late"}).want(204) }
@@ -35,7 +34,7 @@ func TestSecretIDUseIsAtomic(t *testing.T) {
 // twice.
 func TestUseOnAReplicaThatLags(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	roleID, _ := s.createAppRole(obj{"secret_id_num_uses": 1})
 	s.store.lagging = true
 	secret := s.post(rootID, "auth/m/role/r/secret-id", nil).want(200).text("data.secret_id")
@@ -49,7 +48,7 @@ func TestUseOnAReplicaThatLags(t *testing.T) {
 // has not seen the last failure.
 func TestLockoutHidesWrongGuess(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	roleID, secret := s.createAppRole(obj{})
 	s.post(rootID, "sys/auth/m/tune", obj{"user_lockout_config": obj{"lockout_threshold": "1"}}).want(204)
 	s.store.lagging = true
@@ -61,29 +60,19 @@ func TestLockoutHidesWrongGuess(t *testing.T) {
 // TestNoSecretIDInTheLog: the Raft log contains neither secret IDs nor tokens.
 func TestNoSecretIDInTheLog(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	roleID, secret := s.createAppRole(obj{"secret_id_num_uses": 2})
 	s.post(rootID, "auth/m/role/r/custom-secret-id", obj{"secret_id": "to-look-for"}).want(200)
 	id := s.post("", "auth/m/login", obj{"role_id": roleID, "secret_id": secret}).want(200).text("auth.client_token")
 	s.post("", "auth/m/login", obj{"role_id": roleID, "secret_id": "wrong-to-look-for"}).want(400)
-	for _, c := range s.store.log {
-		_, body, err := fsm.EncodeCommand(c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, text := range []string{secret, "to-look-for", id} {
-			if strings.Contains(string(body), text) {
-				t.Errorf("a secret is in the body of %T", c)
-			}
-		}
-	}
+	s.wantNotInLog(secret, "to-look-for", id)
 }
 
 // TestLookupsUnderAKey: if a write stores nothing, the charge of its limited caller stores the
 // response for replay.
 func TestLookupsUnderAKey(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	_, secret := s.createAppRole(obj{})
 	accessor := s.post(rootID, "auth/m/role/r/secret-id/lookup", obj{"secret_id": secret}).want(200).text("data.secret_id_accessor")
 	id := s.tokenWithPolicy(`path "auth/m/*" { capabilities = ["create", "update"] }`, obj{"num_uses": 5, "ttl": "1h"})
@@ -91,16 +80,14 @@ func TestLookupsUnderAKey(t *testing.T) {
 	s.callTwice("POST", id, "auth/m/role/r/secret-id-accessor/lookup", obj{"secret_id_accessor": accessor}, "2").want(200).is("data.secret_id_accessor", accessor)
 	s.callTwice("POST", id, "auth/m/tidy/secret-id", nil, "3").want(202)
 	s.callTwice("POST", id, "auth/m/role/r/secret-id/lookup", obj{"secret_id": "none"}, "4").want(204)
-	if n := s.usesLeft(id); n != 1 {
-		t.Errorf("%d uses left, want 1", n)
-	}
+	s.wantUses(id, 1)
 }
 
 // TestLoginAfterARestart: a replica that does not have the mount yet accepts a login, with or
 // without an old token.
 func TestLoginAfterARestart(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	roleID, secret := s.createAppRole(obj{})
 	for _, old := range []string{"", "hvs.an-old-token", rootID} {
 		s.store.restart()

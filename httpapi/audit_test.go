@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 )
@@ -155,17 +156,6 @@ func TestStatusRoutesAreNotAudited(t *testing.T) {
 	}
 }
 
-// breakAll makes all devices of the table fail, on all nodes at once, as full disks do.
-func (r *auditedServer) breakAll(paths ...string) {
-	r.Helper()
-	for _, path := range paths {
-		d := table.Device{Path: path, Type: "file", Options: map[string]string{"file_path": "/dev/full"}}
-		if _, err := r.store.Propose(r.Context(), &fsm.EnableAudit{Device: d}); err != nil {
-			r.Fatal(err)
-		}
-	}
-}
-
 // TestAuditFailureRefusesRequests: a request has an effect only if at least one device works.
 func TestAuditFailureRefusesRequests(t *testing.T) {
 	t.Parallel()
@@ -174,7 +164,7 @@ func TestAuditFailureRefusesRequests(t *testing.T) {
 	}
 	r := newAuditedServer(t)
 	limited := r.token(obj{"policies": "default", "num_uses": 5})
-	r.breakAll("full/")
+	r.apply(&fsm.EnableAudit{Device: table.Device{Path: "full/", Type: "file", Options: map[string]string{"file_path": "/dev/full"}}})
 	commands := len(r.store.log)
 	for range 2 {
 		r.post(rootID, "auth/token/create", obj{}).refused(500, "1 error occurred:\n\t* internal error\n\n")
@@ -188,13 +178,9 @@ func TestAuditFailureRefusesRequests(t *testing.T) {
 		t.Errorf("%T was proposed by a request that nobody could record", c)
 	}
 	r.get("", "sys/health").want(200)
-	if _, err := r.store.Propose(r.Context(), &fsm.EnableAudit{Device: r.device()}); err != nil {
-		t.Fatal(err)
-	}
+	r.apply(&fsm.EnableAudit{Device: r.device()})
 	r.post(rootID, "auth/token/create", obj{}).want(200)
-	if n := r.usesLeft(limited); n != 5 {
-		t.Errorf("%d uses left, want 5: what was refused with 500 is not charged", n)
-	}
+	r.wantUses(limited, 5) // a request that is refused with 500 is not charged
 	r.delete(rootID, "sys/audit/full").want(204)
 	r.get(limited, "auth/token/lookup-self").want(200)
 }
@@ -205,9 +191,7 @@ func TestAuditOnLaggingReplica(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
 	r.store.lagging = true
-	if _, err := r.store.Propose(r.Context(), &fsm.EnableAudit{Device: r.device()}); err != nil {
-		t.Fatal(err)
-	}
+	r.apply(&fsm.EnableAudit{Device: r.device()})
 	r.post(rootID, "auth/token/create", obj{}).want(200)
 	q, _ := r.last()
 	if q["request.path"] != "auth/token/create" {
@@ -219,14 +203,11 @@ func TestAuditOnLaggingReplica(t *testing.T) {
 func TestAuditLoginOnLaggingReplica(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
-	r.post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).want(204)
-	r.post(rootID, "auth/userpass/users/alice", obj{"password": "wonderland"}).want(204)
+	r.createBob("userpass")
 	r.store.lagging = true
-	if _, err := r.store.Propose(r.Context(), &fsm.EnableAudit{Device: r.device()}); err != nil {
-		t.Fatal(err)
-	}
-	r.post("", "auth/userpass/login/alice", obj{"password": "wonderland"}).want(200)
-	if q, p := r.last(); q["request.path"] != "auth/userpass/login/alice" || p["response.auth.client_token"] == nil {
+	r.apply(&fsm.EnableAudit{Device: r.device()})
+	r.login("userpass", "pw").want(200)
+	if q, p := r.last(); q["request.path"] != "auth/userpass/login/bob" || p["response.auth.client_token"] == nil {
 		t.Errorf("recorded %v, %v", q, p)
 	}
 }
@@ -240,7 +221,7 @@ func TestSysAudit(t *testing.T) {
 	r.put(rootID, "sys/audit/a", obj{"type": "file", "options": obj{"file_path": "discard"}}).refused(400, "path already in use")
 	r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": filepath.Dir(r.file)}}).refused(400, "sanity check failed; unable to open")
 	r.put(rootID, "sys/audit/c", obj{"type": "tape"}).refused(400, `unknown backend type: "tape"`)
-	r.put(rootID, "sys/audit/c", obj{"type": "socket", "options": obj{"address": "127.0.0.1:1"}}).refused(400, "unable to reach")
+	r.put(rootID, "sys/audit/c", obj{"type": "socket", "options": obj{"address": enginetest.ClosedPort(t)}}).refused(400, "unable to reach")
 	r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", "format": "jsonx"}}).refused(400, "jsonx")
 	for _, name := range []string{"filter", "exclude"} {
 		r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", name: "operation == read"}}).refused(400, `option "`+name+`" is not supported: every device gets every record`)

@@ -3,6 +3,8 @@ package httpapi
 import (
 	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/engine/enginetest"
 )
 
 // TestAuditOfTunedKeys: keys tuned as non-HMAC are logged in clear, for that mount only.
@@ -13,7 +15,7 @@ func TestAuditOfTunedKeys(t *testing.T) {
 	r.createBob("ci", obj{"token_policies": "clear"})
 	r.createBob("cd", obj{"token_policies": "clear"})
 	write := func(at string) map[string]any {
-		r.post(rootID, "auth/"+at+"/users/bob", obj{"token_policies": "clear", "password": "wonderland"}).want(204)
+		r.post(rootID, "auth/"+at+"/users/bob", obj{"token_policies": "clear", "password_hash": enginetest.CheapHash("pw")}).want(204)
 		q, _ := r.last()
 		return q
 	}
@@ -26,8 +28,8 @@ func TestAuditOfTunedKeys(t *testing.T) {
 	}
 	r.post(rootID, "sys/auth/ci/tune", obj{"audit_non_hmac_request_keys": "token_policies", "audit_non_hmac_response_keys": arr{"token_type"}}).want(204)
 	q := write("ci")
-	if q["request.data.token_policies"] != "clear" || !hidden(q["request.data.password"]) {
-		t.Errorf("tuned: %v and %v, want one in clear", q["request.data.token_policies"], q["request.data.password"])
+	if q["request.data.token_policies"] != "clear" || !hidden(q["request.data.password_hash"]) {
+		t.Errorf("tuned: %v and %v, want one in clear", q["request.data.token_policies"], q["request.data.password_hash"])
 	}
 	if q := write("cd"); !hidden(q["request.data.token_policies"]) {
 		t.Errorf("another mount: %v", q["request.data.token_policies"])

@@ -5,16 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 )
 
 // batch makes a batch token as the token with id and returns its ID.
 func (s *server) batch(id string, body obj) string {
 	s.Helper()
-	b := obj{"type": "batch", "ttl": "10m"}
-	for k, v := range body {
-		b[k] = v
-	}
+	b := merged(obj{"type": "batch", "ttl": "10m"}, body)
 	return s.post(id, "auth/token/create", b).want(200).text("auth.client_token")
 }
 
@@ -65,19 +63,14 @@ func TestBatchTokenRefused(t *testing.T) {
 		{obj{"policies": nil}, "batch tokens cannot be root tokens"}, // inherited
 		{obj{"meta": obj{"k": strings.Repeat("x", 5000)}}, "a batch token holds at most 4096 bytes"},
 	} {
-		body := obj{"type": "batch", "policies": arr{"default"}, "ttl": "10m"}
-		for k, v := range c.body {
-			body[k] = v
-		}
+		body := merged(obj{"type": "batch", "policies": arr{"default"}, "ttl": "10m"}, c.body)
 		s.post(rootID, "auth/token/create", body).refused(400, c.part)
 	}
 	s.post(rootID, "auth/token/create/uses", obj{"type": "batch", "policies": arr{"default"}}).refused(400, `batch tokens cannot have "num_uses" set`)
 	s.post(rootID, "auth/token/create", obj{"type": "batch", "policies": arr{"default"}, "period": "0", "explicit_max_ttl": 0}).want(200)
 	limited := s.token(obj{"policies": arr{"root"}, "ttl": "1h", "num_uses": 2})
 	s.post(limited, "auth/token/create", obj{"type": "batch", "policies": arr{"default"}}).refused(400, "restricted use token cannot generate child tokens")
-	if n := s.usesLeft(limited); n != 1 {
-		t.Errorf("%d uses left, want 1", n)
-	}
+	s.wantUses(limited, 1)
 }
 
 // TestBatchTokenAsCaller: a batch token has the rights of its policies, except for operations that
@@ -88,10 +81,8 @@ func TestBatchTokenAsCaller(t *testing.T) {
 	s.put(rootID, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }`}).want(204)
 	id := s.batch(rootID, obj{"policies": arr{"all"}})
 	s.post(id, "auth/token/create", obj{}).refused(400, "batch tokens cannot create more tokens")
-	for _, path := range []string{"renew-self", "revoke-self"} {
-		text := map[string]string{"renew-self": "batch tokens cannot be renewed", "revoke-self": "batch tokens cannot be revoked"}[path]
-		s.post(id, "auth/token/"+path, obj{}).refused(400, text)
-	}
+	s.post(id, "auth/token/renew-self", obj{}).refused(400, "batch tokens cannot be renewed")
+	s.post(id, "auth/token/revoke-self", obj{}).refused(400, "batch tokens cannot be revoked")
 	s.post(rootID, "auth/token/renew", obj{"token": id}).refused(400, "batch tokens cannot be renewed")
 	s.post(rootID, "auth/token/revoke", obj{"token": id}).refused(400, "batch tokens cannot be revoked")
 	s.post(rootID, "auth/token/revoke-orphan", obj{"token": id}).refused(400, "batch tokens cannot be revoked")
@@ -109,7 +100,7 @@ func TestBatchTokenAsCaller(t *testing.T) {
 	s.post(id, "auth/token/revoke", obj{"token": other}).want(204)
 	s.get(other, "auth/token/lookup-self").refused(403, invalidToken)
 	s.post(id, "sys/auth/up", obj{"type": "userpass"}).want(204)
-	s.post(id, "auth/up/users/bob", obj{"password": "secret", "token_policies": "x"}).want(204)
+	s.post(id, "auth/up/users/bob", obj{"password_hash": enginetest.CheapHash("secret"), "token_policies": "x"}).want(204)
 	s.get(id, "auth/up/users/bob").want(200)
 	s.post(id, "sys/rotate", nil).want(204)
 	s.get(id, "sys/key-status").want(200).is("data.term", 2)
@@ -125,7 +116,7 @@ func TestBatchTokenDies(t *testing.T) {
 	t.Parallel()
 	for name, kill := range map[string]func(s *server, parent string){
 		"parent revoked":  func(s *server, parent string) { s.post(rootID, "auth/token/revoke", obj{"token": parent}).want(204) },
-		"parent's parent": func(s *server, _ string) { s.post(rootID, "auth/token/revoke", obj{"token": s.grand}).want(204) },
+		"parent's parent": func(s *server, _ string) { s.post(rootID, "auth/token/revoke", obj{"token": "grandparent"}).want(204) },
 		"parent orphaned away": func(s *server, parent string) {
 			s.post(rootID, "auth/token/revoke-orphan", obj{"token": parent}).want(204)
 		},
@@ -137,8 +128,8 @@ func TestBatchTokenDies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newServer(t)
-			s.grand = s.token(obj{"ttl": "1h"})
-			parent := s.post(s.grand, "auth/token/create", obj{"ttl": "30m"}).want(200).text("auth.client_token")
+			s.token(obj{"id": "grandparent", "ttl": "1h"})
+			parent := s.post("grandparent", "auth/token/create", obj{"ttl": "30m"}).want(200).text("auth.client_token")
 			id := s.batch(parent, obj{"policies": arr{"default"}, "ttl": "50m"})
 			s.put(rootID, "sys/leases/revoke-prefix/auth/token/creat", nil).want(200)
 			s.put(rootID, "sys/leases/revoke-prefix/auth/other", nil).want(200)
@@ -147,9 +138,7 @@ func TestBatchTokenDies(t *testing.T) {
 			kill(s, parent)
 			s.get(id, "auth/token/lookup-self").refused(403, invalidToken)
 			s.put(id, "sys/policies/acl/x", obj{"policy": `path "y" { capabilities = ["read"] }`}).refused(403, "permission denied")
-			if orphan := s.batch(rootID, obj{"policies": arr{"default"}}); s.get(orphan, "auth/token/lookup-self").status != 200 {
-				t.Error("a later token is dead, too")
-			}
+			s.get(s.batch(rootID, obj{"policies": arr{"default"}}), "auth/token/lookup-self").want(200)
 		})
 	}
 }
@@ -251,10 +240,7 @@ func TestBatchTokenIsReplayed(t *testing.T) {
 	body := obj{"type": "batch", "policies": arr{"default", "none"}, "ttl": "10m"}
 	first := s.call("POST", rootID, "auth/token/create", body, "Idempotency-Key", "k").want(200)
 	s.clock = s.clock.Add(time.Minute)
-	again := s.call("POST", rootID, "auth/token/create", body, "Idempotency-Key", "k").want(200)
-	if first.raw != again.raw || again.header.Get("Idempotency-Replayed") != "true" {
-		t.Errorf("again:\n%s\nwant\n%s", again.raw, first.raw)
-	}
+	s.expectReplay(first, "POST", rootID, "auth/token/create", body, "k")
 	s.get(first.text("auth.client_token"), "auth/token/lookup-self").want(200)
 	body["ttl"] = "5m"
 	s.call("POST", rootID, "auth/token/create", body, "Idempotency-Key", "k").refused(422, "Idempotency-Key")
@@ -263,9 +249,9 @@ func TestBatchTokenIsReplayed(t *testing.T) {
 // TestBatchLogin: a batch login needs no log entry if the auth method writes nothing.
 func TestBatchLogin(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	s.post(rootID, "sys/auth/up", obj{"type": "userpass"}).want(204)
-	s.post(rootID, "auth/up/users/bob", obj{"password": "secret", "token_policies": "x", "token_type": "batch", "token_ttl": "5m"}).want(204)
+	s.post(rootID, "auth/up/users/bob", obj{"password_hash": enginetest.CheapHash("secret"), "token_policies": "x", "token_type": "batch", "token_ttl": "5m"}).want(204)
 	login := func(password string) *answer { return s.post("", "auth/up/login/bob", obj{"password": password}) }
 	s.store.log = nil
 	a := login("secret").want(200).is("auth.token_type", "batch").is("auth.lease_duration", 300).is("auth.orphan", true).is("auth.accessor", "").is("auth.renewable", false)

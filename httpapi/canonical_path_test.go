@@ -5,17 +5,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/engine/registry"
 )
 
 // TestDeniedNames: a deny rule covers every spelling of a name, in the request and in the rule.
 func TestDeniedNames(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	for _, kind := range []string{"userpass", "approle", "ldap", "jwt", "kubernetes", "cert", "github"} {
 		s.post(rootID, "sys/auth/"+kind, obj{"type": kind}).want(204)
 	}
-	s.post(rootID, "auth/userpass/users/admin", obj{"password": "right"}).want(204)
+	s.post(rootID, "auth/userpass/users/admin", obj{"password_hash": enginetest.CheapHash("right")}).want(204)
 	for _, tc := range []struct{ method, folder, name, rest, written string }{
 		{"POST", "auth/userpass/users/", "admin", "/password", "Admin"},
 		{"DELETE", "auth/userpass/users/", "admin", "", "ADMIN"},
@@ -57,7 +58,7 @@ func TestDeniedNames(t *testing.T) {
 // TestGrantedNames: a rule grants every spelling of its name, and no other name.
 func TestGrantedNames(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	s.post(rootID, "sys/auth/approle", obj{"type": "approle"}).want(204)
 	s.post(rootID, "auth/approle/role/MyApp", obj{"bind_secret_id": true}).want(204)
 	s.post(rootID, "auth/approle/role/other", obj{"bind_secret_id": true}).want(204)
@@ -89,7 +90,7 @@ func TestRevokedNames(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	s.post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).want(204)
-	s.post(rootID, "auth/userpass/users/admin", obj{"password": "right"}).want(204)
+	s.post(rootID, "auth/userpass/users/admin", obj{"password_hash": enginetest.CheapHash("right")}).want(204)
 	for _, prefix := range []string{"admin", "Admin"} {
 		id := s.post("", "auth/userpass/login/ADMIN", obj{"password": "right"}).want(200).text("auth.client_token")
 		s.get(id, "auth/token/lookup-self").want(200).is("data.path", "auth/userpass/login/admin")
@@ -109,7 +110,7 @@ func TestEveryNameIsDeclared(t *testing.T) {
 			}
 		}
 	}
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	s.post(rootID, "sys/mounts/database", obj{"type": "database"}).want(204)
 	s.post(rootID, "database/config/Main", obj{"plugin_name": "redis-database-plugin", "host": "127.0.0.1", "username": "u", "password": "p", "verify_connection": false}).want(204)
 	s.get(rootID, "database/config/Main").want(200)

@@ -85,16 +85,17 @@ func startAPI(t *testing.T, l httpapi.Limits) (*harness.Cluster, string) {
 func TestConsistencyOfAFollowerThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	c, id := startAPI(t, httpapi.Limits{StaleAge: time.Hour}) // a busy machine may take long
-	f := c.Followers()[0]
-	limited := createdBy(t, sendUntilAvailable(t, f, "POST", "auth/token/create", id, `{"num_uses":5,"policies":["default"]}`))
+	followers := c.Followers()
+	f, other := followers[0], followers[1]
+	limited := auth(t, sendUntilAvailable(t, f, "POST", "auth/token/create", id, `{"num_uses":5,"policies":["default"]}`)).Token
 	const stale = "X-Grove-Consistency"
 	if a := sendUntilAvailable(t, f, "GET", "auth/token/lookup-self", id, ""); a.code != 200 || a.header.Get("X-Grove-Age-Ms") != "" {
 		t.Errorf("a linearizable read: %+v", a)
 	}
 	c.Isolate(f)
 	harness.Await(t, "the follower has lost the leader", func() bool { return f.Status().Leader.ID == "" })
-	w := sendUntilAvailable(t, c.Leader(), "POST", "auth/token/create", id, `{"policies":["default"]}`)
-	added := accessorOf(t, w)
+	w := sendUntilAvailable(t, other, "POST", "auth/token/create", id, `{"policies":["default"]}`)
+	added := auth(t, w).Accessor
 	for _, r := range [][2]string{{"GET", "auth/token/lookup-self"}, {"LIST", "auth/token/accessors"}, {"GET", "auth/token/accessors?list=true"}} {
 		a := send(t, f, r[0], r[1], id, "", stale, "stale")
 		if age, err := strconv.Atoi(a.header.Get("X-Grove-Age-Ms")); a.code != 200 || err != nil || age < 0 || strings.Contains(a.raw, added) {
@@ -133,10 +134,11 @@ func TestRevokedTokenAtAnIsolatedNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, id := startAPI(t, httpapi.Limits{StaleAge: age})
-			f := c.Followers()[0]
-			revoked := createdBy(t, sendUntilAvailable(t, f, "POST", "auth/token/create", id, `{"policies":["default"]}`))
+			followers := c.Followers()
+			f, other := followers[0], followers[1]
+			revoked := auth(t, sendUntilAvailable(t, f, "POST", "auth/token/create", id, `{"policies":["default"]}`)).Token
 			c.Isolate(f)
-			if a := sendUntilAvailable(t, c.Leader(), "POST", "auth/token/revoke", id, `{"token":"`+revoked+`"}`); a.code != 204 {
+			if a := sendUntilAvailable(t, other, "POST", "auth/token/revoke", id, `{"token":"`+revoked+`"}`); a.code != 204 {
 				t.Fatalf("revoke: %+v", a)
 			}
 			if age > 0 {
@@ -147,16 +149,6 @@ func TestRevokedTokenAtAnIsolatedNode(t *testing.T) {
 			}
 		})
 	}
-}
-
-func accessorOf(t *testing.T, a httpResponse) string {
-	t.Helper()
-	return auth(t, a).Accessor
-}
-
-func createdBy(t *testing.T, a httpResponse) string {
-	t.Helper()
-	return auth(t, a).Token
 }
 
 // created describes the new token in a response.

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -72,9 +71,7 @@ func TestCubbyholeOfLimitedTokens(t *testing.T) {
 	s.list(a, "cubbyhole").want(200)
 	s.get(a, "cubbyhole/none").refused(404, "")
 	s.call("GET", a, "cubbyhole/x", nil, "X-Grove-Consistency", "stale").want(200).is("data", obj{"a": "b"})
-	if left := s.usesLeft(a); left != 2 {
-		t.Errorf("%d uses left, want 2", left)
-	}
+	s.wantUses(a, 2)
 	s.get(a, "cubbyhole/x").want(200)
 	s.get(a, "cubbyhole/x").want(200).is("data", obj{"a": "b"})
 	s.get(a, "cubbyhole/x").want(403)
@@ -90,16 +87,8 @@ func TestCubbyholeIsSealed(t *testing.T) {
 	s := newServer(t)
 	a := s.token(obj{"policies": arr{"default"}})
 	s.post(a, "cubbyhole/x", obj{"password": "open sesame"}).want(204)
-	var sealed []byte
-	for _, c := range s.store.log {
-		_, body, err := fsm.EncodeCommand(c)
-		if err != nil || bytes.Contains(body, []byte("sesame")) || bytes.Contains(body, []byte("password")) {
-			t.Errorf("%T, error %v, has the secret: %s", c, err, body)
-		}
-		if w, ok := c.(*fsm.WriteCubbyhole); ok {
-			sealed = w.Value
-		}
-	}
+	s.wantNotInLog("sesame", "password")
+	sealed := s.store.log[len(s.store.log)-1].(*fsm.WriteCubbyhole).Value
 	var salt token.Salt
 	s.store.View(func(m *fsm.Machine) { salt = m.Identity().Salt })
 	right, err := tokencrypto.NewBox(token.ID(a), salt, "cubbyhole", nil)

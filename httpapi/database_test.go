@@ -46,7 +46,7 @@ func TestTerraformFindsNoDifference(t *testing.T) {
 	t.Parallel()
 	p := servers.NewPostgreSQL(t)
 	urls := strings.NewReplacer("URL", p.URL(p.Username, p.Password), "SHOWN", p.URL(p.Username, "*****"))
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	s.post(rootID, "sys/mounts/db", `{"type":"database","description":"","config":{"options":null,"default_lease_ttl":"0s","max_lease_ttl":"0s","force_no_cache":false},
 		"local":false,"seal_wrap":false,"options":{}}`).want(204)
 	s.put(rootID, "sys/policies/password/short", obj{"policy": `length = 8 rule "charset" { charset = "ab" }`}).want(204)
@@ -61,7 +61,7 @@ func TestTerraformFindsNoDifference(t *testing.T) {
 // TestForeignFields: a field that only another database has is named in a warning, and not kept.
 func TestForeignFields(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	s.post(rootID, "sys/mounts/db", obj{"type": "database"}).want(204)
 	s.put(rootID, "db/config/x", obj{
 		"plugin_name": "redis-database-plugin", "host": "db.example", "username": "u", "password": "p", "verify_connection": false, "tls_server_name": "x",

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
@@ -14,13 +14,7 @@ import (
 func (s *server) createBob(at string, more ...obj) {
 	s.Helper()
 	s.post(rootID, "sys/auth/"+at, obj{"type": "userpass"}).want(204)
-	body := obj{"password": "pw"}
-	for _, m := range more {
-		for k, v := range m {
-			body[k] = v
-		}
-	}
-	s.post(rootID, "auth/"+at+"/users/bob", body).want(204)
+	s.post(rootID, "auth/"+at+"/users/bob", merged(obj{"password_hash": enginetest.CheapHash("pw")}, more...)).want(204)
 }
 
 // login logs bob in and returns the response.
@@ -64,29 +58,21 @@ func TestUserpassLogin(t *testing.T) {
 func TestNoPasswordInTheLog(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
-	s.createBob("ci", obj{"password": "a-password-to-look-for"})
+	s.createBob("ci", obj{"password": "a-password-to-look-for", "password_hash": ""})
 	id := s.login("ci", "a-password-to-look-for").want(200).text("auth.client_token")
-	for _, c := range s.store.log {
-		_, body, err := fsm.EncodeCommand(c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if text := string(body); strings.Contains(text, "a-password-to-look-for") || strings.Contains(text, id) {
-			t.Errorf("a secret is in the body of %T", c)
-		}
-	}
+	s.wantNotInLog("a-password-to-look-for", id)
 }
 
 func TestCreateAndUpdateOfUsers(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	s.createBob("ci")
 	create := s.tokenWithPolicy(`path "auth/ci/users/*" { capabilities = ["create"] }`)
 	update := s.tokenWithPolicy(`path "auth/ci/users/*" { capabilities = ["update"] }`)
 	s.post(create, "auth/ci/users/bob", obj{"password": "x"}).refused(403, "permission denied")
-	s.post(update, "auth/ci/users/amy", obj{"password": "x"}).refused(403, "permission denied")
-	s.post(create, "auth/ci/users/amy", obj{"password": "x"}).want(204)
-	s.post(update, "auth/ci/users/amy", obj{"password": "y"}).want(204)
+	s.post(update, "auth/ci/users/amy", obj{"password_hash": enginetest.CheapHash("x")}).refused(403, "permission denied")
+	s.post(create, "auth/ci/users/amy", obj{"password_hash": enginetest.CheapHash("x")}).want(204)
+	s.post(update, "auth/ci/users/amy", obj{"password_hash": enginetest.CheapHash("y")}).want(204)
 	s.list(rootID, "auth/ci/users").is("data.keys", arr{"amy", "bob"})
 	s.call("GET", rootID, "auth/ci/users?list=true", nil).is("data.keys", arr{"amy", "bob"})
 	s.post(rootID, "sys/auth/hub", obj{"type": "github"}).want(204)
@@ -100,9 +86,9 @@ func TestLoginOnAReplicaThatLags(t *testing.T) {
 	s := newServer(t)
 	s.createBob("ci")
 	s.store.lagging = true
-	s.post(rootID, "auth/ci/users/bob/password", obj{"password": "new"}).want(204)
+	s.post(rootID, "auth/ci/users/bob/password", obj{"password_hash": enginetest.CheapHash("new")}).want(204)
 	s.login("ci", "new").want(200)
-	s.post(rootID, "auth/ci/users/bob/password", obj{"password": "newer"}).want(204)
+	s.post(rootID, "auth/ci/users/bob/password", obj{"password_hash": enginetest.CheapHash("newer")}).want(204)
 	s.login("ci", "new").refused(400, "invalid username or password")
 	s.post(rootID, "auth/ci/users/bob/policies", obj{"token_policies": "x"}).want(204)
 	s.login("ci", "newer").want(200).is("auth.policies", arr{"default", "x"})

@@ -100,11 +100,7 @@ func TestReplayedTokenWorks(t *testing.T) {
 	if n := len(s.list(rootID, "auth/token/accessors").want(200).at("data.keys").(arr)); n != 2 {
 		t.Errorf("%d tokens, want root and one", n)
 	}
-	for _, c := range s.store.log {
-		if _, body, err := fsm.EncodeCommand(c); err != nil || strings.Contains(string(body), id) {
-			t.Errorf("%T has the ID in it, %v", c, err)
-		}
-	}
+	s.wantNotInLog(id)
 	// After a day the key is a new one, and so is the token.
 	s.post(rootID, "auth/token/revoke", obj{"token": id}).want(204)
 	s.clock = s.clock.Add(24 * time.Hour)
@@ -173,13 +169,9 @@ func TestLimitedReadsAreChargedOnce(t *testing.T) {
 	s.callTwice("POST", id, "auth/token/lookup-accessor", obj{"accessor": accessor}, "3").want(200).is("data.num_uses", 3)
 	s.callTwice("GET", id, "sys/policies/acl/default", nil, "4").want(200)
 	s.callTwice("GET", id, "sys/policies/acl/none", nil, "5").want(404)
-	if n := s.usesLeft(id); n != 1 {
-		t.Fatalf("%d uses left, want 1", n)
-	}
+	s.wantUses(id, 1)
 	last := s.callTwice("POST", id, "auth/token/lookup", obj{"token": rootID}, "6").want(200)
-	if n := s.usesLeft(id); n != -1 {
-		t.Errorf("%d uses left, want a dead token", n)
-	}
+	s.wantUses(id, -1)
 	s.clock = s.clock.Add(time.Minute)
 	s.expectReplay(last, "POST", id, "auth/token/lookup", obj{"token": rootID}, "6")
 	s.call("POST", id, "auth/token/lookup", obj{"token": rootID}, keyHeader, "7").want(403)
@@ -196,13 +188,9 @@ func TestLimitedRefusalsAreChargedOnce(t *testing.T) {
 	s.callTwice("POST", id, "auth/token/create", obj{"ttl": "1h"}, "1").want(403)
 	s.callTwice("POST", id, "auth/token/revoke", obj{}, "2").refused(400, "missing token ID")
 	s.callTwice("GET", id, "sys/policies/acl/none", nil, "3").want(403)
-	if n := s.usesLeft(id); n != 1 {
-		t.Fatalf("%d uses left, want 1", n)
-	}
+	s.wantUses(id, 1)
 	s.callTwice("POST", id, "auth/token/revoke", obj{"token": "none"}, "4").want(204)
-	if n := s.usesLeft(id); n != -1 {
-		t.Errorf("%d uses left, want a dead token", n)
-	}
+	s.wantUses(id, -1)
 }
 
 func TestRevokeSelfIsReplayed(t *testing.T) {
@@ -259,9 +247,7 @@ func TestConcurrentDuplicate(t *testing.T) {
 			t.Errorf("%s: the duplicate got %d %s\nwant %s", tt.path, second.status, second.raw, first.raw)
 		}
 	}
-	if n := s.usesLeft(limited); n != 1 {
-		t.Errorf("%d uses left, want 1", n)
-	}
+	s.wantUses(limited, 1)
 }
 
 // TestUnavailableIsNotRemembered: a request that failed without effect is executed on retry.

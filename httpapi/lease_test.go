@@ -78,13 +78,13 @@ func (b *fakeLeaseEngine) Renew(_ context.Context, _ *engine.Request, l *engine.
 }
 
 // newLeaseServer is a server with the engine mounted at bank/.
-func newLeaseServer(t *testing.T) (*server, *fakeLeaseEngine) {
+func newLeaseServer(t *testing.T, change ...func(*Config)) (*server, *fakeLeaseEngine) {
 	t.Helper()
 	t.Parallel()
 	b := &fakeLeaseEngine{}
-	s := newServer(t, func(c *Config) {
+	s := newServer(t, append(change, func(c *Config) {
 		c.Engines.Secrets = map[string]engine.LeaseEngine{"bank": b}
-	})
+	})...)
 	s.post(rootID, "sys/mounts/bank", obj{"type": "bank", "config": obj{"default_lease_ttl": "1h", "max_lease_ttl": "2h"}}).want(204)
 	return s, b
 }
@@ -147,19 +147,7 @@ func TestLeaseIsIssuedLookedUpRenewedAndRevoked(t *testing.T) {
 		warns(`TTL of "3h0m0s" exceeded the effective max_ttl of "2h0m0s"; TTL value is capped accordingly`).text("lease_id")
 	s.put(rootID, "sys/leases/renew", obj{"lease_id": fixed}).refused(400, "lease is not renewable")
 	s.get(rootID, "bank/creds/none").refused(404, "")
-}
-
-// TestNoSecretOfALeaseInTheLog: the Raft log has neither the secret nor the engine's internal data
-// in clear.
-func TestNoSecretOfALeaseInTheLog(t *testing.T) {
-	s, _ := newLeaseServer(t)
-	s.get(rootID, "bank/creds/amy").want(200)
-	for _, c := range s.store.log {
-		_, body, err := fsm.EncodeCommand(c)
-		if err != nil || strings.Contains(string(body), "hidden-") {
-			t.Errorf("%T has a secret in its body, or none: %v", c, err)
-		}
-	}
+	s.wantNotInLog("hidden-")
 }
 
 // TestLeaseIntentPrecedesMake: the data needed to revoke a resource is in the log before the
@@ -204,14 +192,7 @@ func TestFailedLeaseIsRevoked(t *testing.T) {
 			return nil
 		}, 400, "revoked meanwhile"},
 		"no answer to the commit": {func(s *server, _ string) error {
-			first := true
-			s.store.propose = func() error {
-				if first {
-					first = false
-					return fsm.Errorf(fsm.OutcomeUnknown, "no answer in time")
-				}
-				return nil
-			}
+			s.store.failNext(fsm.Errorf(fsm.OutcomeUnknown, "no answer in time"))
 			return nil
 		}, 500, "no answer in time"},
 	} {
@@ -261,13 +242,9 @@ func TestLimitedTokenAndLeases(t *testing.T) {
 	const rules = `path "bank/*" { capabilities = ["read"] }`
 	id := s.tokenWithPolicy(rules, obj{"num_uses": 3})
 	a := s.get(id, "bank/creds/amy").want(200)
-	if n := s.usesLeft(id); n != 2 {
-		t.Errorf("%d uses left after one lease, want 2", n)
-	}
+	s.wantUses(id, 2)
 	s.get(id, "bank/creds/none").refused(404, "")
-	if n := s.usesLeft(id); n != 1 {
-		t.Errorf("%d uses left after a refusal, want 1", n)
-	}
+	s.wantUses(id, 1)
 	b.made = nil
 	s.get(id, "bank/creds/bob").refused(400, "token had one use left")
 	if n := s.usesLeft(id); n != -1 || b.made != nil {
@@ -286,14 +263,11 @@ func TestLimitedTokenAndLeases(t *testing.T) {
 func TestLeaseUnderAKey(t *testing.T) {
 	s, b := newLeaseServer(t)
 	id := s.tokenWithPolicy(`path "bank/*" { capabilities = ["read"] }`, obj{"num_uses": 5})
-	first := s.call("GET", id, "bank/creds/amy", nil, "Idempotency-Key", "k").want(200)
-	again := s.call("GET", id, "bank/creds/amy", nil, "Idempotency-Key", "k").want(200)
-	if first.raw != again.raw || len(b.made) != 1 || again.header.Get("Idempotency-Replayed") != "true" {
-		t.Errorf("made %q; first %s again %s", b.made, first.raw, again.raw)
+	s.callTwice("GET", id, "bank/creds/amy", nil, "k").want(200)
+	if len(b.made) != 1 {
+		t.Errorf("made %q, want one resource", b.made)
 	}
-	if n := s.usesLeft(id); n != 4 {
-		t.Errorf("%d uses left, want 4", n)
-	}
+	s.wantUses(id, 4)
 	b.duringMake = func() error { return engine.Invalid("no") }
 	s.call("GET", id, "bank/creds/bob", nil, "Idempotency-Key", "l").refused(400, "no")
 	s.call("GET", id, "bank/creds/bob", nil, "Idempotency-Key", "l").refused(400, "no")
@@ -307,17 +281,13 @@ func TestHandlerWithFollowUp(t *testing.T) {
 	id := s.tokenWithPolicy(`path "bank/*" { capabilities = ["read","update"] }`, obj{"num_uses": 9})
 	s.post(id, "bank/key", nil).want(200).is("data.key", "2")
 	s.get(rootID, "bank/key").is("data", obj{"key": "2", "next": ""})
-	if n := s.usesLeft(id); n != 8 {
-		t.Errorf("%d uses left after two steps, want 8", n)
-	}
+	s.wantUses(id, 8)
 	b.then = func(context.Context, *engine.Request) (*engine.Response, error) {
 		return nil, engine.Invalid("outside says no")
 	}
 	s.post(id, "bank/key", nil).refused(400, "outside says no")
 	s.get(rootID, "bank/key").is("data", obj{"key": "2", "next": "2"})
-	if n := s.usesLeft(id); n != 7 {
-		t.Errorf("%d uses left, want 7", n)
-	}
+	s.wantUses(id, 7)
 	b.then = func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		rq.Storage.Find("next")
 		rq.Storage.Put("key", []byte("3"))
@@ -330,10 +300,7 @@ func TestHandlerWithFollowUp(t *testing.T) {
 	s.post(id, "bank/key", nil).refused(503, "changed concurrently")
 	s.get(rootID, "bank/key").is("data", obj{"key": "2", "next": ""})
 	b.then = nil
-	first := s.call("POST", id, "bank/key", obj{}, "Idempotency-Key", "k").want(200)
-	if again := s.call("POST", id, "bank/key", obj{}, "Idempotency-Key", "k").want(200); again.raw != first.raw {
-		t.Errorf("again %s, first %s", again.raw, first.raw)
-	}
+	s.callTwice("POST", id, "bank/key", obj{}, "k").want(200)
 }
 
 // TestRefusalWithWrites: the client gets an engine's refusal only if its writes are stored.
@@ -372,9 +339,7 @@ func TestRevocationsAreShownRetriedAndForced(t *testing.T) {
 	fail := func(id string, park bool) {
 		r, _ := s.rowOf(id)
 		v := r.Revocation
-		if _, err := s.store.Propose(context.Background(), &fsm.FailRevocation{ID: id, Turn: v.Turn, Attempts: v.Attempts, Error: "down", Wait: time.Minute, Park: park}); err != nil {
-			t.Fatal(err)
-		}
+		s.apply(&fsm.FailRevocation{ID: id, Turn: v.Turn, Attempts: v.Attempts, Error: "down", Wait: time.Minute, Park: park})
 	}
 	fail(one, false)
 	s.get(rootID, "sys/grove/revocations/"+one).want(200).is("data", obj{
@@ -477,10 +442,7 @@ func TestSecretMounts(t *testing.T) {
 
 // TestNoSealer: internal lease data is never stored unencrypted.
 func TestNoSealer(t *testing.T) {
-	t.Parallel()
-	b := &fakeLeaseEngine{}
-	s := newServer(t, func(c *Config) { c.Engines.Secrets, c.Engines.Sealer = map[string]engine.LeaseEngine{"bank": b}, nil })
-	s.post(rootID, "sys/mounts/bank", obj{"type": "bank"}).want(204)
+	s, b := newLeaseServer(t, func(c *Config) { c.Engines.Sealer = nil })
 	s.get(rootID, "bank/creds/a").refused(503, "no key yet")
 	if b.made != nil {
 		t.Errorf("made %q", b.made)

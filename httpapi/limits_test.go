@@ -2,14 +2,15 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
-	"net/http"
 	"net/http/httptest"
-	"strings"
+	"runtime"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/tokengrove/grove/engine"
 )
 
 // blockedBarrierStore blocks barriers until the test releases them.
@@ -32,34 +33,17 @@ func TestOverloadedServer(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	store := &blockedBarrierStore{fakeStore: s.store, asked: make(chan struct{}, 1), let: make(chan struct{})}
-	handler, err := New(Config{Store: store, Cluster: s.cluster, Now: s.store.now, Limits: Limits{Requests: 1, Waiting: 1, Wait: time.Millisecond}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan int, 1)
-	get := func(path string) *httptest.ResponseRecorder {
-		r := httptest.NewRequest("GET", "/v1/"+path, nil)
-		r.Header.Set("X-Vault-Token", rootID)
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, r)
-		return w
-	}
-	go func() { served <- get("auth/token/lookup-self").Code }()
+	s.configure(func(c *Config) { c.Store, c.Limits = store, Limits{Requests: 1, Waiting: 1, Wait: time.Millisecond} })
+	served := make(chan *answer, 1)
+	go func() { served <- s.get(rootID, "auth/token/lookup-self") }()
 	<-store.asked
-	w := get("auth/token/lookup-self")
-	if w.Code != 503 || w.Header().Get("Retry-After") != "1" || !strings.HasPrefix(w.Body.String(), `{"errors":["this node is overloaded: `) {
-		t.Errorf("overloaded: %d %v %s", w.Code, w.Header(), w.Body)
+	if got := s.get(rootID, "auth/token/lookup-self").refused(503, "this node is overloaded: ").header.Get("Retry-After"); got != "1" {
+		t.Errorf("Retry-After is %q, want 1", got)
 	}
-	if w := get("sys/leader"); w.Code != 200 {
-		t.Errorf("sys/leader of an overloaded node: %d %s", w.Code, w.Body)
-	}
+	s.get(rootID, "sys/leader").want(200)
 	close(store.let)
-	if code := <-served; code != 200 {
-		t.Errorf("the request in work: %d, want 200", code)
-	}
-	if w := get("auth/token/lookup-self"); w.Code != 200 {
-		t.Errorf("after the overload: %d %s", w.Code, w.Body)
-	}
+	(<-served).want(200)
+	s.get(rootID, "auth/token/lookup-self").want(200)
 }
 
 // blockedIndexStore blocks WaitIndex until the test releases it.
@@ -79,10 +63,7 @@ func TestListsHoldNoSlotTooEarly(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	store := &blockedIndexStore{fakeStore: s.store, asked: make(chan struct{}), let: make(chan struct{})}
-	var err error
-	if s.handler, err = New(Config{Store: store, Cluster: s.cluster, Now: s.store.now}); err != nil {
-		t.Fatal(err)
-	}
+	s.configure(func(c *Config) { c.Store = store })
 	var waiting sync.WaitGroup
 	for range maxConcurrentLists {
 		waiting.Go(func() {
@@ -98,45 +79,53 @@ func TestListsHoldNoSlotTooEarly(t *testing.T) {
 	waiting.Wait()
 }
 
+// pausedLogins is an auth method whose logins keep their CPU slot until the test receives the
+// client's address.
+type pausedLogins struct {
+	engine.Method
+	clients chan string
+}
+
+func (m pausedLogins) Paths() []engine.Path {
+	paths := m.Method.Paths()
+	ops := paths[slices.IndexFunc(paths, func(p engine.Path) bool { return p.Login })].Ops
+	login := ops[engine.Write]
+	ops[engine.Write] = func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		paused := *rq
+		paused.Client.WaitForCPU = func(ctx context.Context) (func(), error) {
+			defer func() { m.clients <- rq.Client.Address }()
+			return rq.Client.WaitForCPU(ctx)
+		}
+		return login(ctx, &paused)
+	}
+	return paths
+}
+
 // TestLoginsAreQueuedFairly: logins are queued fairly by client, so one client's guesses do not
 // starve another. Authenticated requests do not wait for logins.
 func TestLoginsAreQueuedFairly(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	s.post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).want(204)
-	s.post(rootID, "auth/userpass/users/bob", obj{"password": "right"}).want(204)
-	login := func(addr, user, password string) int {
-		r := httptest.NewRequest("POST", "/v1/auth/userpass/login/"+user, strings.NewReader(`{"password":"`+password+`"}`))
-		r.RemoteAddr = addr
-		w := httptest.NewRecorder()
-		s.handler.ServeHTTP(w, r)
-		return w.Code
-	}
-	const guesses = 100
-	var begun, done atomic.Int64
-	var all sync.WaitGroup
-	for i := range guesses {
-		all.Go(func() {
-			begun.Add(1)
-			// On a slow machine, guesses time out in the queue. These have not overtaken anyone.
-			if login("192.0.2.66:1", fmt.Sprint("user", i), "wrong") != http.StatusServiceUnavailable {
-				done.Add(1)
+	synctest.Test(t, func(t *testing.T) {
+		clients, slots := make(chan string), runtime.GOMAXPROCS(0)
+		s := newServer(t, func(c *Config) { c.Engines.Methods["userpass"] = pausedLogins{sharedUserpass, clients} })
+		s.createBob("ci")
+		s.post(rootID, "sys/auth/ci/tune", obj{"user_lockout_config": obj{"lockout_disable": true}}).want(204)
+		guesser, guesses := *s, slots+10
+		guesser.remote = "192.0.2.66:1"
+		for range guesses {
+			go func() { guesser.login("ci", "wrong").refused(400, "invalid username or password") }()
+		}
+		synctest.Wait()
+		go func() { s.login("ci", "pw").is("auth.metadata.username", "bob") }()
+		synctest.Wait()
+		s.get(rootID, "auth/token/lookup-self").want(200)
+		for turn := range guesses + 1 {
+			if <-clients == s.remote && turn > slots+1 {
+				t.Errorf("%d guesses came first, want the %d that were running and one more", turn, slots)
 			}
-		})
-	}
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for begun.Load() < guesses || done.Load() == 0 {
-		<-tick.C
-	}
-	before := done.Load()
-	if got := login("192.0.2.7:1", "bob", "right"); got != 200 {
-		t.Errorf("a right password: %d", got)
-	}
-	if after := done.Load(); after-before > guesses/2 {
-		t.Errorf("%d guesses of another client came first", after-before)
-	}
-	all.Wait()
+			synctest.Wait()
+		}
+	})
 }
 
 func TestLimitsValidate(t *testing.T) {
@@ -161,16 +150,13 @@ func (s contextStore) Barrier(ctx context.Context) error { return ctx.Err() }
 func TestRequestOutlivesItsClient(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
-	handler, err := New(Config{Store: contextStore{s.store}, Cluster: s.cluster, Now: s.store.now})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s.configure(func(c *Config) { c.Store = contextStore{s.store} })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	r := httptest.NewRequestWithContext(ctx, "GET", "/v1/auth/token/lookup-self", nil)
 	r.Header.Set("X-Vault-Token", rootID)
 	w := httptest.NewRecorder()
-	if handler.ServeHTTP(w, r); w.Code != 200 {
+	if s.handler.ServeHTTP(w, r); w.Code != 200 {
 		t.Errorf("got %d %s, want 200", w.Code, w.Body)
 	}
 }

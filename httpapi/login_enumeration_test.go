@@ -99,7 +99,7 @@ func loginCases(s *server) map[string]loginCase {
 // user exists. Measurable durations must be within a factor of two.
 func TestLoginHidesUnknownUsers(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, func(c *Config) { c.Limits.LoginRate = -1 })
+	s := newServer(t, allEngines, func(c *Config) { c.Limits.LoginRate = -1 })
 	cases := loginCases(s)
 	for kind := range registry.Methods() {
 		c, ok := cases[kind]
@@ -146,15 +146,8 @@ func timingDiffers(took []time.Duration) bool {
 // TestLoginRateOfEveryMethod: every auth method has its own login rate limit.
 func TestLoginRateOfEveryMethod(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
 	const rate = 1
-	var err error
-	s.handler, err = New(Config{
-		Store: s.store, Cluster: s.cluster, Now: s.store.now, Limits: Limits{LoginRate: rate}, Engines: Engines{Methods: registry.Methods()},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(t, allEngines, func(c *Config) { c.Limits.LoginRate = rate })
 	verbs := map[engine.Operation]string{engine.Read: "GET", engine.Write: "POST", engine.Delete: "DELETE", engine.List: "LIST"}
 	vars := regexp.MustCompile(`\{[^}]*\}`)
 	for kind, m := range registry.Methods() {

@@ -44,9 +44,7 @@ func TestOtherNamespaces(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	for name, status := range map[string]int{"": 200, "/": 200, "root": 200, "root/": 200, "team-a": 400, "root/a": 400} {
-		if a := s.call("POST", rootID, "auth/token/create", obj{"ttl": "1m"}, "X-Vault-Namespace", name); a.status != status {
-			t.Errorf("namespace %q: %d %s, want %d", name, a.status, a.raw, status)
-		}
+		s.call("POST", rootID, "auth/token/create", obj{"ttl": "1m"}, "X-Vault-Namespace", name).want(status)
 	}
 }
 

@@ -99,12 +99,8 @@ func TestRouting(t *testing.T) {
 			a.refused(c.status, c.part).hasStandardHeaders()
 		})
 	}
-	if a := s.call("HEAD", rootID, "auth/token/lookup-self", nil); a.status != 405 {
-		t.Errorf("HEAD: %d, want 405", a.status)
-	}
-	if a := s.call("HEAD", weak, "auth/token/lookup-self", nil); a.status != 403 {
-		t.Errorf("HEAD without rights to it: %d, want 403", a.status)
-	}
+	s.call("HEAD", rootID, "auth/token/lookup-self", nil).want(405)
+	s.call("HEAD", weak, "auth/token/lookup-self", nil).want(403)
 	s.call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/json").refused(415, "PATCH requires Content-Type of application/merge-patch+json, provided application/json").hasStandardHeaders()
 	s.call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/merge-patch+json").refused(405, "unsupported operation")
 }
@@ -187,9 +183,7 @@ func TestLastUseIsServed(t *testing.T) {
 	id = s.tokenWithPolicy(`path "auth/token/lookup-accessor" { capabilities = ["update"] }`, obj{"num_uses": 1})
 	accessor := s.post(rootID, "auth/token/lookup", obj{"token": id}).want(200).text("data.accessor")
 	s.post(id, "auth/token/lookup-accessor", obj{"accessor": accessor}).want(200).is("data.id", "").is("data.num_uses", 0)
-	if got := s.usesLeft(id); got != -1 {
-		t.Errorf("uses left %d after the last one, want it dead", got)
-	}
+	s.wantUses(id, -1)
 }
 
 // Replica lag does not cause a refusal.
@@ -313,9 +307,7 @@ func TestStoreErrors(t *testing.T) {
 		s.get(id, "auth/token/lookup-self").refused(503, "no leader")
 		s.get(id, "sys/policies/acl/x").refused(503, "no leader")
 		s.store.propose = nil
-		if got := s.usesLeft(id); got != 3 {
-			t.Errorf("%d uses left, want 3", got)
-		}
+		s.wantUses(id, 3)
 	})
 }
 

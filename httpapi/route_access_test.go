@@ -188,7 +188,7 @@ const everythingButSudo = `path "*" { capabilities = ["create", "read", "update"
 // placeholders.
 func accessServer(t *testing.T) (*server, *strings.Replacer) {
 	t.Helper()
-	s := newServer(t, func(c *Config) {
+	s := newServer(t, allEngines, func(c *Config) {
 		c.Autopilot, c.RootKeyFile = &fakeAutopilot{}, filepath.Join(t.TempDir(), "key")
 	})
 	s.raiseClusterVersion()
@@ -204,20 +204,27 @@ func accessServer(t *testing.T) (*server, *strings.Replacer) {
 	)
 }
 
-// TestAccess: every route answers each caller as it must.
+// TestAccess: every route answers each caller as it must. All requests start from the same state.
 func TestAccess(t *testing.T) {
 	t.Parallel()
+	s, names := accessServer(t)
+	callers := []struct{ name, id string }{
+		{"none", ""},
+		{"default", s.token(obj{"policies": arr{"default"}, "ttl": "1h"})},
+		{"everything but sudo", s.tokenWithPolicy(everythingButSudo, obj{"ttl": "1h"})},
+	}
+	start := s.store.index
 	for _, tc := range accesses {
-		for caller, want := range map[string]int{"none": tc.none, "default": tc.byDefault, "everything but sudo": tc.most} {
-			s, names := accessServer(t)
-			id := map[string]func() string{
-				"none":                func() string { return "" },
-				"default":             func() string { return s.token(obj{"policies": arr{"default"}, "ttl": "1h"}) },
-				"everything but sudo": func() string { return s.tokenWithPolicy(everythingButSudo, obj{"ttl": "1h"}) },
-			}[caller]()
-			method, path, _ := strings.Cut(names.Replace(tc.request), " ")
-			if got := s.call(method, id, path, names.Replace(tc.body)); got.status != want {
-				t.Errorf("%s by %s: %d %s, want %d", tc.request, caller, got.status, strings.TrimSpace(got.raw), want)
+		method, path, _ := strings.Cut(names.Replace(tc.request), " ")
+		for i, want := range []int{tc.none, tc.byDefault, tc.most} {
+			if got := s.call(method, callers[i].id, path, names.Replace(tc.body)); got.status != want {
+				t.Errorf("%s by %s: %d %s, want %d", tc.request, callers[i].name, got.status, strings.TrimSpace(got.raw), want)
+			}
+			if s.store.index != start {
+				s.store.truncate(start)
+			}
+			if path == rootAttemptPath { // the attempt is not part of the replicated state
+				s.delete("", path).want(204)
 			}
 		}
 	}
@@ -260,7 +267,7 @@ func TestAccessIsComplete(t *testing.T) {
 // TestAccessBelowMounts: all engine paths except logins need a token and a granting policy.
 func TestAccessBelowMounts(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	weak := s.token(obj{"policies": arr{"default"}})
 	verbs := map[engine.Operation]string{engine.Read: "GET", engine.Write: "POST", engine.Delete: "DELETE", engine.List: "LIST"}
 	check := func(mount string, paths []engine.Path) {

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -17,7 +18,9 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/registry"
+	"github.com/tokengrove/grove/engine/userpass"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -76,11 +79,28 @@ func (s *fakeStore) Propose(_ context.Context, c fsm.Command) (fsm.Result, error
 	return rs[0], nil
 }
 
+// failNext makes the next proposal fail with err.
+func (s *fakeStore) failNext(err error) {
+	s.propose = func() error {
+		s.propose = nil
+		return err
+	}
+}
+
 // restart empties the replica, as a restart of the node does, and makes it lag.
 func (s *fakeStore) restart() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.replica, s.unapplied, s.lagging = fsm.New(), slices.Clone(s.entries), true
+}
+
+// truncate returns the leader and the replica to their state at index.
+func (s *fakeStore) truncate(index uint64) {
+	s.index, s.entries = index, s.entries[:index]
+	for range 2 { // the first rebuilt machine becomes the leader
+		s.leader, s.replica, s.unapplied = s.replica, fsm.New(), s.entries
+		s.catchUp()
+	}
 }
 
 // catchUp applies the outstanding entries to the replica. The caller holds the lock.
@@ -181,7 +201,6 @@ type server struct {
 	clock   time.Time
 	remote  string
 	tls     *tls.ConnectionState // of the client; nil: plain HTTP
-	grand   string               // third-generation token in revocation tests
 }
 
 const rootID = "root"
@@ -193,19 +212,33 @@ func newBareServer(t *testing.T, change ...func(*Config)) *server {
 	s.store = &fakeStore{t: t, leader: fsm.New(), replica: fsm.New(), now: func() time.Time { return s.clock }}
 	s.cluster = &fakeCluster{store: s.store, status: fsm.ClusterStatus{NodeID: "n1"}}
 	s.keys = seal.New(s.store.View, func() seal.Key { return seal.Key{1} }, rand.Reader)
-	var err error
+	s.configure(change...)
+	return s
+}
+
+// sharedUserpass serves all tests, because each instance computes a slow hash at its first login.
+var sharedUserpass = userpass.New()
+
+// allEngines adds the engines that most tests omit, because compiling their routes takes time.
+func allEngines(c *Config) {
+	c.Engines.Methods, c.Engines.Secrets = registry.Methods(), registry.LeaseEngines()
+}
+
+// configure replaces the handler with a new one over the same state.
+func (s *server) configure(change ...func(*Config)) {
+	s.Helper()
 	c := Config{
 		Operations: Operations{Keys: s.keys},
-		Store:      s.store, Cluster: s.cluster, Now: func() time.Time { return s.clock }, Version: "1.2.3", Genesis: Genesis{RootTokenID: rootID, ClusterName: "test"},
-		Engines: Engines{Methods: registry.Methods(), Secrets: registry.LeaseEngines(), Sealer: s.keys},
+		Store:      s.store, Cluster: s.cluster, Now: s.store.now, Version: "1.2.3", Genesis: Genesis{RootTokenID: rootID, ClusterName: "test"},
+		Engines: Engines{Methods: map[string]engine.Method{"userpass": sharedUserpass}, Sealer: s.keys},
 	}
 	for _, f := range change {
 		f(&c)
 	}
+	var err error
 	if s.handler, err = New(c); err != nil {
-		t.Fatal(err)
+		s.Fatal(err)
 	}
-	return s
 }
 
 func newServer(t *testing.T, change ...func(*Config)) *server {
@@ -225,17 +258,21 @@ func (s *server) rotate() {
 	if err != nil {
 		s.Fatal(err)
 	}
-	if r, err := s.store.Propose(context.Background(), &fsm.AddKey{Key: k}); err != nil || r.Err() != nil || r.Stale {
-		s.Fatalf("adding a data key: %+v, %v", r, err)
+	s.apply(&fsm.AddKey{Key: k})
+}
+
+// apply applies a command that must succeed, without the handler.
+func (s *server) apply(c fsm.Command) {
+	s.Helper()
+	if r, err := s.store.Propose(context.Background(), c); err != nil || r.Err() != nil || r.Stale {
+		s.Fatalf("applying %T: %+v, %v", c, r, err)
 	}
 }
 
 // raiseClusterVersion brings the cluster to the newest version, as a leader does.
 func (s *server) raiseClusterVersion() {
 	s.Helper()
-	if _, err := s.store.Propose(context.Background(), &fsm.SetClusterVersion{Version: fsm.ClusterVersion}); err != nil {
-		s.Fatal(err)
-	}
+	s.apply(&fsm.SetClusterVersion{Version: fsm.ClusterVersion})
 }
 
 type (
@@ -307,13 +344,15 @@ func (s *server) tokenWithPolicy(text string, more ...obj) string {
 	s.Helper()
 	name := fmt.Sprintf("p%d", len(s.store.log))
 	s.put(rootID, "sys/policies/acl/"+name, obj{"policy": text}).want(204)
-	body := obj{"policies": arr{name}, "no_default_policy": true}
+	return s.token(merged(obj{"policies": arr{name}, "no_default_policy": true}, more...))
+}
+
+// merged sets the fields of more in body, and returns body.
+func merged(body obj, more ...obj) obj {
 	for _, m := range more {
-		for k, v := range m {
-			body[k] = v
-		}
+		maps.Copy(body, m)
 	}
-	return s.token(body)
+	return body
 }
 
 func (a *answer) want(status int) *answer {
@@ -391,4 +430,24 @@ func (s *server) usesLeft(id string) int {
 	}
 	n, _ := a.at("data.num_uses").(float64)
 	return int(n)
+}
+
+// wantUses checks the remaining uses of a token. -1 means that it is dead.
+func (s *server) wantUses(id string, want int) {
+	s.Helper()
+	if got := s.usesLeft(id); got != want {
+		s.Errorf("%d uses left, want %d", got, want)
+	}
+}
+
+// wantNotInLog checks that no entry of the Raft log contains one of the secrets.
+func (s *server) wantNotInLog(secrets ...string) {
+	s.Helper()
+	for i, entry := range s.store.entries {
+		for _, secret := range secrets {
+			if bytes.Contains(entry, []byte(secret)) {
+				s.Errorf("entry %d of the log contains %q", i+1, secret)
+			}
+		}
+	}
 }

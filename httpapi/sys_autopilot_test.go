@@ -18,16 +18,6 @@ func (f *fakeAutopilot) AutopilotStatus(context.Context) (fsm.AutopilotStatus, e
 	}, f.err
 }
 
-func newAutopilotServer(t *testing.T, f *fakeAutopilot) *server {
-	s := newServer(t)
-	var err error
-	s.handler, err = New(Config{Store: s.store, Cluster: s.cluster, Operations: Operations{Autopilot: f}, Now: func() time.Time { return s.clock }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
 func TestAutopilotConfiguration(t *testing.T) {
 	t.Parallel()
 	const path = "sys/storage/raft/autopilot/configuration"
@@ -53,7 +43,7 @@ func TestAutopilotState(t *testing.T) {
 	t.Parallel()
 	const path = "sys/storage/raft/autopilot/state"
 	f := &fakeAutopilot{}
-	s := newAutopilotServer(t, f)
+	s := newServer(t, func(c *Config) { c.Autopilot = f })
 	s.get(rootID, path).want(200).is("data.healthy", true).is("data.failure_tolerance", 1).is("data.leader", "n1").
 		is("data.servers.n1.last_contact", "1.5s").is("data.servers.n1.status", "leader").is("data.servers.n1.last_index", 7)
 	s.post(rootID, path, nil).refused(405, "unsupported operation")

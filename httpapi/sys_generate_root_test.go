@@ -146,10 +146,7 @@ func TestGenerateRootIsAudited(t *testing.T) {
 	t.Parallel()
 	r := newAuditedServer(t)
 	file := filepath.Join(t.TempDir(), "key")
-	var err error
-	if r.handler, err = New(Config{Store: r.store, Cluster: r.cluster, Operations: Operations{Audit: r.trail, RootKeyFile: file}, Now: func() time.Time { return r.clock }}); err != nil {
-		t.Fatal(err)
-	}
+	r.configure(func(c *Config) { c.Audit, c.RootKeyFile = r.trail, file })
 	r.raiseClusterVersion()
 	r.enable("f", r.file)
 	started := r.put("", rootAttemptPath, nil).want(200)

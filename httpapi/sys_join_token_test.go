@@ -33,20 +33,9 @@ func (f *fakeTrust) MintJoinToken() (string, fsm.JoinHash, error) {
 	return "gjt." + strings.Repeat(string('a'+rune(f.made)), 4), fsm.JoinHash{f.made}, nil
 }
 
-// newTrustServer is a server whose node has credentials.
-func newTrustServer(t *testing.T, f *fakeTrust) *server {
-	s := newServer(t)
-	var err error
-	s.handler, err = New(Config{Store: s.store, Cluster: s.cluster, Operations: Operations{Trust: f}, Now: func() time.Time { return s.clock }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
 func TestJoinTokens(t *testing.T) {
 	t.Parallel()
-	s := newTrustServer(t, &fakeTrust{})
+	s := newServer(t, func(c *Config) { c.Trust = &fakeTrust{} })
 	s.post(rootID, "sys/grove/join-token", nil).want(200).is("data.join_token", "gjt.bbbb").is("data.ttl", 3600).
 		is("data.expire_time", s.clock.Add(time.Hour).Format(time.RFC3339Nano))
 	s.put(rootID, "sys/grove/join-token", obj{"ttl": "10m"}).want(200).is("data.ttl", 600)

@@ -36,7 +36,7 @@ func TestPasswordPolicies(t *testing.T) {
 // TestPasswordPolicyOfConnection: a connection names its policy, and says when that cannot be used.
 func TestPasswordPolicyOfConnection(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	s.post(rootID, "sys/mounts/db", obj{"type": "database"}).want(204)
 	config := obj{
 		"plugin_name": "redis-database-plugin", "host": "db.example", "port": 6379, "username": "u", "password": "p", "verify_connection": false, "password_policy": "short",

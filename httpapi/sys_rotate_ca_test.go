@@ -9,7 +9,7 @@ import (
 func TestRotateCA(t *testing.T) {
 	t.Parallel()
 	f := &fakeTrust{}
-	s := newTrustServer(t, f)
+	s := newServer(t, func(c *Config) { c.Trust = f })
 	authorities := arr{obj{"fingerprint": "ab", "signs": true, "expire_time": "2030-03-17T17:46:40Z"}}
 	s.get(rootID, "sys/grove/rotate-ca").want(200).is("data", obj{"rotating": false, "version": 0, "authorities": authorities, "waiting_for": arr{"n2"}})
 	s.post(rootID, "sys/grove/rotate-ca", nil).want(200).is("data.rotating", true).is("data.version", 1)

@@ -28,9 +28,7 @@ func TestAutomaticSnapshots(t *testing.T) {
 	at := token.InstantOf(s.clock)
 	note := func(run fsm.SnapshotRun) {
 		t.Helper()
-		if r, err := s.store.Propose(t.Context(), &fsm.RecordSnapshot{Name: "daily", Run: run}); err != nil || r.Err() != nil {
-			t.Fatalf("%+v, %v", r, err)
-		}
+		s.apply(&fsm.RecordSnapshot{Name: "daily", Run: run})
 	}
 	note(fsm.SnapshotRun{Start: at, End: at, Index: 7, File: "/b/g 1.snap", Node: "n1"})
 	s.get(rootID, status+"daily").want(200).is("data.last_snapshot_url", "file:///b/g%201.snap").is("data.last_snapshot_start", now).
@@ -63,10 +61,7 @@ func TestAutomaticSnapshotsRefused(t *testing.T) {
 		"local_max_space cannot be negative":             {"local_max_space": -1},
 		`error converting input for field "interval"`:    {"interval": "often"},
 	} {
-		body := obj{"interval": "1h", "retain": 3, "path_prefix": "/backup", "storage_type": "local"}
-		for k, v := range change {
-			body[k] = v
-		}
+		body := merged(obj{"interval": "1h", "retain": 3, "path_prefix": "/backup", "storage_type": "local"}, change)
 		s.post(rootID, "sys/storage/raft/snapshot-auto/config/x", body).refused(400, want)
 	}
 	s.get(rootID, "sys/storage/raft/snapshot-auto/config/x").want(404)

@@ -138,9 +138,7 @@ func TestHealth(t *testing.T) {
 	s.get("", "sys/health").want(200).is("initialized", true).is("sealed", false).is("standby", false).is("performance_standby", false).
 		is("version", "1.2.3").is("cluster_name", "test").is("server_time_utc", 1_800_000_000).is("removed_from_cluster", false)
 	s.get("", "sys/health?activecode=299&standbycode=298").want(299)
-	if a := s.call("HEAD", "", "sys/health?activecode=234", nil); a.status != 234 {
-		t.Errorf("HEAD: %d, want 234", a.status)
-	}
+	s.call("HEAD", "", "sys/health?activecode=234", nil).want(234)
 	for _, q := range []string{"activecode=x", "sealedcode=", "uninitcode=99", "standbycode=1000", "performancestandbycode=x", "standbyok=x", "perfstandbyok=x"} {
 		s.get("", "sys/health?"+q).refused(400, "")
 	}
@@ -177,9 +175,7 @@ func TestClusterStatus(t *testing.T) {
 	s.get(rootID, "sys/storage/raft/configuration").want(200).is("data.config.index", 3).
 		is("data.config.servers", arr{obj{"node_id": "n1", "address": "b:1", "leader": true, "voter": true, "protocol_version": "3"}})
 	s.get("", "sys/storage/raft/configuration").refused(403, "permission denied")
-	if _, err := s.store.Propose(t.Context(), &fsm.AnnounceMember{Member: fsm.Member{ID: "n1", APIAddr: "http://a", ClusterAddr: "b:1", Version: "1.2.3", Hostname: "h"}}); err != nil {
-		t.Fatal(err)
-	}
+	s.apply(&fsm.AnnounceMember{Member: fsm.Member{ID: "n1", APIAddr: "http://a", ClusterAddr: "b:1", Version: "1.2.3", Hostname: "h"}})
 	s.get(rootID, "sys/ha-status").want(200).is("data.nodes", arr{obj{
 		"hostname": "h", "api_address": "http://a", "cluster_address": "https://b:1", "active_node": true, "last_echo": nil, "echo_duration_ms": 0,
 		"clock_skew_ms": 0, "replication_primary_canary_age_ms": 0, "version": "1.2.3", "upgrade_version": "1.2.3", "node_id": "n1",

@@ -7,7 +7,7 @@ import (
 // TestEnableRefused: invalid mount configurations get Vault's error messages.
 func TestEnableRefused(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := newServer(t, allEngines)
 	for text, body := range map[string]obj{
 		"given default lease TTL greater than system max lease TTL of ": {"type": "userpass", "config": obj{"default_lease_ttl": "100000h"}},
 		"unable to parse default TTL of abc":                            {"type": "userpass", "config": obj{"default_lease_ttl": "abc"}},

@@ -30,7 +30,5 @@ func TestVisibleMounts(t *testing.T) {
 
 	once := s.token(obj{"policies": arr{"default"}, "num_uses": 1})
 	s.get(once, list+"/cubbyhole/x").want(200)
-	if n := s.usesLeft(once); n != 1 {
-		t.Errorf("%d uses are left, want 1", n)
-	}
+	s.wantUses(once, 1)
 }

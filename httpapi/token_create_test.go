@@ -3,8 +3,6 @@ package httpapi
 import (
 	"strings"
 	"testing"
-
-	"github.com/tokengrove/grove/fsm"
 )
 
 func TestCreateToken(t *testing.T) {
@@ -112,11 +110,11 @@ func TestCreateTokenRefused(t *testing.T) {
 		{"everlasting child of an expiring root", expiring, nil, "expiring root tokens cannot create non-expiring root tokens"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			before := s.count()
+			before := s.tokenCount()
 			a := s.post(c.id, "auth/token/create", c.body)
 			a.T = t
 			a.refused(400, c.part)
-			if n := s.count(); n != before {
+			if n := s.tokenCount(); n != before {
 				t.Errorf("%d tokens, before it were %d", n, before)
 			}
 		})
@@ -124,12 +122,6 @@ func TestCreateTokenRefused(t *testing.T) {
 	s.post(expiring, "auth/token/create", obj{"ttl": "10m"}).want(200).is("auth.policies", arr{"root"})
 	s.post(weak, "auth/token/create", obj{"period": 0}).want(200)
 	s.post(rootID, "auth/token/create", obj{"policies": 1.5}).want(200)
-}
-
-// count is the number of tokens that live.
-func (s *server) count() (n uint64) {
-	s.store.View(func(m *fsm.Machine) { n = m.Tokens().Count(0) })
-	return n
 }
 
 func TestChildPolicies(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -20,6 +21,12 @@ func (s *server) wrapped(method, id, path string, body any, headers ...string) *
 	a := s.call(method, id, path, body, append(headers, wrapHeader, "60")...).want(200)
 	return a.is("data", nil).is("auth", nil).is("lease_id", "").is("request_id", "").is("warnings", nil).is("mount_type", "").
 		is("wrap_info.ttl", 60).is("wrap_info.creation_path", path)
+}
+
+// wrappingToken wraps {"a": "b"}.
+func (s *server) wrappingToken() string {
+	s.Helper()
+	return s.wrapped("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}).text("wrap_info.token")
 }
 
 func (s *server) unwrap(id, wrapping string) *answer {
@@ -36,13 +43,10 @@ func (s *server) tokenCount() (n int) {
 // TestWrapIsOneEntry: a write that returns a secret shares one log entry with its wrapping token,
 // and unwrapping returns the normal response.
 func TestWrapIsOneEntry(t *testing.T) {
-	s, _ := newLeaseServer(t)
+	s, _ := newLeaseServer(t, allEngines)
 	s.createAppRole(obj{})
-	s.post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).want(204)
-	// of "pw", which is checked fast
-	const hash = "$2a$04$S/K1mJycPH.yixw0pEzgkOJdg1tnYxFlZQG6RXjlY26Z6JDrKqCLq"
-	s.post(rootID, "auth/userpass/users/bob", obj{"password_hash": hash}).want(204)
-	s.post(rootID, "auth/userpass/users/batch", obj{"password_hash": hash, "token_type": "batch"}).want(204)
+	s.createBob("userpass")
+	s.post(rootID, "auth/userpass/users/batch", obj{"password_hash": enginetest.CheapHash("pw"), "token_type": "batch"}).want(204)
 	limited := s.token(obj{"num_uses": 100, "policies": arr{"default"}})
 	for _, tt := range []struct {
 		method, id, path string
@@ -119,12 +123,7 @@ func TestNothingWrappedIsReadable(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	w := s.wrapped("POST", rootID, "sys/wrapping/wrap", obj{"password": "swordfish"}, keyHeader, "k")
-	for _, c := range s.store.log {
-		_, body, err := fsm.EncodeCommand(c)
-		if err != nil || strings.Contains(string(body), "swordfish") || strings.Contains(string(body), w.text("wrap_info.token")) {
-			t.Errorf("%T holds the secret: %q, %v", c, body, err)
-		}
-	}
+	s.wantNotInLog("swordfish", w.text("wrap_info.token"))
 	s.unwrap(rootID, w.text("wrap_info.token")).want(200).is("data", obj{"password": "swordfish"}).is("mount_type", "system")
 }
 
@@ -143,10 +142,7 @@ func TestWrapFails(t *testing.T) {
 
 	// A lease is revoked if its response cannot be wrapped.
 	outside.duringMake = func() error {
-		s.store.propose = func() error {
-			s.store.propose = nil
-			return fsm.Errorf(fsm.Unavailable, "no leader")
-		}
+		s.store.failNext(fsm.Errorf(fsm.Unavailable, "no leader"))
 		return nil
 	}
 	s.call("GET", rootID, "bank/creds/amy", nil, wrapHeader, "60").refused(503, "no leader")
@@ -176,7 +172,7 @@ func TestWrapTTL(t *testing.T) {
 	}
 	s.call("POST", rootID, "auth/token/create", obj{}, wrapHeader, "0").want(200).is("wrap_info", nil)
 	s.post(rootID, "sys/wrapping/wrap", obj{"a": "b"}).refused(400, "endpoint requires response wrapping to be used")
-	w := s.wrapped("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}).text("wrap_info.token")
+	w := s.wrappingToken()
 	s.clock = s.clock.Add(time.Minute)
 	s.unwrap(rootID, w).refused(400, fsm.NotWrapping)
 
@@ -191,22 +187,19 @@ func TestWrapTTL(t *testing.T) {
 func TestUnwrapIsExactlyOnce(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
-	wrap := func() string {
-		return s.wrapped("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}).text("wrap_info.token")
-	}
-	w := wrap()
+	w := s.wrappingToken()
 	s.store.beforePropose = func() { s.post(w, "sys/wrapping/unwrap", nil).want(200).is("data.a", "b") }
 	s.unwrap(rootID, w).refused(400, fsm.NotWrapping)
-	w = wrap()
+	w = s.wrappingToken()
 	s.store.beforePropose = func() { s.unwrap(rootID, w).want(200) }
 	s.post(w, "sys/wrapping/unwrap", nil).refused(400, fsm.NotWrapping)
 	s.post(w, "sys/wrapping/unwrap", nil).refused(400, fsm.NotWrapping)
-	w = wrap()
+	w = s.wrappingToken()
 	s.store.beforePropose = func() { s.get(w, "cubbyhole/response").want(200) }
 	s.post(rootID, "sys/wrapping/rewrap", obj{"token": w}).refused(400, fsm.NotWrapping)
 
 	s.store.lagging = true
-	w = wrap()
+	w = s.wrappingToken()
 	s.call("GET", w, "sys/wrapping/lookup", nil).want(200).is("data.creation_path", "sys/wrapping/wrap").is("data.creation_ttl", 60).is("data.creation_time", "2027-01-15T08:00:00Z").warns()
 	s.unwrap(rootID, w).want(200)
 	s.unwrap(rootID, w).refused(400, fsm.NotWrapping)
@@ -230,15 +223,12 @@ func TestBatchTokensWrap(t *testing.T) {
 func TestWrappingTokenCanDoNothingElse(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
-	wrap := func() string {
-		return s.wrapped("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}).text("wrap_info.token")
-	}
 	for _, path := range []string{"auth/token/lookup-self", "cubbyhole/other", "sys/policies/acl/default"} {
-		w := wrap()
+		w := s.wrappingToken()
 		s.get(w, path).refused(403, "permission denied")
 		s.unwrap(rootID, w).refused(400, fsm.NotWrapping)
 	}
-	w := wrap()
+	w := s.wrappingToken()
 	// as old clients do
 	a := s.get(w, "cubbyhole/response").want(200).warns("Reading from 'cubbyhole/response' is deprecated. Please use sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other benefits.")
 	var inside obj
@@ -253,10 +243,10 @@ func TestWrappingTokenCanDoNothingElse(t *testing.T) {
 	s.unwrap(id, id).refused(400, fsm.NotWrapping)
 	s.get(id, "auth/token/lookup-self").want(200)
 	s.post("", "sys/wrapping/unwrap", nil).refused(403, "error validating wrapping token: token is empty")
-	s.post("", "sys/wrapping/unwrap", obj{"token": wrap()}).refused(403, "permission denied")
+	s.post("", "sys/wrapping/unwrap", obj{"token": s.wrappingToken()}).refused(403, "permission denied")
 	s.post(rootID, "sys/wrapping/unwrap", obj{"token": ""}).refused(403, "empty token in request body")
 	s.post(rootID, "sys/wrapping/unwrap", obj{"token": 5}).refused(403, "could not decode token in request body")
-	s.unwrap("nobody", wrap()).refused(403, "invalid token")
+	s.unwrap("nobody", s.wrappingToken()).refused(403, "invalid token")
 }
 
 func TestRewrapped(t *testing.T) {
@@ -276,13 +266,12 @@ func TestRewrapped(t *testing.T) {
 // unwrapped response, even if the wrapping token is the caller. A request that cannot be both
 // wrapped and replayed is refused without effect.
 func TestWrappedResponseIsReplayed(t *testing.T) {
-	s, _ := newLeaseServer(t)
+	s, _ := newLeaseServer(t, allEngines)
 	s.createAppRole(obj{})
 	limited := s.token(obj{"num_uses": 9, "policies": arr{"default"}})
 	twice := func(method, id, path string, body any, headers ...string) *answer {
 		t.Helper()
-		headers = append(headers, keyHeader, "k "+path)
-		headers[len(headers)-1] = strings.ReplaceAll(headers[len(headers)-1], " ", "-")
+		headers = append(headers, keyHeader, path)
 		first := s.call(method, id, path, body, headers...).want(200)
 		n := len(s.store.log)
 		s.clock = s.clock.Add(time.Second)
@@ -314,14 +303,12 @@ func TestWrappedResponseIsReplayed(t *testing.T) {
 			u.is("data.num_uses", 8)
 		}
 	}
-	if left := s.usesLeft(limited); left != 7 {
-		t.Errorf("%d uses left after two requests that were sent twice, want 7", left)
-	}
-	w := s.wrapped("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}).text("wrap_info.token")
+	s.wantUses(limited, 7)
+	w := s.wrappingToken()
 	twice("POST", rootID, "sys/wrapping/unwrap", obj{"token": w}).is("data.a", "b")
-	w = s.wrapped("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}).text("wrap_info.token")
+	w = s.wrappingToken()
 	twice("POST", w, "sys/wrapping/unwrap", nil).is("data.a", "b")
-	w = s.wrapped("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}).text("wrap_info.token")
+	w = s.wrappingToken()
 	twice("POST", rootID, "sys/wrapping/rewrap", obj{"token": w})
 
 	n := len(s.store.log)
@@ -338,9 +325,7 @@ func TestWrappingBounds(t *testing.T) {
 	for ttl, status := range map[string]int{"59": 403, "60": 200, "2m": 200, "121s": 403, "0": 403} {
 		s.call("POST", id, "sys/wrapping/wrap", obj{"a": "b"}, wrapHeader, ttl).want(status)
 	}
-	if a := s.call("POST", rootID, "sys/wrapping/wrap", obj{"a": strings.Repeat("x", 1<<20-1), "b": strings.Repeat("x", 1<<20-1), "c": strings.Repeat("x", 1<<20-1), "d": strings.Repeat("x", 1<<20-1)}, wrapHeader, "60"); a.status != 400 {
-		t.Errorf("4 MiB: %d, want 400", a.status)
-	}
+	s.call("POST", rootID, "sys/wrapping/wrap", obj{"a": strings.Repeat("x", 1<<20-1), "b": strings.Repeat("x", 1<<20-1), "c": strings.Repeat("x", 1<<20-1), "d": strings.Repeat("x", 1<<20-1)}, wrapHeader, "60").want(400)
 }
 
 // TestWrapIsAudited: audit records have the HMAC of the wrapping token and none of the content.

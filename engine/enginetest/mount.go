@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/crypto/bcrypt"
+
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/password"
 	"github.com/tokengrove/grove/fsm"
@@ -218,4 +220,13 @@ func Apply(m *fsm.Machine, at token.Instant, c fsm.Command) (fsm.Result, error) 
 		return fsm.Result{}, err
 	}
 	return results[0], nil
+}
+
+// CheapHash returns a bcrypt hash with the lowest cost, which keeps logins fast.
+func CheapHash(password string) string {
+	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
+	if err != nil {
+		panic(err) // the password has more than 72 bytes
+	}
+	return string(hash)
 }

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/crypto/bcrypt"
-
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
@@ -88,22 +86,19 @@ func TestPolicies(t *testing.T) {
 
 func TestPasswords(t *testing.T) {
 	w := enginetest.New(t, New())
-	hash, err := bcrypt.GenerateFromPassword([]byte("hashed"), bcrypt.MinCost)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.Write("users/bob", values{"password_hash": string(hash)})
+	hash := enginetest.CheapHash("hashed")
+	w.Write("users/bob", values{"password_hash": hash})
 	mustLogin(w, "bob", "hashed")
-	w.Write("users/bob/password", values{"password_hash": base64.StdEncoding.EncodeToString(hash)})
+	w.Write("users/bob/password", values{"password_hash": base64.StdEncoding.EncodeToString([]byte(hash))})
 	mustLogin(w, "bob", "hashed")
 	w.Write("users/bob/password", values{"password": "new"})
 	wantDenied(w, "bob", "hashed")
 	mustLogin(w, "bob", "new")
 	for text, v := range map[string]values{
 		"must be supplied":          {},
-		"cannot be supplied togeth": {"password": "x", "password_hash": string(hash)},
+		"cannot be supplied togeth": {"password": "x", "password_hash": hash},
 		"is not a bcrypt hash":      {"password_hash": "x"},
-		"has a cost of 15":          {"password_hash": strings.Replace(string(hash), "$04$", "$15$", 1)},
+		"has a cost of 15":          {"password_hash": strings.Replace(hash, "$04$", "$15$", 1)},
 		"at most 72 bytes":          {"password": strings.Repeat("x", 73)},
 	} {
 		w.Refused(fsm.Invalid, text, engine.Write, "users/bob/password", v)

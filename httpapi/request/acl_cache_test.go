@@ -3,6 +3,7 @@ package request
 import (
 	"testing"
 
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
@@ -13,17 +14,11 @@ import (
 // TestACLCache: a cached ACL is dropped only when one of its own policies changes.
 func TestACLCache(t *testing.T) {
 	t.Parallel()
-	m, index := fsm.New(), uint64(0)
+	m := fsm.New()
 	apply := func(c fsm.Command) {
 		t.Helper()
-		kind, body, err := fsm.EncodeCommand(c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		index++
-		entry := fsm.Entry{At: 1, Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}}}
-		if rs, err := m.Apply(index, fsm.AppendEntry(nil, entry)); err != nil || rs[0].Err() != nil || rs[0].Stale {
-			t.Fatalf("applying %T: %+v, %v", c, rs, err)
+		if r, err := enginetest.Apply(m, 1, c); err != nil || r.Err() != nil || r.Stale {
+			t.Fatalf("applying %T: %+v, %v", c, r, err)
 		}
 	}
 	root := token.Record{Hash: token.Hash{1}, Accessor: "012345678901234567890123", Type: token.Service, Policies: []string{policy.Root}, Path: wire.RootTokenPath}
