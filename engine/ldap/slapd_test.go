@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-ldap/ldap/v3"
 
@@ -55,13 +56,13 @@ func TestRealDirectory(t *testing.T) {
 
 // No password is sent to a server with an untrusted certificate.
 func TestRealCertificates(t *testing.T) {
-	s, other := testservices.NewSlapd(t, "TLSVerifyClient demand"), testservices.NewSlapd(t)
+	s, other := testservices.NewSlapd(t, "TLSVerifyClient demand"), testservices.NewAuthority(t, "slapd", time.Now())
 	for name, tt := range map[string]struct {
 		config values
 		text   string // empty if the login succeeds
 	}{
-		"another authority":           {values{"certificate": other.Certificate}, "certificate that is not trusted"},
-		"another authority, StartTLS": {values{"certificate": other.Certificate, "url": s.URL, "starttls": true}, "certificate that is not trusted"},
+		"another authority":           {values{"certificate": other.PEM()}, "certificate that is not trusted"},
+		"another authority, StartTLS": {values{"certificate": other.PEM(), "url": s.URL, "starttls": true}, "certificate that is not trusted"},
 		"system roots":                {values{"certificate": ""}, "certificate that is not trusted"},
 		"another name":                {values{"url": strings.Replace(s.SecureURL, "127.0.0.1", "localhost", 1)}, "certificate that is not trusted"},
 		"no client certificate":       {nil, "broke off"},

@@ -68,15 +68,28 @@ func findProgram(t testing.TB, name, pkg string) string {
 // newDatabase prepares a port, a certificate and credentials for a server.
 func newDatabase(t testing.TB) *Database {
 	t.Helper()
-	free, err := freeport.Get(1)
-	if err != nil {
-		t.Fatal(err)
-	}
 	a := NewAuthority(t, "databases", time.Now())
 	cert, key := Files(t, a.Issue("database", func(c *x509.Certificate) {
 		c.IPAddresses, c.DNSNames, c.ExtKeyUsage = []net.IP{net.IPv4(127, 0, 0, 1)}, []string{"db.example"}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	}))
-	return &Database{Host: "127.0.0.1", Port: free, Username: "grove", Password: "root-pw", CA: a.PEM(), cert: cert, key: key}
+	return &Database{Host: "127.0.0.1", Port: freePort(t), Username: "grove", Password: "root-pw", CA: a.PEM(), cert: cert, key: key}
+}
+
+func freePort(t testing.TB) int {
+	t.Helper()
+	port, err := freeport.Get(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return port
+}
+
+// runToEnd runs a program that must succeed.
+func runToEnd(t testing.TB, cmd *exec.Cmd) {
+	t.Helper()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
 }
 
 func writeFile(t testing.TB, path, text string) {
@@ -137,7 +150,7 @@ func (d *Database) probe(ctx context.Context, hello string) error {
 	return nil // a TLS server responds by closing the connection
 }
 
-// Silent starts a server that accepts connections and never responds.
+// Silent starts a server that accepts connections and never responds. The kernel accepts them.
 func Silent(t testing.TB) (host string, port int) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -145,15 +158,6 @@ func Silent(t testing.TB) (host string, port int) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			t.Cleanup(func() { c.Close() })
-		}
-	}()
 	at := l.Addr().(*net.TCPAddr)
 	return at.IP.String(), at.Port
 }

@@ -52,9 +52,7 @@ func NewPostgreSQL(t testing.TB) *PostgreSQL {
 		t.Fatal(err)
 	}
 	init := p.command("initdb", "--pgdata="+p.data(), "--username="+p.Username, "--pwfile="+pw, "--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync")
-	if out, err := init.CombinedOutput(); err != nil {
-		t.Fatalf("initdb: %v\n%s", err, out)
-	}
+	runToEnd(t, init)
 	p.Start()
 	return p
 }
@@ -127,7 +125,7 @@ func (p *PostgreSQL) Login(ctx context.Context, username, password string) (*pgx
 
 // withConn runs f in a session of the superuser.
 func (p *PostgreSQL) withConn(f func(context.Context, *pgx.Conn) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c, err := p.Login(ctx, p.Username, p.Password)
 	if err != nil {

@@ -1,27 +1,18 @@
 package testservices
 
 import (
-	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
-
-	"github.com/tokengrove/grove/test/freeport"
 )
 
 // Slapd is a real OpenLDAP server with a few people and groups below dc=example,dc=org.
@@ -34,7 +25,7 @@ type Slapd struct {
 	// Reader and Password are the credentials of a search account. Anonymous searches are denied.
 	Reader, Password string
 
-	admin, log string
+	admin string // the password of the administrator
 }
 
 // Strange is a user name that needs escaping in DNs and filters. As for all users, the password is
@@ -93,7 +84,8 @@ database mdb
 suffix "dc=example,dc=org"
 rootdn "cn=admin,dc=example,dc=org"
 rootpw %[2]s
-directory %[1]s/data
+directory %[1]s
+dbnosync
 maxsize 16777216
 access to attrs=userPassword by anonymous auth by * none
 access to * by dn="cn=reader,dc=example,dc=org" read by users read by * none
@@ -108,40 +100,25 @@ func NewSlapd(t testing.TB, options ...string) *Slapd {
 		t.Skip("NO SLAPD: LDAP LOGINS AT A REAL DIRECTORY ARE NOT TESTED (install the packages slapd and ldap-utils)")
 	}
 	dir := t.TempDir()
+	bin, conf, people := filepath.Join(dir, "slapd"), filepath.Join(dir, "conf"), filepath.Join(dir, "people")
 	// Run a copy: the AppArmor profile of the installed path denies access to the test's files.
-	bin := filepath.Join(dir, "slapd")
-	program, err := os.ReadFile(installed)
-	s := &Slapd{Reader: "cn=reader,dc=example,dc=org", Password: "readers-pw", admin: rand.Text(), log: filepath.Join(dir, "log")}
-	if err == nil {
-		s.Certificate, s.Key, err = selfSignedCertificate()
-	}
-	if err == nil {
-		err = os.Mkdir(filepath.Join(dir, "data"), 0o700)
-	}
-	for name, text := range map[string]string{ // order: the files are independent
-		"slapd": string(program), "certificate": s.Certificate, "key": s.Key, "people": baseLDIF + userLDIF("amy") + userLDIF("bob") + userLDIF(Strange) + strangeGroup,
-		"conf": fmt.Sprintf(slapdConfig, dir, s.admin, strings.Join(options, "\n")),
-	} {
-		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700)
-		}
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	conf := filepath.Join(dir, "conf")
-	if out, err := exec.Command(bin, "-Tadd", "-f", conf, "-l", filepath.Join(dir, "people")).CombinedOutput(); err != nil {
-		t.Fatalf("filling the directory: %v\n%s", err, out)
-	}
-	for range 5 { // another process may take a port before slapd binds it
-		if s.start(t, bin, conf) {
-			return s
-		}
-	}
-	output, _ := os.ReadFile(s.log) // only for the failure message
-	t.Fatalf("slapd does not start:\n%s", output)
-	return nil
+	// Another process writes it. A child that a parallel test forks would otherwise inherit the
+	// open file, and starting the copy would fail with "text file busy".
+	runToEnd(t, exec.Command("cp", installed, bin))
+	server := &Database{Host: "127.0.0.1", Port: freePort(t)}
+	s := &Slapd{URL: "ldap://" + server.Addr(), SecureURL: fmt.Sprintf("ldaps://%s:%d", server.Host, freePort(t)), Reader: "cn=reader,dc=example,dc=org", Password: "readers-pw", admin: rand.Text()}
+	s.Certificate, s.Key = selfSignedCertificate(t)
+	writeFile(t, filepath.Join(dir, "certificate"), s.Certificate)
+	writeFile(t, filepath.Join(dir, "key"), s.Key)
+	writeFile(t, people, baseLDIF+userLDIF("amy")+userLDIF("bob")+userLDIF(Strange)+strangeGroup)
+	writeFile(t, conf, fmt.Sprintf(slapdConfig, dir, s.admin, strings.Join(options, "\n")))
+	runToEnd(t, exec.Command(bin, "-Tadd", "-f", conf, "-l", people))
+	server.start(t, unbindRequest, exec.Command(bin, "-d", "0", "-h", s.URL+" "+s.SecureURL, "-f", conf))
+	return s
 }
+
+// unbindRequest is the LDAP message that makes a server close the connection.
+const unbindRequest = "\x30\x05\x02\x01\x01\x42\x00"
 
 // strangeGroup is a group with the member Strange.
 var strangeGroup = "\ndn: cn=odd,ou=groups,dc=example,dc=org\nobjectClass: groupOfNames\ncn: odd\nmember: " + dnOf(Strange) + "\n"
@@ -153,59 +130,6 @@ func dnOf(uid string) string {
 
 func userLDIF(uid string) string {
 	return fmt.Sprintf("\ndn: %s\nobjectClass: inetOrgPerson\nuid: %s\ncn: %[2]s\nsn: x\nuserPassword: %[2]s-pw\n", dnOf(uid), uid)
-}
-
-// start starts slapd and reports whether it accepts connections.
-func (s *Slapd) start(t testing.TB, bin, conf string) bool {
-	plain, secure := freeAddress(t), freeAddress(t)
-	s.URL, s.SecureURL = "ldap://"+plain, "ldaps://"+secure
-	log, err := os.Create(s.log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	cmd := exec.Command(bin, "-d", "0", "-h", s.URL+" "+s.SecureURL, "-f", conf)
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("starting slapd: %v", err)
-	}
-	ended := make(chan struct{})
-	go func() {
-		cmd.Wait() // the exit status is irrelevant
-		close(ended)
-	}()
-	stop := func() {
-		cmd.Process.Signal(syscall.SIGTERM)
-		select {
-		case <-ended:
-		case <-time.After(5 * time.Second):
-			cmd.Process.Kill()
-			<-ended
-		}
-	}
-	for deadline := time.Now().Add(15 * time.Second); time.Now().Before(deadline); {
-		select {
-		case <-ended:
-			return false
-		default:
-		}
-		if c, err := net.Dial("tcp", secure); err == nil {
-			c.Close()
-			t.Cleanup(stop)
-			return true
-		}
-		time.Sleep(10 * time.Millisecond) // polling interval
-	}
-	stop()
-	return false
-}
-
-func freeAddress(t testing.TB) string {
-	p, err := freeport.Get(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf("127.0.0.1:%d", p)
 }
 
 // Change calls do with a connection that is bound as the administrator.
@@ -225,29 +149,11 @@ func (s *Slapd) Change(t testing.TB, do func(*ldap.Conn) error) {
 }
 
 // selfSignedCertificate returns a certificate for 127.0.0.1 and its key, in PEM.
-func selfSignedCertificate() (cert, key string, err error) {
-	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return "", "", err
-	}
-	c := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "slapd"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign, IsCA: true, BasicConstraintsValid: true,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	b, err := x509.CreateCertificate(rand.Reader, c, c, &k.PublicKey, k)
-	if err != nil {
-		return "", "", err
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(k)
-	if err != nil {
-		return "", "", err
-	}
-	var out [2]bytes.Buffer
-	for i, block := range []*pem.Block{{Type: "CERTIFICATE", Bytes: b}, {Type: "PRIVATE KEY", Bytes: private}} {
-		if err := pem.Encode(&out[i], block); err != nil {
-			return "", "", err
-		}
-	}
-	return out[0].String(), out[1].String(), nil
+func selfSignedCertificate(t testing.TB) (cert, key string) {
+	c := caTemplate("slapd", time.Now())
+	c.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
+	c.KeyUsage |= x509.KeyUsageDigitalSignature
+	c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	a := (&Authority{t: t}).sign(c)
+	return a.PEM(), keyPEM(t, a.key)
 }
