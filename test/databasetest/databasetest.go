@@ -75,23 +75,11 @@ func Refused(t *testing.T, err error, code fsm.Code, text string, passwords ...s
 func (k *Kind) Test(t *testing.T) {
 	db := k.Open(t, k.At.Host, k.At.Port, k.At.Password)
 	t.Run("lifecycle", func(t *testing.T) { k.testLifecycle(t, db) })
-	t.Run("unknown user", func(t *testing.T) {
-		if err := db.Drop(t.Context(), "nobody", nil); err != nil {
-			t.Errorf("dropping an unknown user: %v", err)
-		}
-		Refused(t, db.SetPassword(t.Context(), "nobody", "pw-of-nobody", nil), fsm.Invalid, "no user", "pw-of-nobody")
-		if _, err := k.Login(t, "nobody", "pw-of-nobody"); err == nil {
-			t.Error("SetPassword created a user")
-		}
-	})
+	t.Run("unknown user", func(t *testing.T) { k.testUnknownUser(t, db) })
 	t.Run("own password", func(t *testing.T) { k.testOwnPassword(t, db) })
 	t.Run("many at once", func(t *testing.T) { k.testConcurrent(t, db) })
 	t.Run("silent server", k.testSilentServer)
-	t.Run("no server", func(t *testing.T) {
-		at := netip.MustParseAddrPort(enginetest.ClosedPort(t))
-		down := k.Open(t, at.Addr().String(), int(at.Port()), k.At.Password)
-		Refused(t, down.Create(t.Context(), User("u"), k.Create), fsm.Unavailable, "refuses connections", k.At.Password)
-	})
+	t.Run("no server", k.testNoServer)
 	k.At.Stop()
 	for range 2 {
 		Refused(t, db.Drop(t.Context(), "u", nil), fsm.Unavailable, "the database ", k.At.Password)
@@ -117,20 +105,27 @@ func (k *Kind) testLifecycle(t *testing.T, db database.Database) {
 	if err := db.Renew(ctx, u.Name, u.Expires.Add(time.Hour), nil); err != nil {
 		t.Error(err)
 	}
-	if err := db.SetPassword(ctx, u.Name, "another-pw", nil); err != nil {
+	k.testSetPassword(t, db, u, s)
+	u.Password = changedPassword
+	k.testDrop(t, db, u, s)
+}
+
+const changedPassword = "another-pw"
+
+// testSetPassword checks that a new password replaces the old one and does not end the session s.
+func (k *Kind) testSetPassword(t *testing.T, db database.Database, u database.User, s Session) {
+	if err := db.SetPassword(t.Context(), u.Name, changedPassword, nil); err != nil {
 		t.Error(err)
 	}
 	if _, err := k.Login(t, u.Name, u.Password); err == nil {
 		t.Error("the old password still works")
 	}
-	if _, err := k.Login(t, u.Name, "another-pw"); err != nil {
+	if _, err := k.Login(t, u.Name, changedPassword); err != nil {
 		t.Errorf("logging in with the new password: %v", err)
 	}
 	if err := s.Read(); err != nil {
 		t.Errorf("reading in the first session: %v", err)
 	}
-	u.Password = "another-pw"
-	k.testDrop(t, db, u, s)
 }
 
 // testDrop checks that Drop is idempotent, ends the session s and prevents further logins.
@@ -214,4 +209,22 @@ func (k *Kind) testSilentServer(t *testing.T) {
 			}
 		}
 	}
+}
+
+// testUnknownUser checks that only Drop accepts a user that does not exist.
+func (k *Kind) testUnknownUser(t *testing.T, db database.Database) {
+	if err := db.Drop(t.Context(), "nobody", nil); err != nil {
+		t.Errorf("dropping an unknown user: %v", err)
+	}
+	Refused(t, db.SetPassword(t.Context(), "nobody", "pw-of-nobody", nil), fsm.Invalid, "no user", "pw-of-nobody")
+	if _, err := k.Login(t, "nobody", "pw-of-nobody"); err == nil {
+		t.Error("SetPassword created a user")
+	}
+}
+
+// testNoServer checks the error for a port that refuses connections.
+func (k *Kind) testNoServer(t *testing.T) {
+	at := netip.MustParseAddrPort(enginetest.ClosedPort(t))
+	down := k.Open(t, at.Addr().String(), int(at.Port()), k.At.Password)
+	Refused(t, down.Create(t.Context(), User("u"), k.Create), fsm.Unavailable, "refuses connections", k.At.Password)
 }
