@@ -8,7 +8,6 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -65,14 +64,8 @@ func TestNoSecretIDIsStored(t *testing.T) {
 	id, _ := w.createRole(values{"secret_id_num_uses": int64(9)})
 	w.Write("role/r/custom-secret-id", values{"secret_id": "chosen-by-hand"})
 	w.login("rid", id)
-	w.Store.Walk("", func(key string, e storage.Entry) bool {
-		for _, secret := range []string{id, "chosen-by-hand"} {
-			if strings.Contains(key+string(e.Value), secret) {
-				t.Errorf("%q holds a secret ID", key)
-			}
-		}
-		return true
-	})
+	w.NotStored(id)
+	w.NotStored("chosen-by-hand")
 }
 
 func TestUsesOfASecretID(t *testing.T) {
@@ -231,9 +224,7 @@ func TestRoles(t *testing.T) {
 	if n := w.Keys("secret_id/") + w.Keys("accessor/"); n != 0 || w.Keys("role_id/") != 1 {
 		t.Errorf("%d keys of secret IDs and %d of role IDs are left", n, w.Keys("role_id/"))
 	}
-	if rs, _ := w.Do(engine.Write, "role/r", values{"token_max_ttl": 48 * time.Hour}); len(rs.Warnings) != 1 {
-		t.Errorf("a token_max_ttl above the mount's is answered with %v", rs.Warnings)
-	}
+	w.Warns("role/r", values{"token_max_ttl": 48 * time.Hour}, "max")
 }
 
 func TestFieldPaths(t *testing.T) {
@@ -298,9 +289,7 @@ func TestFieldPathRules(t *testing.T) {
 	if rs, err := w.Do(engine.Read, "role/r/bound-cidr-list", nil); err != nil || len(rs.Warnings) != 1 {
 		t.Errorf("the deprecated list is read without a warning: %v %v", rs, err)
 	}
-	if rs, err := w.Do(engine.Write, "role/r", values{"token_type": "default-service"}); err != nil || len(rs.Warnings) != 1 || !strings.Contains(rs.Warnings[0], "adjusting to service") {
-		t.Errorf("default-service: %v %v, want a warning", rs, err)
-	}
+	w.Warns("role/r", values{"token_type": "default-service"}, "adjusting to service")
 	w.Is(w.Must(engine.Read, "role/r", nil), "token_type", "service")
 }
 

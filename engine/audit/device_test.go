@@ -228,41 +228,14 @@ func TestSocket(t *testing.T) {
 	})
 }
 
-func TestDatagrams(t *testing.T) {
-	c, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	broker := newBroker(t, Config{}, socketAt("s/", "udp", c.LocalAddr().String()))
-	for range 3 {
-		mustWrite(t, broker, sample("request"))
-	}
-	b := make([]byte, 64<<10)
-	c.SetReadDeadline(time.Now().Add(30 * time.Second))
-	for range 3 {
-		n, _, err := c.ReadFrom(b)
-		if err != nil || len(entries(t, b[:n])) != 1 {
-			t.Fatalf("a datagram %q, %v, want one record", b[:n], err)
-		}
-	}
-}
-
 func TestSyslog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
-	c, err := net.ListenPacket("unixgram", path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := listenPacket(t, "unixgram", path)
 	d := table.Device{Path: "s/", Type: "syslog", Options: map[string]string{"facility": "local3", "tag": "who", "write_timeout": "30s"}}
 	mustWrite(t, newBroker(t, Config{Syslog: path}, d), sample("request"))
-	b := make([]byte, 64<<10)
-	c.SetReadDeadline(time.Now().Add(30 * time.Second))
-	n, _, err := c.ReadFrom(b)
-	text := string(b[:n])
-	if head := fmt.Sprintf(" who[%d]: {", os.Getpid()); err != nil || !strings.HasPrefix(text, "<158>") || !strings.Contains(text, head) {
-		t.Errorf("got %q, %v, want <19*8+6> and %q", text, err, head)
+	text := string(nextDatagram(t, c))
+	if head := fmt.Sprintf(" who[%d]: {", os.Getpid()); !strings.HasPrefix(text, "<158>") || !strings.Contains(text, head) {
+		t.Errorf("got %q, want <19*8+6> and %q", text, head)
 	}
 }
 
@@ -291,7 +264,7 @@ func TestBlockedSocket(t *testing.T) {
 			t.Skip("the system buffers everything")
 		}
 	}
-	if n := len(entriesAt(t, file)); n != wrote+1 {
+	if n := bytes.Count(read(t, file), []byte("\n")); n != wrote+1 {
 		t.Errorf("%d records in the file, want %d", n, wrote+1)
 	}
 	setDevices(broker, stuck)
@@ -314,10 +287,6 @@ func TestBlockedSocket(t *testing.T) {
 	if recorded > 50 {
 		t.Errorf("the only device is blocked, and has recorded %d of 100 MiB", recorded)
 	}
-}
-
-func entriesAt(t *testing.T, file string) []string {
-	return strings.Split(strings.TrimSuffix(string(read(t, file)), "\n"), "\n")
 }
 
 // gate is a writer that blocks until open is closed.

@@ -24,8 +24,8 @@ func TestHash(t *testing.T) {
 	}
 }
 
-// lineOf formats a sample record with the given device options.
-func lineOf(t *testing.T, kind string, hs []table.Header, options ...string) (map[string]any, string) {
+// lineOf formats a record with the given device options.
+func lineOf(t *testing.T, r *Record, hs []table.Header, options ...string) (map[string]any, string) {
 	t.Helper()
 	d := fileAt("f/", "discard", options...)
 	c := Config{}
@@ -33,7 +33,7 @@ func lineOf(t *testing.T, kind string, hs []table.Header, options ...string) (ma
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := o.line(sample(kind), hs)
+	b, err := o.line(r, hs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func lineOf(t *testing.T, kind string, hs []table.Header, options ...string) (ma
 }
 
 func TestSecretsAreHashed(t *testing.T) {
-	e, text := lineOf(t, "response", []table.Header{{Name: "x-trace"}, {Name: "x-vault-token"}})
+	e, text := lineOf(t, sample("response"), []table.Header{{Name: "x-trace"}, {Name: "x-vault-token"}})
 	for _, secret := range []string{"hvs.", "the-accessor", "new-accessor", "wrap-accessor", `"x"`, `"k1"`} {
 		if strings.Contains(text, secret) {
 			t.Errorf("%s is shown: %s", secret, text)
@@ -73,7 +73,7 @@ func TestSecretsAreHashed(t *testing.T) {
 
 func TestFormatOptions(t *testing.T) {
 	t.Run("log_raw", func(t *testing.T) {
-		e, _ := lineOf(t, "response", []table.Header{{Name: "x-trace", HMAC: true}, {Name: "x-vault-token"}}, "log_raw", "true")
+		e, _ := lineOf(t, sample("response"), []table.Header{{Name: "x-trace", HMAC: true}, {Name: "x-vault-token"}}, "log_raw", "true")
 		if at(e, "auth", "client_token") != "hvs.secret" || at(e, "response", "data", "keys").([]any)[0] != "k1" || at(e, "request", "headers", "x-trace").([]any)[0] != "one" {
 			t.Errorf("hashed despite log_raw: %v", e)
 		}
@@ -82,44 +82,36 @@ func TestFormatOptions(t *testing.T) {
 		}
 	})
 	t.Run("hmac_accessor=false", func(t *testing.T) {
-		e, text := lineOf(t, "response", nil, "hmac_accessor", "false")
+		e, text := lineOf(t, sample("response"), nil, "hmac_accessor", "false")
 		if at(e, "auth", "accessor") != "the-accessor" || at(e, "response", "wrap_info", "wrapped_accessor") != "new-accessor" || strings.Contains(text, "hvs.") {
 			t.Errorf("got %v", e)
 		}
 	})
 	t.Run("elide_list_responses", func(t *testing.T) {
 		for _, raw := range []string{"false", "true"} {
-			d := fileAt("f/", "discard", "elide_list_responses", "true", "log_raw", raw)
-			o, err := (&Config{}).parse(&d)
-			if err != nil {
-				t.Fatal(err)
-			}
+			options := []string{"elide_list_responses", "true", "log_raw", raw}
 			r := sample("response")
 			r.Request.Operation = "list"
 			r.Response.Data["key_info"] = map[string]any{"k1": map[string]any{"secret": "s"}}
-			b, err := o.line(r, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if e := entries(t, b)[0]; at(e, "response", "data", "keys") != 2.0 || at(e, "response", "data", "key_info") != 1.0 {
+			if e, _ := lineOf(t, r, nil, options...); at(e, "response", "data", "keys") != 2.0 || at(e, "response", "data", "key_info") != 1.0 {
 				t.Errorf("raw %s: %v", raw, at(e, "response", "data"))
 			}
 			if _, ok := r.Response.Data["keys"].([]any); !ok {
 				t.Error("the answer itself was changed")
 			}
 			r.Request.Operation = "read"
-			if b, _ = o.line(r, nil); !bytes.Contains(b, []byte(`"keys":[`)) {
-				t.Errorf("a read is elided: %s", b)
+			if _, text := lineOf(t, r, nil, options...); !strings.Contains(text, `"keys":[`) {
+				t.Errorf("a read is elided: %s", text)
 			}
 		}
 	})
 	t.Run("prefix", func(t *testing.T) {
-		if _, text := lineOf(t, "request", nil, "prefix", "@cee: "); !strings.HasPrefix(text, "@cee: {") {
+		if _, text := lineOf(t, sample("request"), nil, "prefix", "@cee: "); !strings.HasPrefix(text, "@cee: {") {
 			t.Errorf("got %q", text)
 		}
 	})
 	t.Run("a header's HMAC", func(t *testing.T) {
-		e, _ := lineOf(t, "request", []table.Header{{Name: "x-trace", HMAC: true}, {Name: "absent"}})
+		e, _ := lineOf(t, sample("request"), []table.Header{{Name: "x-trace", HMAC: true}, {Name: "absent"}})
 		hs := at(e, "request", "headers").(map[string]any)
 		if len(hs) != 1 || hs["x-trace"].([]any)[0] != Hash(table.Salt{1, 2, 3}, "one") {
 			t.Errorf("headers %v", hs)
@@ -131,14 +123,7 @@ func TestFormatOptions(t *testing.T) {
 func TestRecordIsShared(t *testing.T) {
 	r := sample("response")
 	before, _ := json.Marshal(r)
-	d := fileAt("f/", "discard")
-	o, err := (&Config{}).parse(&d)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := o.line(r, []table.Header{{Name: "x-trace", HMAC: true}}); err != nil {
-		t.Fatal(err)
-	}
+	lineOf(t, r, []table.Header{{Name: "x-trace", HMAC: true}})
 	if after, _ := json.Marshal(r); !bytes.Equal(before, after) {
 		t.Errorf("formatting has changed the record:\n%s\n%s", before, after)
 	}

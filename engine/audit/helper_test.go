@@ -129,3 +129,25 @@ func listen(t *testing.T) net.Listener {
 }
 
 func tempFile(t *testing.T) string { return filepath.Join(t.TempDir(), "sub", "audit.log") }
+
+// listenPacket returns a datagram socket that is closed when the test ends.
+func listenPacket(t *testing.T, network, address string) net.PacketConn {
+	t.Helper()
+	c, err := net.ListenPacket(network, address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func nextDatagram(t *testing.T, c net.PacketConn) []byte {
+	t.Helper()
+	b := make([]byte, 64<<10)
+	c.SetReadDeadline(time.Now().Add(time.Minute))
+	n, _, err := c.ReadFrom(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b[:n]
+}

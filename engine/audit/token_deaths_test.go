@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -235,39 +234,17 @@ func TestFollowerTakesOverRecording(t *testing.T) {
 	}
 }
 
-// WriteAll fails without devices, and sends one record per datagram.
-func TestWriteAll(t *testing.T) {
-	t.Parallel()
-	rs := []*Record{sample("request"), sample("response")}
-	if New(Config{}).WriteAll(rs) == nil {
+func TestWriteAllNeedsADevice(t *testing.T) {
+	if New(Config{}).WriteAll([]*Record{sample("request")}) == nil {
 		t.Error("WriteAll succeeded without devices")
-	}
-	c, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if err := newBroker(t, Config{}, socketAt("s/", "udp", c.LocalAddr().String())).WriteAll(rs); err != nil {
-		t.Fatal(err)
-	}
-	for range rs {
-		b := make([]byte, 1<<16)
-		c.SetReadDeadline(time.Now().Add(30 * time.Second))
-		n, _, err := c.ReadFrom(b)
-		if got := len(entries(t, b[:n])); err != nil || got != 1 {
-			t.Errorf("%d records in a datagram, %v", got, err)
-		}
 	}
 }
 
-// A record that is too large for a datagram is shortened, so that it does not block later ones.
-func TestLongRecord(t *testing.T) {
+// Each record has its own datagram. One that is too large is shortened, so that it does not block
+// later ones.
+func TestDatagrams(t *testing.T) {
 	t.Parallel()
-	c, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := listenPacket(t, "udp", "127.0.0.1:0")
 	d := socketAt("s/", "udp", c.LocalAddr().String())
 	failed := make(chan error, 8)
 	broker := newBroker(t, Config{Report: func(_ string, err error) { failed <- err }}, d)
@@ -282,14 +259,12 @@ func TestLongRecord(t *testing.T) {
 		t.Errorf("reported as a device that fails: %v", <-failed)
 	}
 	for _, path := range [][]string{{"response", "auth"}, {"auth"}, nil} {
-		b := make([]byte, 1<<16)
-		c.SetReadDeadline(time.Now().Add(30 * time.Second))
-		n, _, err := c.ReadFrom(b)
-		if err != nil {
-			t.Fatal(err)
+		es := entries(t, nextDatagram(t, c))
+		if len(es) != 1 {
+			t.Fatalf("%d records in a datagram, want 1", len(es))
 		}
-		if e := entries(t, b[:n])[0]; path != nil {
-			auth := at(e, path...).(map[string]any)
+		if path != nil {
+			auth := at(es[0], path...).(map[string]any)
 			if auth["accessor"] != Hash(d.Salt, "new-accessor") || at(auth, "metadata", "left_out") == nil {
 				t.Errorf("got %v", auth)
 			}

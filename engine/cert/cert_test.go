@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
-	"errors"
 	"fmt"
 	"maps"
 	"math/big"
@@ -157,9 +156,7 @@ func TestRejectedCertificates(t *testing.T) {
 	w.Refused(fsm.Invalid, "tls connection required", engine.Write, "login", nil)
 	w.presentCert(w.ca.Issue("bob"))
 	w.Write("certs/web", values{"token_bound_cidrs": []string{"10.0.0.0/8"}})
-	if _, err := w.Do(engine.Write, "login", nil); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("login from outside the bound CIDRs: %v", err)
-	}
+	w.Forbidden("login", nil)
 }
 
 // Each constraint accepts a matching certificate and rejects any other.
@@ -208,16 +205,7 @@ func TestEntryPrecedence(t *testing.T) {
 	w.Write("certs/y", values{"certificate": testservices.PEM(c.Leaf)})
 	w.wantLogin("y", "", c, nil)
 	w.wantLogin("a", "", w.ca.Issue("bob"), nil)
-	w.Is(map[string]any{"keys": w.keys("certs")}, "keys", []string{"a", "b", "web", "y", "z"})
-}
-
-func (w *testMount) keys(path string) []string {
-	w.Helper()
-	rs, err := w.Do(engine.List, path, nil)
-	if err != nil {
-		w.Fatal(err)
-	}
-	return rs.Keys
+	w.Lists("certs", "a", "b", "web", "y", "z")
 }
 
 // An entry with client certificates accepts exactly those, and no others from the same issuer.
@@ -307,7 +295,7 @@ func TestCRLs(t *testing.T) {
 	}
 	w.Write("crls/one", values{"crl": w.ca.Revoke()})
 	w.wantLogin("web", "", bob, nil)
-	w.Is(map[string]any{"keys": w.keys("crls")}, "keys", []string{"one"})
+	w.Lists("crls", "one")
 	w.Must(engine.Delete, "crls/one", nil)
 	for text, v := range map[string]values{
 		"failed to parse CRL": {"crl": w.ca.PEM()}, "one of 'crl' or 'url' must be provided": {}, "url is not supported": {"url": "http://x"},
@@ -356,13 +344,7 @@ func TestRenew(t *testing.T) {
 func TestConfig(t *testing.T) {
 	w := newTestMount(t, nil)
 	w.Is(w.Must(engine.Read, "config", nil), "disable_binding", false)
-	rs, err := w.Do(engine.Write, "config", values{"enable_identity_alias_metadata": true})
-	if err != nil || len(rs.Warnings) != 1 {
-		t.Errorf("alias metadata: %+v, %v", rs, err)
-	}
+	w.Warns("config", values{"enable_identity_alias_metadata": true}, "enable_identity_alias_metadata")
 	w.Is(w.Must(engine.Read, "config", nil), "enable_identity_alias_metadata", true)
-	rs, err = w.Do(engine.Write, "config", values{"enable_identity_alias_metadata": false, "ocsp_cache_size": int64(100)})
-	if err != nil || len(rs.Warnings) != 1 {
-		t.Errorf("ocsp_cache_size: %+v, %v", rs, err)
-	}
+	w.Warns("config", values{"enable_identity_alias_metadata": false, "ocsp_cache_size": int64(100)}, "ocsp_cache_size")
 }

@@ -176,8 +176,7 @@ func TestOCSPServers(t *testing.T) {
 	w.Write("certs/web", values{"ocsp_servers_override": []string{good.URL}})
 	l := w.Login(nil)
 	good.status = ocsp.Revoked
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, noMatch, err)
+	w.RenewalFails(fsm.Invalid, noMatch, l)
 	w.Write("certs/web", values{"ocsp_enabled": false})
 	if _, err := w.Renew(l); err != nil {
 		t.Error(err)

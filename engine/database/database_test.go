@@ -198,9 +198,8 @@ func TestConfig(t *testing.T) {
 	w.Is(data, "connection_details", map[string]any{
 		"username": "root", "port": int64(7), "wait": "3s", "hosts": []string{"a"}, "connection_url": "db://u:*****@host/x?y=:z@",
 	})
-	if text := fmt.Sprint(w.Store.Find("config/main")); strings.Contains(text, "first") || strings.Contains(text, "host") {
-		t.Errorf("stored in clear: %s", text)
-	}
+	w.NotStored(`"first"`)
+	w.NotStored("@host")
 	for i, warnings := range []int{1, 0} { // the second time nothing changes
 		rs, err := w.Do(engine.Write, "config/main", engine.Values{"port": int64(8)})
 		if err != nil || len(rs.Warnings) != warnings {

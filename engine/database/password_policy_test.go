@@ -50,10 +50,7 @@ func TestUnusablePasswordPolicy(t *testing.T) {
 		if problem == "does not exist" {
 			delete(w.Policies, "mine")
 		}
-		rs, err := w.Do(engine.Write, "config/main", engine.Values{"password_policy": "mine"})
-		if err != nil || len(rs.Warnings) != 1 || !strings.Contains(rs.Warnings[0], problem) {
-			t.Errorf("config: got %+v, %v, want a warning with %q", rs, err, problem)
-		}
+		w.Warns("config/main", engine.Values{"password_policy": "mine"}, problem)
 		w.Refused(fsm.Invalid, `password policy "mine" `+problem, engine.Read, "creds/r", nil)
 		w.Refused(fsm.Invalid, `password policy "mine" `+problem, engine.Write, "rotate-root/main", nil)
 		w.Refused(fsm.Invalid, `password policy "mine" `+problem, engine.Write, "rotate-role/app", nil)

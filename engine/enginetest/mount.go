@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -194,6 +195,13 @@ func (m *TestMount) Renew(l *engine.Login) (engine.RenewalTTLs, error) {
 	return m.Method.(engine.Method).Renew(m.Context(), m.Request(engine.Write, "login", engine.Values{}), rec)
 }
 
+// RenewalFails asserts that Renew fails with the given code and a message that contains text.
+func (m *TestMount) RenewalFails(code fsm.Code, text string, l *engine.Login) {
+	m.Helper()
+	_, err := m.Renew(l)
+	m.Fails(code, text, err)
+}
+
 // Keys returns the number of stored keys with the given prefix.
 func (m *TestMount) Keys(prefix string) (n int) {
 	m.Store.Walk(prefix, func(string, storage.Entry) bool { n++; return true })
@@ -206,6 +214,49 @@ func (m *TestMount) Is(data map[string]any, name string, want any) {
 	if got := data[name]; !reflect.DeepEqual(got, want) {
 		m.Errorf("%s is %#v, want %#v", name, got, want)
 	}
+}
+
+// Has calls Is for each entry of want.
+func (m *TestMount) Has(data, want map[string]any) {
+	m.Helper()
+	for name, v := range want { // order: the checks are independent
+		m.Is(data, name, v)
+	}
+}
+
+// Forbidden asserts that a write fails with the generic engine.ErrForbidden.
+func (m *TestMount) Forbidden(path string, v engine.Values) {
+	m.Helper()
+	if _, err := m.Do(engine.Write, path, v); !errors.Is(err, engine.ErrForbidden) {
+		m.Errorf("%q: got %v, want %v", path, err, engine.ErrForbidden)
+	}
+}
+
+// Lists asserts the keys that a list of path returns.
+func (m *TestMount) Lists(path string, want ...string) {
+	m.Helper()
+	if rs, err := m.Do(engine.List, path, nil); err != nil || !slices.Equal(rs.Keys, want) {
+		m.Errorf("listing %q: got %+v, %v, want %q", path, rs, err, want)
+	}
+}
+
+// Warns asserts that a write succeeds with one warning for each of texts, which contains it.
+func (m *TestMount) Warns(path string, v engine.Values, texts ...string) {
+	m.Helper()
+	if rs, err := m.Do(engine.Write, path, v); err != nil || !slices.EqualFunc(rs.Warnings, texts, strings.Contains) {
+		m.Errorf("%q: got %+v, %v, want warnings with %q", path, rs, err, texts)
+	}
+}
+
+// NotStored asserts that no key or value of the storage contains secret.
+func (m *TestMount) NotStored(secret string) {
+	m.Helper()
+	m.Store.Walk("", func(key string, e storage.Entry) bool {
+		if strings.Contains(key+string(e.Value), secret) {
+			m.Errorf("%q holds %q in clear", key, secret)
+		}
+		return true
+	})
 }
 
 // Apply applies c to m as the next log entry, stamped with the time at.

@@ -2,7 +2,6 @@ package github
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -49,11 +48,6 @@ func newTestMount(t *testing.T, config values) *testMount {
 	return w
 }
 
-func (w *testMount) login() (*engine.Response, error) {
-	w.Helper()
-	return w.Do(engine.Write, "login", values{"token": pat})
-}
-
 func TestLogin(t *testing.T) {
 	w := newTestMount(t, values{"token_policies": []string{"all"}, "token_ttl": time.Minute})
 	l := w.Login(values{"token": " " + pat + "\n"})
@@ -73,16 +67,9 @@ func TestLogin(t *testing.T) {
 	}
 	w.Refused(fsm.Invalid, "missing token", engine.Write, "login", values{"token": " "})
 	w.Write("config", values{"token_bound_cidrs": []string{"198.51.100.0/24"}})
-	w.wantForbidden(pat)
+	w.Forbidden("login", values{"token": pat})
 	w.Sealer, w.From = nil, "198.51.100.7:1"
 	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "login", values{"token": pat})
-}
-
-func (w *testMount) wantForbidden(token string) {
-	w.Helper()
-	if _, err := w.Do(engine.Write, "login", values{"token": token}); !errors.Is(err, engine.ErrForbidden) {
-		w.Errorf("got %v, want %v", err, engine.ErrForbidden)
-	}
 }
 
 // An invalid token and the token of a non-member get the same response.
@@ -91,7 +78,7 @@ func TestWrongTokens(t *testing.T) {
 	w.hub.Put("eves", testservices.User{Login: "eve", Orgs: []string{"other"}})
 	w.hub.Put("nobodys", testservices.User{Login: "nobody"})
 	for _, token := range []string{"ghp_none", "eves", "nobodys", "a b", "a\r\nb", "ä", strings.Repeat("x", maxToken+1)} {
-		w.wantForbidden(token)
+		w.Forbidden("login", values{"token": token})
 	}
 	w.hub.Put("amys", testservices.User{Login: "Amy", Orgs: []string{"acme"}, NoOrgs: true})
 	w.Refused(fsm.Invalid, "needs the scope read:org", engine.Write, "login", values{"token": "amys"})
@@ -131,20 +118,16 @@ func TestRenew(t *testing.T) {
 		t.Errorf("renewal: got %+v %v", ttls, err)
 	}
 	w.Write("map/users/amy", values{"value": []string{"another"}})
-	_, err := w.Renew(l)
-	w.Fails(fsm.Invalid, "policies do not match", err)
+	w.RenewalFails(fsm.Invalid, "policies do not match", l)
 	w.Write("map/users/amy", values{"value": []string{"amy"}})
 	w.hub.Put(pat, testservices.User{Login: "Amy", Orgs: []string{"other"}})
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, "has left the organization", err)
+	w.RenewalFails(fsm.Invalid, "has left the organization", l)
 	w.hub.Revoke(pat)
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, "no longer accepts this login's token", err)
+	w.RenewalFails(fsm.Invalid, "no longer accepts this login's token", l)
 	w.hub.Break(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(502) })
-	_, err = w.Renew(l)
-	w.Fails(fsm.Unavailable, "status 502", err)
+	w.RenewalFails(fsm.Unavailable, "status 502", l)
 	l.Data = "$"
-	if _, err = w.Renew(l); err == nil {
+	if _, err := w.Renew(l); err == nil {
 		t.Error("renewed without a token")
 	}
 }
@@ -156,13 +139,13 @@ func TestRenamedOrganization(t *testing.T) {
 	renamed := amy
 	renamed.Orgs, renamed.Teams = []string{"emca"}, nil
 	w.hub.Put(pat, renamed)
-	rs, err := w.login()
+	rs, err := w.Do(engine.Write, "login", values{"token": pat})
 	if err != nil || len(rs.Warnings) != 1 || !strings.Contains(rs.Warnings[0], `has changed to "emca"`) || rs.Login.Metadata["org"] != "emca" {
 		t.Errorf("got %+v %v, want a warning", rs, err)
 	}
 	w.Write("config", values{"organization": "other"}) // fetches the ID
 	w.Is(w.Must(engine.Read, "config", nil), "organization_id", int64(1002))
-	w.wantForbidden(pat)
+	w.Forbidden("login", values{"token": pat})
 }
 
 func TestGitHubFails(t *testing.T) {
@@ -203,9 +186,7 @@ func TestGitHubFails(t *testing.T) {
 func TestConfig(t *testing.T) {
 	w := newTestMount(t, values{"ttl": time.Minute})
 	data := w.Must(engine.Read, "config", nil)
-	for name, want := range map[string]any{"organization": "acme", "organization_id": int64(1001), "base_url": w.hub.URL + "/", "ttl": int64(60), "token_ttl": int64(60)} {
-		w.Is(data, name, want)
-	}
+	w.Has(data, map[string]any{"organization": "acme", "organization_id": int64(1001), "base_url": w.hub.URL + "/", "ttl": int64(60), "token_ttl": int64(60)})
 	before := w.hub.Calls()
 	w.Write("config", values{"max_ttl": time.Hour}) // omitted fields keep their values
 	w.Is(w.Must(engine.Read, "config", nil), "organization_id", int64(1001))
@@ -228,9 +209,7 @@ func TestMaps(t *testing.T) {
 	data := w.Must(engine.Read, "map/teams/SITE-reliability", nil)
 	w.Is(data, "key", "Site-Reliability")
 	w.Is(data, "value", "sre,ops")
-	if rs, err := w.Do(engine.List, "map/teams", nil); err != nil || !slices.Equal(rs.Keys, []string{"admins", "site-reliability"}) {
-		t.Errorf("listed %v %v", rs, err)
-	}
+	w.Lists("map/teams", "admins", "site-reliability")
 	w.Is(w.Must(engine.Read, "map/teams", nil), "keys", []string{"admins", "site-reliability"})
 	w.Must(engine.Delete, "map/users/AMY", nil)
 	if rs, err := w.Do(engine.Read, "map/users/amy", nil); err != nil || rs.Status != 200 || rs.Data != nil {

@@ -72,7 +72,7 @@ func TestClientBounds(t *testing.T) {
 	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "in clear") }))
 	t.Cleanup(plain.Close)
 	i := newIssuer(t)
-	i.override = func(w http.ResponseWriter, r *http.Request) bool {
+	i.override = func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/long":
 			io.WriteString(w, strings.Repeat("x", maxResponseSize+1))
@@ -89,7 +89,6 @@ func TestClientBounds(t *testing.T) {
 		default:
 			io.WriteString(w, "fine")
 		}
-		return true
 	}
 	c, err := newClient(i.ca, time.Minute)
 	if err != nil {

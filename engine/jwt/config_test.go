@@ -1,19 +1,16 @@
 package jwt
 
 import (
-	"bytes"
 	"encoding/json"
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/storage"
 )
 
 func TestConfig(t *testing.T) {
@@ -23,22 +20,15 @@ func TestConfig(t *testing.T) {
 	}
 	w.withOIDC(values{"oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"}, "namespace_in_state": false}, nil)
 	data := w.Must(engine.Read, "config", values{})
-	for name, want := range map[string]any{
+	w.Has(data, map[string]any{
 		"oidc_discovery_url": w.issuer.url, "oidc_discovery_ca_pem": w.issuer.ca, "oidc_client_id": "grove", "oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"},
 		"default_role": "web", "jwt_validation_pubkeys": []string{}, "jwt_supported_algs": []string{}, "jwks_url": "", "jwks_ca_pem": "", "bound_issuer": "",
 		"provider_config": map[string]any{}, "namespace_in_state": false, "jwks_pairs": []string{}, "unsupported_critical_cert_extensions": []string{},
-	} {
-		w.Is(data, name, want)
-	}
+	})
 	if _, shown := data["oidc_client_secret"]; shown || len(data) != 15 {
 		t.Errorf("a read shows %d fields: %v", len(data), data)
 	}
-	w.Store.Walk("", func(key string, e storage.Entry) bool {
-		if bytes.Contains(e.Value, []byte("s3cret")) {
-			t.Errorf("the client secret is in %s", key)
-		}
-		return true
-	})
+	w.NotStored("s3cret")
 	w.withOIDC(nil, nil)
 	data = w.Must(engine.Read, "config", values{})
 	w.Is(data, "oidc_response_mode", "")    // a write resets omitted fields,
@@ -101,14 +91,11 @@ func TestRefusedConfigs(t *testing.T) {
 func TestDiscoveryRequiresHTTPSEndpoints(t *testing.T) {
 	w := newTestMount(t)
 	for field, bad := range map[string]string{"jwks_uri": "http://x/keys", "token_endpoint": "http://x/token", "authorization_endpoint": "javascript:alert(1)", "userinfo_endpoint": "ftp://x"} {
-		w.issuer.mu.Lock()
-		w.issuer.override = func(rw http.ResponseWriter, r *http.Request) bool {
+		w.issuer.setOverride(func(rw http.ResponseWriter, r *http.Request) {
 			doc := map[string]any{"issuer": w.issuer.url, "authorization_endpoint": w.issuer.url, "token_endpoint": w.issuer.url, "jwks_uri": w.issuer.url + "/keys"}
 			doc[field] = bad
 			json.NewEncoder(rw).Encode(doc)
-			return true
-		}
-		w.issuer.mu.Unlock()
+		})
 		w.issuer.advance(failureBackoff)
 		w.Refused(fsm.Invalid, "refers to "+bad+", which is not https://", engine.Write, "config", values{"oidc_discovery_url": w.issuer.url, "oidc_discovery_ca_pem": w.issuer.ca})
 	}
@@ -118,10 +105,7 @@ func TestPlainHTTPWarning(t *testing.T) {
 	w := newTestMount(t)
 	plain := httptest.NewServer(http.HandlerFunc(w.issuer.serve))
 	t.Cleanup(plain.Close)
-	rs, err := w.Do(engine.Write, "config", values{"jwks_url": plain.URL + "/keys"})
-	if err != nil || len(rs.Warnings) != 1 || !strings.Contains(rs.Warnings[0], "can forge logins") {
-		t.Errorf("%+v %v, want a warning", rs, err)
-	}
+	w.Warns("config", values{"jwks_url": plain.URL + "/keys"}, "can forge logins")
 }
 
 func TestRole(t *testing.T) {
@@ -134,32 +118,24 @@ func TestRole(t *testing.T) {
 		"expiration_leeway": time.Minute, "ttl": time.Hour, "num_uses": int64(5), "policies": []string{"P"}, "max_age": 2 * time.Hour, "bound_cidrs": []string{"10.0.0.0/8"},
 	})
 	data := w.Must(engine.Read, "role/r", values{})
-	for name, want := range map[string]any{
+	w.Has(data, map[string]any{
 		"role_type": "jwt", "expiration_leeway": int64(60), "not_before_leeway": int64(0), "clock_skew_leeway": int64(-1), "bound_audiences": []string(nil), "bound_subject": "s",
 		"bound_claims_type": "string", "bound_claims": claims{"a": "b"}, "claim_mappings": map[string]string(nil), "user_claim": "sub", "user_claim_json_pointer": false,
 		"groups_claim": "", "allowed_redirect_uris": []string(nil), "oidc_scopes": []string(nil), "verbose_oidc_logging": false, "max_age": int64(7200),
 		"token_ttl": int64(3600), "ttl": int64(3600), "token_num_uses": uint32(5), "num_uses": uint32(5), "token_policies": []string{"p"}, "policies": []string{"p"},
 		"token_bound_cidrs": []string{"10.0.0.0/8"}, "bound_cidrs": []string{"10.0.0.0/8"}, "token_type": "default",
-	} {
-		w.Is(data, name, want)
-	}
+	})
 	w.Write("role/r", values{"role_type": "jwt", "token_ttl": time.Minute, "bound_claims_type": "glob", "claim_mappings": map[string]string{"a": "b"}})
 	data = w.Must(engine.Read, "role/r", values{})
 	w.Is(data, "user_claim", "sub")
 	w.Is(data, "ttl", nil)
 	w.Is(data, "bound_claims_type", "glob")
-	rs, err := w.Do(engine.Write, "role/r", values{"role_type": "jwt", "verbose_oidc_logging": true, "token_max_ttl": 48 * time.Hour})
-	if err != nil || len(rs.Warnings) != 2 {
-		t.Errorf("%+v %v, want two warnings", rs, err)
-	}
+	w.Warns("role/r", values{"role_type": "jwt", "verbose_oidc_logging": true, "token_max_ttl": 48 * time.Hour}, "verbose", "max")
 	// As in Vault, an omitted bound_claims_type reverts to its default.
 	w.Is(w.Must(engine.Read, "role/r", values{}), "bound_claims_type", "string")
 	w.Write("role/o", values{"user_claim": "sub", "allowed_redirect_uris": []string{"https://x"}})
 	w.Is(w.Must(engine.Read, "role/o", values{}), "role_type", "oidc")
-	rs, err = w.Do(engine.List, "role", values{})
-	if err != nil || strings.Join(rs.Keys, " ") != "o r" {
-		t.Errorf("%v %v", rs, err)
-	}
+	w.Lists("role", "o", "r")
 	w.Must(engine.Delete, "role/o", values{})
 	if w.Keys("role/") != 1 {
 		t.Error("a role is not deleted")

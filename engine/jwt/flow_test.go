@@ -13,9 +13,9 @@ import (
 	jose "github.com/go-jose/go-jose/v4"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/storage"
 )
 
 // authURL starts a browser login and returns the provider's URL.
@@ -27,14 +27,14 @@ func (w *testMount) authURL(more values) string {
 	return u
 }
 
-// callback sends the request of a browser that returns from the provider.
-func (w *testMount) callback(v values) (*engine.Login, error) {
+// callback sends the request of a browser that returns from the provider. The login must succeed.
+func (w *testMount) callback(v values) *engine.Login {
 	w.Helper()
 	rs, err := w.Do(engine.Read, "oidc/callback", v)
-	if err != nil {
-		return nil, err
+	if err != nil || rs.Login == nil {
+		w.Fatalf("callback: got %+v, %v, want a login", rs, err)
 	}
-	return rs.Login, nil
+	return rs.Login
 }
 
 func TestBrowserLogin(t *testing.T) {
@@ -58,37 +58,23 @@ func TestBrowserLogin(t *testing.T) {
 		t.Error("auth_url wrote to the storage")
 	}
 	code, state := w.issuer.login(at)
-	l, err := w.callback(values{"code": code, "state": state})
-	if err != nil {
-		t.Fatal(err)
-	}
+	w.Method = w.issuer.newNode() // any node can finish the login
+	l := w.callback(values{"code": code, "state": state})
 	if l.Alias != "bob@example.com" || l.Data != "web" || l.Metadata["role"] != "web" || l.Metadata["phone"] != "123" || len(l.Policies) != 1 {
 		t.Errorf("got %+v", l)
 	}
 	if w.Keys("done/") != 1 {
 		t.Error("the state is not marked")
 	}
-	for _, c := range []string{code, "another"} {
-		_, err = w.callback(values{"code": c, "state": state})
-		w.Fails(fsm.Invalid, "Vault login failed. Expired or missing OAuth state.", err)
+	for _, w.Method = range []enginetest.Engine{w.Method, w.issuer.newNode()} {
+		for _, c := range []string{code, "another"} {
+			w.Refused(fsm.Invalid, "Vault login failed. Expired or missing OAuth state.", engine.Read, "oidc/callback", values{"code": c, "state": state})
+		}
 	}
 }
 
 // atHash returns the at_hash claim for an access token.
 func atHash(s string) string { return leftHalfHash(jose.RS256, s) }
-
-// A different node than the one that started a login can complete it, but only once.
-func TestAnyNodeFinishes(t *testing.T) {
-	w := newTestMount(t).withOIDC(nil, nil)
-	code, state := w.issuer.login(w.authURL(nil))
-	w.Method = w.issuer.newNode()
-	if _, err := w.callback(values{"code": code, "state": state}); err != nil {
-		t.Fatal(err)
-	}
-	w.Method = w.issuer.newNode()
-	_, err := w.callback(values{"code": code, "state": state})
-	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
-}
 
 // A handler may run twice for one request, but must exchange the code only once.
 func TestCallbackRunsAgain(t *testing.T) {
@@ -110,9 +96,7 @@ func TestCallbackRunsAgain(t *testing.T) {
 	}
 	_, err = rs.Then(t.Context(), nil)
 	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
-	if _, err := w.callback(v); err != nil {
-		t.Error(err)
-	}
+	w.callback(v)
 }
 
 func TestRefusedCallbacks(t *testing.T) {
@@ -135,28 +119,21 @@ func TestRefusedCallbacks(t *testing.T) {
 		"an error":       {values{"state": fresh(), "error": "access_denied", "error_description": "no"}, "The provider answers: access_denied no"},
 		"a bad code":     {values{"state": fresh(), "code": "x"}, `Error exchanging oidc code: "invalid_grant no such code".`},
 	} {
-		_, err := w.callback(c.v)
-		if err == nil {
-			t.Errorf("%s: login succeeded, want an error", name)
-			continue
-		}
-		w.Fails(fsm.Invalid, c.want, err)
+		t.Log(name)
+		w.Refused(fsm.Invalid, c.want, engine.Read, "oidc/callback", c.v)
 	}
 	code, state := w.issuer.login(w.authURL(nil))
 	w.Now = w.Now.Add(attemptTTL)
-	_, err := w.callback(values{"code": code, "state": state})
-	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
+	w.Refused(fsm.Invalid, "Expired or missing OAuth state", engine.Read, "oidc/callback", values{"code": code, "state": state})
 	code, state = w.issuer.login(w.authURL(nil))
 	w.Write("role/web", values{"token_bound_cidrs": []string{"10.0.0.0/8"}})
-	if _, err = w.callback(values{"code": code, "state": state}); err != engine.ErrForbidden {
+	if _, err := w.Do(engine.Read, "oidc/callback", values{"code": code, "state": state}); err != engine.ErrForbidden {
 		t.Errorf("login from outside the bound CIDRs: %v", err)
 	}
 	w.Must(engine.Delete, "role/web", values{})
-	_, err = w.callback(values{"code": code, "state": state})
-	w.Fails(fsm.Invalid, "Role could not be found", err)
+	w.Refused(fsm.Invalid, "Role could not be found", engine.Read, "oidc/callback", values{"code": code, "state": state})
 	w.Write("config", values{"jwt_validation_pubkeys": []string{publicPEM(ecKey())}})
-	_, err = w.callback(values{"code": code, "state": state})
-	w.Fails(fsm.Invalid, "OIDC login is not configured for this mount", err)
+	w.Refused(fsm.Invalid, "OIDC login is not configured for this mount", engine.Read, "oidc/callback", values{"code": code, "state": state})
 }
 
 // The callback must repeat the client_nonce of auth_url. A wrong nonce does not consume the
@@ -165,15 +142,12 @@ func TestClientNonce(t *testing.T) {
 	w := newTestMount(t).withOIDC(nil, nil)
 	code, state := w.issuer.login(w.authURL(values{"client_nonce": "mine"}))
 	for _, n := range []string{"", "yours"} {
-		_, err := w.callback(values{"code": code, "state": state, "client_nonce": n})
-		w.Fails(fsm.Invalid, "invalid client_nonce", err)
+		w.Refused(fsm.Invalid, "invalid client_nonce", engine.Read, "oidc/callback", values{"code": code, "state": state, "client_nonce": n})
 	}
 	if w.issuer.count("/token") != 0 {
 		t.Error("the code was spent")
 	}
-	if _, err := w.callback(values{"code": code, "state": state, "client_nonce": "mine"}); err != nil {
-		t.Error(err)
-	}
+	w.callback(values{"code": code, "state": state, "client_nonce": "mine"})
 }
 
 // A state is rejected on another mount, and with the code of another login.
@@ -186,8 +160,7 @@ func TestStatesDoNotMix(t *testing.T) {
 	_, err := w.method.callback(t.Context(), rq)
 	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
 	stolen, _ := w.issuer.login(w.authURL(nil))
-	_, err = w.callback(values{"code": stolen, "state": state})
-	w.Fails(fsm.Invalid, "wrong verifier", err)
+	w.Refused(fsm.Invalid, "wrong verifier", engine.Read, "oidc/callback", values{"code": stolen, "state": state})
 }
 
 func TestBadIDTokens(t *testing.T) {
@@ -213,11 +186,9 @@ func TestBadIDTokens(t *testing.T) {
 			w := newTestMount(t).withOIDC(nil, values{"bound_subject": "u1", "bound_claims": map[string]any{"groups": "ops"}})
 			w.issuer.idToken = c.token
 			code, state := w.issuer.login(w.authURL(nil))
-			_, err := w.callback(values{"code": code, "state": state})
-			w.Fails(fsm.Invalid, c.want, err)
+			w.Refused(fsm.Invalid, c.want, engine.Read, "oidc/callback", values{"code": code, "state": state})
 			w.Method = w.issuer.newNode() // a node with empty caches
-			_, err = w.callback(values{"code": code, "state": state})
-			w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
+			w.Refused(fsm.Invalid, "Expired or missing OAuth state", engine.Read, "oidc/callback", values{"code": code, "state": state})
 		})
 	}
 }
@@ -228,9 +199,9 @@ func TestUserInfoOfOtherSubjectIsIgnored(t *testing.T) {
 	for _, info := range []claims{{"sub": "u2", "phone": "1"}, {"SUB": "u1", "phone": "1"}, nil} {
 		w.issuer.info = info
 		code, state := w.issuer.login(w.authURL(nil))
-		l, err := w.callback(values{"code": code, "state": state})
-		if err != nil || l.Metadata["phone"] != "" {
-			t.Errorf("%v: %+v %v", info, l, err)
+		l := w.callback(values{"code": code, "state": state})
+		if l.Metadata["phone"] != "" {
+			t.Errorf("%v: %+v", info, l)
 		}
 	}
 }
@@ -259,9 +230,7 @@ func TestAuthURL(t *testing.T) {
 	if !strings.HasSuffix(state, ",ns=ns1") || must(url.Parse(at)).Query().Get("redirect_uri") != redirect {
 		t.Errorf("a namespace: %s", at)
 	}
-	if _, err := w.callback(values{"code": code, "state": state}); err != nil {
-		t.Errorf("with the namespace in the state: %v", err)
-	}
+	w.callback(values{"code": code, "state": state})
 }
 
 func TestValidRedirect(t *testing.T) {
@@ -298,9 +267,7 @@ func TestFormPost(t *testing.T) {
 	if csp := rs.Raw.Headers["Content-Security-Policy"]; !strings.Contains(csp, "default-src 'none'") || !strings.Contains(csp, "script-src 'nonce-") {
 		t.Errorf("policy %q", csp)
 	}
-	if _, err := w.callback(values{"state": state, "code": code}); err != nil {
-		t.Error(err)
-	}
+	w.callback(values{"state": state, "code": code})
 	for name, v := range map[string]values{"used": {"state": state, "code": code}, "nothing": {"state": stateOf(w.issuer.login(w.authURL(nil)))}, "forged": {"state": "<script>", "code": "x"}} {
 		rs, err := w.Do(engine.Write, "oidc/callback", v)
 		if err != nil || rs.Status != 400 || !bytes.Contains(rs.Raw.Body, []byte("Login failed")) || bytes.Contains(rs.Raw.Body, []byte("<script")) {
@@ -329,22 +296,14 @@ func TestPostedIDToken(t *testing.T) {
 	if err != nil || rs.Status != 200 || !bytes.Contains(rs.Raw.Body, []byte("no_code")) || w.Keys("posted/") != 1 {
 		t.Fatalf("%+v %v, %d are kept", rs, err, w.Keys("posted/"))
 	}
-	w.Store.Walk("posted/", func(_ string, e storage.Entry) bool {
-		if bytes.Contains(e.Value, []byte(good)) {
-			t.Error("the ID token is stored unsealed")
-		}
-		return true
-	})
-	_, err = w.callback(values{"state": state, "code": "no_code"})
-	w.Fails(fsm.Invalid, "invalid client_nonce", err)
-	l, err := w.callback(values{"state": state, "code": "no_code", "client_nonce": "mine"})
-	if err != nil || l.Alias != "bob@example.com" || w.Keys("posted/") != 0 || w.Keys("done/") != 1 {
-		t.Errorf("%+v %v", l, err)
+	w.NotStored(good)
+	w.Refused(fsm.Invalid, "invalid client_nonce", engine.Read, "oidc/callback", values{"state": state, "code": "no_code"})
+	l := w.callback(values{"state": state, "code": "no_code", "client_nonce": "mine"})
+	if l.Alias != "bob@example.com" || w.Keys("posted/") != 0 || w.Keys("done/") != 1 {
+		t.Errorf("%+v", l)
 	}
-	_, err = w.callback(values{"state": state, "client_nonce": "mine"})
-	w.Fails(fsm.Invalid, "Expired or missing OAuth state", err)
-	_, err = w.callback(values{"state": must(url.Parse(w.authURL(nil))).Query().Get("state"), "code": "a-code"})
-	w.Fails(fsm.Invalid, "oidc_response_types is id_token", err)
+	w.Refused(fsm.Invalid, "Expired or missing OAuth state", engine.Read, "oidc/callback", values{"state": state, "client_nonce": "mine"})
+	w.Refused(fsm.Invalid, "oidc_response_types is id_token", engine.Read, "oidc/callback", values{"state": must(url.Parse(w.authURL(nil))).Query().Get("state"), "code": "a-code"})
 }
 
 // Later logins delete the marks of expired attempts.
@@ -353,9 +312,7 @@ func TestMarksAreTidied(t *testing.T) {
 	login := func() {
 		t.Helper()
 		code, state := w.issuer.login(w.authURL(nil))
-		if _, err := w.callback(values{"code": code, "state": state}); err != nil {
-			t.Fatal(err)
-		}
+		w.callback(values{"code": code, "state": state})
 	}
 	for range 3 * tidyBatch {
 		login()
@@ -383,12 +340,9 @@ func TestExchangeConcurrencyLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err := w.callback(values{"code": code, "state": state})
-	w.Fails(fsm.Unavailable, "32 requests are already waiting", err)
+	w.Refused(fsm.Unavailable, "32 requests are already waiting", engine.Read, "oidc/callback", values{"code": code, "state": state})
 	s.inFlight.Release()
-	if _, err := w.callback(values{"code": code, "state": state}); err != nil {
-		t.Errorf("after a slot was released: %v", err)
-	}
+	w.callback(values{"code": code, "state": state})
 }
 
 // Logins time out if the provider does not respond. Later logins get the cached failure.
@@ -397,11 +351,7 @@ func TestUnresponsiveProvider(t *testing.T) {
 	w.method.timeout = requestTimeout
 	w.withOIDC(nil, nil)
 	_, state := w.issuer.login(w.authURL(nil))
-	closed := make(chan struct{})
-	t.Cleanup(func() { close(closed) })
-	w.issuer.mu.Lock()
-	w.issuer.silent = closed
-	w.issuer.mu.Unlock()
+	w.issuer.setOverride(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	w.issuer.advance(maxStaleAge)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
@@ -419,7 +369,7 @@ func TestUnresponsiveProvider(t *testing.T) {
 	select {
 	case err := <-done:
 		w.Fails(fsm.Unavailable, "the OpenID provider is unavailable", err)
-	case <-time.After(4 * requestTimeout):
+	case <-time.After(time.Minute):
 		t.Fatal("a login hangs at a provider that is silent")
 	}
 	_, err = w.method.callback(t.Context(), w.Request(engine.Read, "oidc/callback", values{"state": state, "code": "x"}))

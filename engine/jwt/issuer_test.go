@@ -12,7 +12,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
-	"fmt"
 	"io"
 	"log"
 	"maps"
@@ -28,6 +27,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
+	"github.com/tokengrove/grove/fsm"
 )
 
 type values = engine.Values
@@ -73,10 +73,9 @@ type issuer struct {
 	keys     []jose.JSONWebKey
 	requests map[string]int // by path
 	codes    map[string]url.Values
-	silent   chan struct{} // if set, requests block until it is closed
 	idToken  func(c claims) string
 	info     claims
-	override func(w http.ResponseWriter, r *http.Request) bool // returns true if it handled r
+	override http.HandlerFunc // if set, handles all requests
 }
 
 func newIssuer(t *testing.T) *issuer {
@@ -98,6 +97,12 @@ func (i *issuer) publish(kid string, key any) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.keys = []jose.JSONWebKey{{Key: key, KeyID: kid, Use: "sig"}}
+}
+
+func (i *issuer) setOverride(h http.HandlerFunc) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.override = h
 }
 
 // advance moves the clock of the method's caches forward.
@@ -127,16 +132,10 @@ func (i *issuer) count(path string) int {
 func (i *issuer) serve(w http.ResponseWriter, r *http.Request) {
 	i.mu.Lock()
 	i.requests[r.URL.Path]++
-	silent, override := i.silent, i.override
+	override := i.override
 	i.mu.Unlock()
-	if silent != nil {
-		select {
-		case <-silent:
-		case <-r.Context().Done():
-		}
-		return
-	}
-	if override != nil && override(w, r) {
+	if override != nil {
+		override(w, r)
 		return
 	}
 	switch r.URL.Path {
@@ -174,7 +173,7 @@ func (i *issuer) login(authURL string) (code, state string) {
 	q := u.Query()
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	code = fmt.Sprintf("code-%d", len(i.codes))
+	code = rand.Text()
 	i.codes[code] = q
 	return code, q.Get("state")
 }
@@ -287,12 +286,13 @@ func (w *testMount) jwt(changes claims) string {
 	return sign(jose.RS256, rsaKey(), "k1", w.claims(changes))
 }
 
-// login logs in to the role "r" with a JWT.
-func (w *testMount) login(text string) (*engine.Login, error) {
+// mustLogin logs in to the role "r" with a JWT.
+func (w *testMount) mustLogin(jwt string) *engine.Login {
 	w.Helper()
-	rs, err := w.Do(engine.Write, "login", values{"role": "r", "jwt": text})
-	if err != nil {
-		return nil, err
-	}
-	return rs.Login, nil
+	return w.Login(values{"role": "r", "jwt": jwt})
+}
+
+func (w *testMount) loginFails(code fsm.Code, text, jwt string) {
+	w.Helper()
+	w.Refused(code, text, engine.Write, "login", values{"role": "r", "jwt": jwt})
 }

@@ -19,19 +19,14 @@ func TestLoginWithJWKS(t *testing.T) {
 		"token_policies": []string{"p"}, "token_ttl": time.Hour, "token_num_uses": int64(3),
 	})
 	token := w.jwt(claims{"team": "dev", "o": map[string]any{"mail": "b@x"}, "groups": []string{"g"}})
-	l, err := w.login(" " + token + "\n")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := w.mustLogin(" " + token + "\n")
 	if l.Alias != "bob" || l.DisplayName != "bob" || l.Data != "r" || l.TTL != time.Hour || l.NumUses != 3 || len(l.Policies) != 1 {
 		t.Errorf("got %+v", l)
 	}
 	if len(l.Metadata) != 2 || l.Metadata["mail"] != "b@x" || l.Metadata["role"] != "r" {
 		t.Errorf("metadata %v", l.Metadata)
 	}
-	if rs, err := w.Do(engine.Write, "login", values{"jwt": token}); err != nil || rs.Login == nil {
-		t.Errorf("with the default role: %v", err)
-	}
+	w.Login(values{"jwt": token}) // with the default role
 	if n := w.issuer.count("/keys"); n != 1 {
 		t.Errorf("keys were fetched %d times, want once", n)
 	}
@@ -39,8 +34,7 @@ func TestLoginWithJWKS(t *testing.T) {
 		t.Errorf("renewal: %+v %v", ttls, err)
 	}
 	w.Must(engine.Delete, "role/r", nil)
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, "role r does not exist during renewal", err)
+	w.RenewalFails(fsm.Invalid, "role r does not exist during renewal", l)
 }
 
 func TestRefusedLogins(t *testing.T) {
@@ -54,9 +48,7 @@ func TestRefusedLogins(t *testing.T) {
 	w.withRole(values{"bound_claims": map[string]any{"team": "ops"}, "groups_claim": "groups", "claim_mappings": map[string]string{"level": "level"}})
 	w.Refused(fsm.Invalid, "missing token", engine.Write, "login", values{"role": "r"})
 	good := claims{"team": "ops", "groups": []string{"g"}}
-	if _, err := w.login(w.jwt(good)); err != nil {
-		t.Fatal(err)
-	}
+	w.mustLogin(w.jwt(good))
 	now := w.Now.Time().Unix()
 	for name, c := range map[string]struct {
 		changes claims
@@ -78,36 +70,24 @@ func TestRefusedLogins(t *testing.T) {
 		"odd groups":           {claims{"groups": []any{"g", 1}}, "could not be converted to string list"},
 		"a mapped number":      {claims{"level": 3}, "error converting claim 'level' to string"},
 	} {
-		_, err := w.login(sign(jose.RS256, rsaKey(), "k1", w.claims(good).with(c.changes)))
-		if err == nil {
-			t.Errorf("%s: login succeeded, want an error", name)
-			continue
-		}
-		w.Fails(fsm.Invalid, c.want, err)
+		t.Log(name)
+		w.loginFails(fsm.Invalid, c.want, sign(jose.RS256, rsaKey(), "k1", w.claims(good).with(c.changes)))
 	}
-	_, err := w.login(rawToken(`{"alg":"none"}`, w.claims(good), nil))
-	w.Fails(fsm.Invalid, "error validating token: error parsing token", err)
+	w.loginFails(fsm.Invalid, "error validating token: error parsing token", rawToken(`{"alg":"none"}`, w.claims(good), nil))
 	w.From = "198.51.100.1:1"
 	w.withRole(values{"token_bound_cidrs": []string{"192.0.2.0/24"}})
-	if _, err = w.login(w.jwt(good)); err != engine.ErrForbidden {
-		t.Errorf("login from outside the bound CIDRs: %v, want %v", err, engine.ErrForbidden)
-	}
+	w.Forbidden("login", values{"role": "r", "jwt": w.jwt(good)})
 	w.Write("role/r", values{"user_claim": "sub", "allowed_redirect_uris": []string{"https://x"}})
-	_, err = w.login(w.jwt(good))
-	w.Fails(fsm.Invalid, "role with oidc role_type is not allowed", err)
+	w.loginFails(fsm.Invalid, "role with oidc role_type is not allowed", w.jwt(good))
 }
 
 // A token with an audience is rejected by a role without bound audiences.
 func TestAudienceRequiresBoundAudiences(t *testing.T) {
 	w := newTestMount(t).withJWKS(nil)
 	w.withRole(values{"bound_audiences": []string{}, "bound_subject": "bob"})
-	_, err := w.login(w.jwt(nil))
-	w.Fails(fsm.Invalid, "audience claim found in JWT but no audiences bound to the role", err)
-	if _, err := w.login(w.jwt(claims{"aud": nil})); err != nil {
-		t.Error(err)
-	}
-	_, err = w.login(w.jwt(claims{"aud": nil, "sub": "eve"}))
-	w.Fails(fsm.Invalid, "invalid subject (sub)", err)
+	w.loginFails(fsm.Invalid, "audience claim found in JWT but no audiences bound to the role", w.jwt(nil))
+	w.mustLogin(w.jwt(claims{"aud": nil}))
+	w.loginFails(fsm.Invalid, "invalid subject (sub)", w.jwt(claims{"aud": nil, "sub": "eve"}))
 }
 
 func TestLoginWithStaticKeys(t *testing.T) {
@@ -115,97 +95,67 @@ func TestLoginWithStaticKeys(t *testing.T) {
 	w.Write("config", values{"jwt_validation_pubkeys": []string{publicPEM(ecKey()), publicPEM(rsaKey())}, "jwt_supported_algs": []string{"ES256"}})
 	w.withRole(values{"user_claim": "/who/name", "user_claim_json_pointer": true})
 	c := w.claims(claims{"who": map[string]any{"name": "bob"}})
-	if l, err := w.login(sign(jose.ES256, ecKey(), "any", c)); err != nil || l.Alias != "bob" {
-		t.Errorf("%v %v", l, err)
+	if l := w.mustLogin(sign(jose.ES256, ecKey(), "any", c)); l.Alias != "bob" {
+		t.Errorf("the alias is %q, want bob", l.Alias)
 	}
-	_, err := w.login(sign(jose.RS256, rsaKey(), "", c))
-	w.Fails(fsm.Invalid, "not a JWT signed with one of ES256", err)
+	w.loginFails(fsm.Invalid, "not a JWT signed with one of ES256", sign(jose.RS256, rsaKey(), "", c))
 	w.Write("config", values{"jwt_validation_pubkeys": []string{publicPEM(rsaKey())}})
-	_, err = w.login(sign(jose.ES256, ecKey(), "", c))
-	w.Fails(fsm.Invalid, "failed to verify id token signature", err)
-	if _, err := w.login(sign(jose.PS384, rsaKey(), "", c)); err != nil {
-		t.Error(err)
-	}
+	w.loginFails(fsm.Invalid, "failed to verify id token signature", sign(jose.ES256, ecKey(), "", c))
+	w.mustLogin(sign(jose.PS384, rsaKey(), "", c))
 }
 
 // A new key works immediately. A withdrawn key works only until the cache is refreshed.
 func TestRotation(t *testing.T) {
 	w := newTestMount(t).withJWKS(nil).withRole(nil)
 	old := w.jwt(nil)
-	if _, err := w.login(old); err != nil {
-		t.Fatal(err)
-	}
+	w.mustLogin(old)
 	w.issuer.publish("k2", otherRSA().Public())
 	fresh := sign(jose.RS256, otherRSA(), "k2", w.claims(nil))
-	if _, err := w.login(fresh); err != nil {
-		t.Errorf("after a rotation: %v", err)
-	}
-	_, err := w.login(old)
-	w.Fails(fsm.Invalid, "failed to verify id token signature", err)
+	w.mustLogin(fresh)
+	w.loginFails(fsm.Invalid, "failed to verify id token signature", old)
 	before := w.issuer.count("/keys")
 	for range 20 { // any client can send such tokens
-		if _, err := w.login(sign(jose.RS256, rsaKey(), "k3", w.claims(nil))); err == nil {
-			t.Fatal("an unknown key was accepted")
-		}
+		w.loginFails(fsm.Invalid, "failed to verify id token signature", sign(jose.RS256, rsaKey(), "k3", w.claims(nil)))
 	}
 	if n := w.issuer.count("/keys") - before; n > refreshBurst {
 		t.Errorf("unknown keys caused %d fetches, at most %d are allowed", n, refreshBurst)
 	}
-	if _, err := w.login(fresh); err != nil {
-		t.Errorf("the known key, after that: %v", err)
-	}
+	w.mustLogin(fresh)
 	w.issuer.publish("k1", rsaKey().Public())
 	w.issuer.advance(refreshEvery)
-	if _, err := w.login(old); err != nil {
-		t.Errorf("after a pause: %v", err)
-	}
+	w.mustLogin(old)
 	w.issuer.publish("k2", otherRSA().Public()) // the first is withdrawn
 	w.issuer.advance(keysTTL)
-	_, err = w.login(old)
-	w.Fails(fsm.Invalid, "failed to verify id token signature", err)
+	w.loginFails(fsm.Invalid, "failed to verify id token signature", old)
 }
 
 // A new configuration does not use the cached keys of the previous one.
 func TestConfigurationsDoNotMix(t *testing.T) {
 	w := newTestMount(t).withJWKS(nil).withRole(nil)
-	if _, err := w.login(w.jwt(nil)); err != nil {
-		t.Fatal(err)
-	}
+	w.mustLogin(w.jwt(nil))
 	other := newIssuer(t)
 	other.publish("k1", otherRSA().Public())
 	w.Write("config", values{"jwks_url": other.url + "/keys", "jwks_ca_pem": other.ca})
-	_, err := w.login(w.jwt(nil))
-	w.Fails(fsm.Invalid, "failed to verify id token signature", err)
-	if _, err := w.login(sign(jose.RS256, otherRSA(), "k1", w.claims(nil))); err != nil {
-		t.Error(err)
-	}
+	w.loginFails(fsm.Invalid, "failed to verify id token signature", w.jwt(nil))
+	w.mustLogin(sign(jose.RS256, otherRSA(), "k1", w.claims(nil)))
 }
 
 // While the JWKS server fails, logins use stale keys, and get a 503 once those are too old. The
 // failure is cached.
 func TestUnreachable(t *testing.T) {
 	w := newTestMount(t).withJWKS(nil).withRole(nil)
-	w.issuer.mu.Lock()
-	w.issuer.override = func(rw http.ResponseWriter, r *http.Request) bool { http.Error(rw, "down", 500); return true }
-	w.issuer.mu.Unlock()
+	w.issuer.setOverride(func(rw http.ResponseWriter, r *http.Request) { http.Error(rw, "down", 500) })
 	w.issuer.advance(keysTTL)
-	if _, err := w.login(w.jwt(nil)); err != nil {
-		t.Errorf("login with stale keys: %v", err)
-	}
+	w.mustLogin(w.jwt(nil))
 	w.issuer.advance(maxStaleAge)
 	before := w.issuer.count("/keys")
 	for range 5 {
-		_, err := w.login(w.jwt(nil))
-		w.Fails(fsm.Unavailable, "the token signing keys cannot be fetched: the server answers with status 500", err)
+		w.loginFails(fsm.Unavailable, "the token signing keys cannot be fetched: the server answers with status 500", w.jwt(nil))
 	}
 	if n := w.issuer.count("/keys") - before; n != 1 {
 		t.Errorf("a host that fails was asked %d times in a moment, want once", n)
 	}
-	w.issuer.mu.Lock()
-	w.issuer.override = nil
-	w.issuer.mu.Unlock()
+	w.issuer.setOverride(nil)
 	w.issuer.advance(failureBackoff)
-	if _, err := w.login(w.jwt(nil)); err != nil {
-		t.Errorf("after the server recovered: %v", err)
-	}
+	w.mustLogin(w.jwt(nil))
 }

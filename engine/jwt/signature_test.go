@@ -11,12 +11,10 @@ import (
 	jose "github.com/go-jose/go-jose/v4"
 )
 
-func jsonOf(v any) ([]byte, error) { return json.Marshal(v) }
-
 // rawToken assembles a token with an arbitrary header and signature.
 func rawToken(header string, c claims, signature []byte) string {
 	e := base64.RawURLEncoding
-	return e.EncodeToString([]byte(header)) + "." + e.EncodeToString(must(jsonOf(c))) + "." + e.EncodeToString(signature)
+	return e.EncodeToString([]byte(header)) + "." + e.EncodeToString(must(json.Marshal(c))) + "." + e.EncodeToString(signature)
 }
 
 // No token header can turn a public key into an HMAC secret or disable signature verification.
@@ -49,7 +47,7 @@ func TestAlgorithmConfusion(t *testing.T) {
 		{"no signature", parts[0] + "." + parts[1] + ".", allAlgorithms, wrong},
 		{"two parts", parts[0] + "." + parts[1], allAlgorithms, parse},
 		{"JSON serialization", `{"payload":"` + parts[1] + `","protected":"` + parts[0] + `","signature":"` + parts[2] + `"}`, allAlgorithms, parse},
-		{"a critical header that is unknown", rawToken(`{"alg":"RS256","crit":["x"],"x":1}`, c, []byte("s")), allAlgorithms, ""},
+		{"a critical header that is unknown", rawToken(`{"alg":"RS256","crit":["x"],"x":1}`, c, []byte("s")), allAlgorithms, wrong},
 		{"ECDSA", sign(jose.ES256, ecKey(), "", c), allAlgorithms, ""},
 		{"Ed25519", sign(jose.EdDSA, edKey(), "", c), allAlgorithms, ""},
 		{"PS512", sign(jose.PS512, rsaKey(), "", c), allAlgorithms, ""},
@@ -58,12 +56,6 @@ func TestAlgorithmConfusion(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := verify(t.Context(), keys, tt.token, tt.allowed)
-			if strings.HasPrefix(tt.name, "a critical header") {
-				if err == nil {
-					t.Fatal("a token with an unknown critical header was accepted")
-				}
-				return
-			}
 			wantError(t, err, tt.want)
 			if err == nil && got.text("sub") != "admin" {
 				t.Errorf("claims %v", got.claims)
@@ -75,13 +67,13 @@ func TestAlgorithmConfusion(t *testing.T) {
 // withOwnKey returns a token that embeds its verification key in the header.
 func withOwnKey(c claims) string {
 	s := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: otherRSA()}, &jose.SignerOptions{EmbedJWK: true}))
-	return must(must(s.Sign(must(jsonOf(c)))).CompactSerialize())
+	return must(must(s.Sign(must(json.Marshal(c)))).CompactSerialize())
 }
 
 // Only the public signature keys of a JWK set are used, each with its own algorithm and key ID.
 func TestKeySet(t *testing.T) {
 	t.Parallel()
-	set := func(keys ...jose.JSONWebKey) []byte { return must(jsonOf(jose.JSONWebKeySet{Keys: keys})) }
+	set := func(keys ...jose.JSONWebKey) []byte { return must(json.Marshal(jose.JSONWebKeySet{Keys: keys})) }
 	secret := jose.JSONWebKey{Key: []byte("a secret of 32 bytes, or thereby"), KeyID: "s"}
 	private := jose.JSONWebKey{Key: ecKey(), KeyID: "p"}
 	for name, body := range map[string][]byte{

@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -133,7 +134,7 @@ func TestValidateIDToken(t *testing.T) {
 			if want.issuer == "" {
 				want.issuer = "https://i"
 			}
-			wantError(t, want.validate(mustParseClaims(t, string(must(jsonOf(all)))), testNow), c.err)
+			wantError(t, want.validate(mustParseClaims(t, string(must(json.Marshal(all)))), testNow), c.err)
 		})
 	}
 }

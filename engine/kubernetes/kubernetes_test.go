@@ -3,7 +3,6 @@ package kubernetes
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"maps"
 	"net/http"
@@ -51,9 +50,7 @@ func (w *testMount) issue(a testservices.Account) string { return w.cluster.Issu
 // wantForbidden asserts that a login fails with the generic 403.
 func (w *testMount) wantForbidden(role, jwt string) {
 	w.Helper()
-	if _, err := w.Do(engine.Write, "login", values{"role": role, "jwt": jwt}); !errors.Is(err, engine.ErrForbidden) {
-		w.Errorf("role %q: got %v, want %v", role, err, engine.ErrForbidden)
-	}
+	w.Forbidden("login", values{"role": role, "jwt": jwt})
 }
 
 func TestLogin(t *testing.T) {
@@ -264,18 +261,11 @@ func TestClusterFails(t *testing.T) {
 func TestConfig(t *testing.T) {
 	w := newTestMount(t, values{"pem_keys": []string(nil), "issuer": "me"})
 	data := w.Must(engine.Read, "config", nil)
-	for name, want := range map[string]any{
+	w.Has(data, map[string]any{
 		"kubernetes_host": w.cluster.URL, "kubernetes_ca_cert": w.cluster.CA, "token_reviewer_jwt_set": true, "pem_keys": []string{}, "issuer": "me",
 		"disable_iss_validation": true, "disable_local_ca_jwt": false, "use_annotations_as_alias_metadata": false, "token_reviewer_jwt": nil,
-	} {
-		w.Is(data, name, want)
-	}
-	w.Store.Walk("", func(key string, e storage.Entry) bool {
-		if strings.Contains(string(e.Value), testservices.Reviewer) {
-			t.Errorf("%q holds the reviewer's token in clear", key)
-		}
-		return true
 	})
+	w.NotStored(testservices.Reviewer)
 	for text, v := range map[string]values{
 		"no host provided":                   {},
 		"kubernetes_host: want https://":     {"kubernetes_host": "ftp://x"},
@@ -299,23 +289,16 @@ func TestConfig(t *testing.T) {
 
 func TestRoles(t *testing.T) {
 	w := newTestMount(t, nil)
-	rs, err := w.Do(engine.Write, "role/Ops", values{
+	w.Warns("role/Ops", values{
 		"bound_service_account_names": []string{"*"}, "bound_service_account_namespaces": []string{"*"}, "policies": []string{"b", "a"}, "num_uses": int64(3), "token_max_ttl": 48 * time.Hour,
-	})
-	if err != nil || len(rs.Warnings) != 2 || !strings.Contains(rs.Warnings[0], "truncated") || !strings.Contains(rs.Warnings[1], "audience") {
-		t.Errorf("got %+v %v, want two warnings", rs, err)
-	}
+	}, "truncated", "audience")
 	data := w.Must(engine.Read, "role/ops", nil)
-	for name, want := range map[string]any{
+	w.Has(data, map[string]any{
 		"bound_service_account_names": []string{"*"}, "bound_service_account_namespaces": []string{"*"}, "bound_service_account_namespace_selector": "", "alias_name_source": aliasUID,
 		"policies": []string{"a", "b"}, "token_policies": []string{"a", "b"}, "num_uses": uint32(3), "token_num_uses": uint32(3), "audience": nil,
-	} {
-		w.Is(data, name, want)
-	}
+	})
 	w.Is(w.Must(engine.Read, "role/web", nil), "audience", "grove")
-	if rs, err := w.Do(engine.List, "role", nil); err != nil || strings.Join(rs.Keys, " ") != "ops web" {
-		t.Errorf("listed %v %v", rs, err)
-	}
+	w.Lists("role", "ops", "web")
 	for _, tt := range []struct {
 		role, text string
 		v          values
@@ -343,6 +326,5 @@ func TestRoles(t *testing.T) {
 	}
 	w.Must(engine.Delete, "role/web", nil)
 	w.Refused(fsm.NotFound, "", engine.Read, "role/web", nil)
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, `role "web" does not exist`, err)
+	w.RenewalFails(fsm.Invalid, `role "web" does not exist`, l)
 }

@@ -2,7 +2,6 @@ package ldap
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,29 +14,23 @@ import (
 func TestConfig(t *testing.T) {
 	w := enginetest.New(t, New())
 	data := w.Must(engine.Read, "config", nil) // the defaults
-	for name, want := range map[string]any{
+	w.Has(data, map[string]any{
 		"url": "ldap://127.0.0.1", "userattr": "cn", "userfilter": defaultUserFilter, "groupfilter": defaultGroupFilter, "groupattr": "cn", "tls_min_version": "tls12", "tls_max_version": "tls12",
 		"deny_null_bind": true, "use_token_groups": false, "request_timeout": int64(90), "connection_timeout": int64(30), "dereference_aliases": "never", "max_page_size": int64(0),
 		"token_policies": []string{}, "binddn": "", "case_sensitive_names": false,
-	} {
-		w.Is(data, name, want)
-	}
+	})
 	w.Write("config", values{"url": "LDAPS://A.org,ldap://b.org:1389", "binddn": "cn=X", "bindpass": "s3cret", "userattr": "sAMAccountName", "request_timeout": time.Minute})
 	w.Write("config", values{"starttls": true, "token_ttl": time.Minute}) // omitted fields are kept
 	data = w.Must(engine.Read, "config", nil)
-	for name, want := range map[string]any{
+	w.Has(data, map[string]any{
 		"url": "ldaps://a.org,ldap://b.org:1389", "binddn": "cn=X", "userattr": "samaccountname", "request_timeout": int64(60), "starttls": true, "token_ttl": int64(60),
-	} {
-		w.Is(data, name, want)
-	}
+	})
 	for name, v := range data {
 		if name == "bindpass" || name == "client_tls_key" || strings.Contains(fmt.Sprint(v), "s3cret") {
 			t.Errorf("%s is shown: %v", name, v)
 		}
 	}
-	if b := w.Store.Find("config").Value; strings.Contains(string(b), "s3cret") {
-		t.Error("the password is stored in clear")
-	}
+	w.NotStored("s3cret")
 	w.Sealer = nil
 	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "config", values{"bindpass": "another"})
 }
@@ -75,18 +68,8 @@ func TestConfigRefuses(t *testing.T) {
 
 func TestConfigWarns(t *testing.T) {
 	w := enginetest.New(t, New())
-	for _, tt := range []struct {
-		config values
-		want   []string // a substring of each warning
-	}{
-		{nil, []string{"in clear text"}},
-		{values{"starttls": true}, nil},
-		{values{"insecure_tls": true}, []string{"insecure_tls"}},
-		{values{"insecure_tls": false, "userfilter": "(mail={{.Username}})"}, []string{"does not consider userattr"}},
-	} {
-		rs, err := w.Do(engine.Write, "config", tt.config)
-		if err != nil || !slices.EqualFunc(rs.Warnings, tt.want, strings.Contains) {
-			t.Errorf("%v: %+v %v, want %q", tt.config, rs, err, tt.want)
-		}
-	}
+	w.Warns("config", nil, "in clear text")
+	w.Warns("config", values{"starttls": true})
+	w.Warns("config", values{"insecure_tls": true}, "insecure_tls")
+	w.Warns("config", values{"insecure_tls": false, "userfilter": "(mail={{.Username}})"}, "does not consider userattr")
 }

@@ -111,9 +111,7 @@ func TestLogin(t *testing.T) {
 		t.Errorf("policies %v, want %v", l.Policies, want)
 	}
 	w.Write("config", values{"username_as_alias": true, "token_bound_cidrs": []string{"198.51.100.0/24"}})
-	if _, err := w.login("amy", "amys"); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("login from outside the bound CIDRs: %v", err)
-	}
+	w.Forbidden("login/amy", values{"password": "amys"})
 	w.From = "198.51.100.7:1"
 	if l := w.mustLogin("Amy", "amys"); l.Alias != "amy" {
 		t.Errorf("the alias is %q", l.Alias)
@@ -183,9 +181,7 @@ func TestFailedLoginsAreIndistinguishable(t *testing.T) {
 	w.wantDenied(strings.Repeat("x", maxName+1), "amys", "")
 	w.wantDenied("\u00ad", "amys", "")
 	w.Locked["amy"] = true
-	if _, err := w.login("A\u00admy ", "amys"); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("locked-out user: got %v, want permission denied", err)
-	}
+	w.Forbidden("login/A\u00admy ", values{"password": "amys"})
 	w.wantOperations()
 }
 
@@ -213,19 +209,15 @@ func TestRenew(t *testing.T) {
 		t.Errorf("renewal: got %+v %v", ttls, err)
 	}
 	w.dir.Find("(|(memberUid=amy)(member=" + amy + ")(uniqueMember=" + amy + "))")
-	_, err := w.Renew(l)
-	w.Fails(fsm.Invalid, "policies have changed", err)
+	w.RenewalFails(fsm.Invalid, "policies have changed", l)
 	w.dir.Find("(uid=amy)")
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, "is not in the directory any more", err)
+	w.RenewalFails(fsm.Invalid, "is not in the directory any more", l)
 	w.Write("config", values{"bindpass": "wrong"})
-	_, err = w.Renew(l)
-	w.Fails(fsm.Unavailable, "rejects binddn and bindpass", err)
+	w.RenewalFails(fsm.Unavailable, "rejects binddn and bindpass", l)
 	w.Write("config", values{"bindpass": ""})
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, "cannot look the user up again", err)
+	w.RenewalFails(fsm.Invalid, "cannot look the user up again", l)
 	w.Store = storage.Store{}
-	_, err = w.Method.(*method).Renew(t.Context(), w.Request(engine.Write, "login/amy", values{}), &token.Record{})
+	_, err := w.Method.(*method).Renew(t.Context(), w.Request(engine.Write, "login/amy", values{}), &token.Record{})
 	w.Fails(fsm.Invalid, "not configured", err)
 	w.Refused(fsm.Invalid, "not configured", engine.Write, "login/amy", values{"password": "amys"})
 }
@@ -236,11 +228,8 @@ func TestMaps(t *testing.T) {
 	data := w.Must(engine.Read, "users/bOb", nil)
 	w.Is(data, "policies", []string{"a", "b"})
 	w.Is(data, "groups", "x,y")
-	for path, want := range map[string][]string{"users": {"amy", "bob"}, "groups": {"admins", "devs", "site/reliability"}} {
-		if rs, err := w.Do(engine.List, path, nil); err != nil || !slices.Equal(rs.Keys, want) {
-			t.Errorf("%s are %v %v, want %v", path, rs, err, want)
-		}
-	}
+	w.Lists("users", "amy", "bob")
+	w.Lists("groups", "admins", "devs", "site/reliability")
 	w.Write("groups/50%2F", values{"policies": []string{"p"}})
 	w.Is(w.Must(engine.Read, "groups/50%2f", nil), "policies", []string{"p"})
 	w.Refused(fsm.NotFound, "", engine.Read, "groups/50/", nil)

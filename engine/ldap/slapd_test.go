@@ -95,10 +95,8 @@ func TestRealRenewal(t *testing.T) {
 		m.Delete("member", []string{amy})
 		return c.Modify(m)
 	})
-	_, err := w.Renew(l)
-	w.Fails(fsm.Invalid, "policies have changed", err)
+	w.RenewalFails(fsm.Invalid, "policies have changed", l)
 	s.Change(t, func(c *ldap.Conn) error { return c.Del(ldap.NewDelRequest(amy, nil)) })
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, "not in the directory any more", err)
+	w.RenewalFails(fsm.Invalid, "not in the directory any more", l)
 	w.wantDenied("amy", "amy-pw", "amy")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,7 +26,7 @@ type testReplica struct {
 	mu   sync.RWMutex
 	m    *fsm.Machine
 	at   token.Instant
-	down bool // makes proposals fail
+	down atomic.Bool // makes proposals fail
 
 	changed chan struct{} // closed when an entry was applied, or time has passed
 }
@@ -87,7 +88,7 @@ func (p *testReplica) View(f func(*fsm.Machine)) {
 func (p *testReplica) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.down {
+	if p.down.Load() {
 		return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "no leader")
 	}
 	defer p.wake()

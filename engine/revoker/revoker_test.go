@@ -67,18 +67,14 @@ func TestFailuresAreRetriedAndParked(t *testing.T) {
 // Leases of one resource are revoked one at a time and in order, even when attempts fail.
 func TestResourceOrder(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
-	var mu sync.Mutex
-	busy, done := 0, []string{}
+	var busy sync.Mutex
+	var done []string
 	f.do = func(_ context.Context, l *engine.Lease) error {
-		mu.Lock()
-		busy++
-		if busy > 1 {
+		if !busy.TryLock() {
 			t.Errorf("%s while another is under way", l.ID)
+			return nil
 		}
-		mu.Unlock()
-		mu.Lock()
-		defer mu.Unlock()
-		busy--
+		defer busy.Unlock()
 		if l.Attempt == 1 {
 			return errors.New("once")
 		}
@@ -126,7 +122,7 @@ func TestConcurrencyLimits(t *testing.T) {
 		p.enqueue("a/", fmt.Sprint("x/", i), "")
 	}
 	p.enqueue("b/", "y", "")
-	p.start(f, Limits{Concurrency: 5, PerMount: 3})
+	p.start(f, Limits{Concurrency: 5, PerMount: 3, Deadline: time.Hour})
 	p.waitUntil("past the mount that hangs", func() bool { return slices.Contains(f.called(), "b/y") })
 	p.waitUntil("at the bound of the mount that hangs", func() bool {
 		mu.Lock()
@@ -256,14 +252,10 @@ func TestHandover(t *testing.T) {
 func TestResultThatCannotBeRecorded(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
 	p.enqueue("a/", "x", "")
-	p.mu.Lock()
-	p.down = true
-	p.mu.Unlock()
+	p.down.Store(true)
 	p.start(f, Limits{Rate: 1000})
 	p.waitUntil("tried twice", func() bool { p.advance(time.Second); return len(f.called()) >= 2 })
-	p.mu.Lock()
-	p.down = false
-	p.mu.Unlock()
+	p.down.Store(false)
 	p.waitUntil("empty", func() bool { p.advance(time.Second); return p.counts() == lease.RevocationCounts{} })
 }
 
@@ -288,10 +280,7 @@ func TestDeadlineOfAnAttempt(t *testing.T) {
 func TestUnknownEngine(t *testing.T) {
 	p := newTestReplica(t)
 	p.enqueue("a/", "x", "")
-	w := New(Config{Now: p.now})
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go w.Run(ctx, p)
+	p.start(nil, Limits{})
 	p.waitUntil("retrying", func() bool { return p.counts() == lease.RevocationCounts{Retrying: 1} })
 }
 

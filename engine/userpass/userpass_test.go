@@ -39,9 +39,7 @@ func TestUsers(t *testing.T) {
 	w.Refused(fsm.Invalid, `"password" or "password_hash" must be supplied`, engine.Write, "users/bob", nil)
 	w.Write("users/Bob", values{"password": "pw", "ttl": time.Minute, "policies": []string{"B", "a"}})
 	data := w.Must(engine.Read, "users/bob", nil)
-	for name, want := range map[string]any{"ttl": int64(60), "token_ttl": int64(60), "policies": []string{"a", "b"}, "token_policies": []string{"a", "b"}, "token_type": "default"} {
-		w.Is(data, name, want)
-	}
+	w.Has(data, map[string]any{"ttl": int64(60), "token_ttl": int64(60), "policies": []string{"a", "b"}, "token_policies": []string{"a", "b"}, "token_type": "default"})
 	if l := mustLogin(w, "BOB", "pw"); l.Alias != "bob" || l.Metadata["username"] != "bob" || l.TTL != time.Minute || !slices.Equal(l.Policies, []string{"a", "b"}) {
 		t.Errorf("logged in as %+v", l)
 	}
@@ -55,9 +53,7 @@ func TestUsers(t *testing.T) {
 	w.Refused(fsm.Invalid, "'token_ttl' cannot be greater than 'token_max_ttl'", engine.Write, "users/bob", nil)
 	w.Write("users/bob", values{"token_ttl": time.Minute})
 	w.Write("users/bob", values{"token_bound_cidrs": []string{"198.51.100.0/24"}})
-	if _, err := w.Do(engine.Write, "login/bob", values{"password": "pw"}); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("login from outside the bound CIDRs: %v", err)
-	}
+	w.Forbidden("login/bob", values{"password": "pw"})
 	w.Must(engine.Delete, "users/BOB", nil)
 	w.Refused(fsm.NotFound, "", engine.Read, "users/bob", nil)
 	wantDenied(w, "bob", "pw")
@@ -76,12 +72,10 @@ func TestPolicies(t *testing.T) {
 	}
 	w.Write("users/bob/policies", values{"policies": []string{"x"}})
 	w.Is(w.Must(engine.Read, "users/bob", nil), "policies", []string{"x"})
-	_, err := w.Renew(l)
-	w.Fails(fsm.Invalid, "policies have changed", err)
+	w.RenewalFails(fsm.Invalid, "policies have changed", l)
 	w.Refused(fsm.Invalid, "username does not exist", engine.Write, "users/eve/policies", values{"policies": []string{"x"}})
 	w.Must(engine.Delete, "users/bob", nil)
-	_, err = w.Renew(l)
-	w.Fails(fsm.Invalid, "does not exist any more", err)
+	w.RenewalFails(fsm.Invalid, "does not exist any more", l)
 }
 
 func TestPasswords(t *testing.T) {
@@ -106,7 +100,5 @@ func TestPasswords(t *testing.T) {
 	w.Refused(fsm.Invalid, "username does not exist", engine.Write, "users/eve/password", values{"password": "x"})
 	w.Refused(fsm.Invalid, "invalid credentials", engine.Write, "login/bob", values{"password": ""})
 	w.Locked["bob"] = true
-	if _, err := w.Do(engine.Write, "login/Bob", values{"password": "new"}); !errors.Is(err, engine.ErrForbidden) {
-		t.Errorf("locked-out user: got %v, want permission denied", err)
-	}
+	w.Forbidden("login/Bob", values{"password": "new"})
 }

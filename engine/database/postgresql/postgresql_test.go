@@ -46,8 +46,8 @@ func TestUser(t *testing.T) {
 	p := testservices.NewPostgreSQL(t)
 	p.Exec("CREATE TABLE things (n int); INSERT INTO things VALUES (7); GRANT CREATE ON SCHEMA public TO PUBLIC")
 	ctx := t.Context()
-	for name, account := range map[string][2]string{"by a superuser": {p.Username, p.Password}, "with CREATEROLE": {"maker", "maker's"}} {
-		t.Run(name, func(t *testing.T) {
+	for _, account := range [][2]string{{p.Username, p.Password}, {"maker", "maker's"}} {
+		t.Run("as "+account[0], func(t *testing.T) {
 			if account[0] == "maker" {
 				p.Exec(`CREATE ROLE maker LOGIN CREATEROLE PASSWORD 'maker''s'; GRANT SELECT ON things TO maker WITH GRANT OPTION`)
 			}
