@@ -123,9 +123,7 @@ func benchmarkHandler(b *testing.B, file string) {
 				r.Body = &sent
 				clear(w.header)
 				handler.ServeHTTP(w, r)
-				if !store.still { // reuse the result of the first request
-					store.still = true
-				}
+				store.still = true // reuse the result of the first request
 			}
 			if w.status != c.status {
 				b.Errorf("status %d, want %d", w.status, c.status)

@@ -230,3 +230,19 @@ func TestDefaultPolicy(t *testing.T) {
 		"sys/leases/revoke": "deny", "sys/leases/lookup/x": "deny", "cubbyhole": "deny", "sys/wrapping/rewrap": "deny",
 	})
 }
+
+func TestAllowedDoesNotAllocate(t *testing.T) {
+	a := mustCompile(t, DefaultPolicyText, rules("kv/+/x read,list", "kv/a/* list"))
+	denies := mustCompile(t, `path "k" { capabilities = ["update"] denied_parameters = { "ttl" = [] } }`)
+	body := map[string]any{"policies": []any{"a"}, "num_uses": 1}
+	if n := testing.AllocsPerRun(100, func() {
+		a.Allowed(Request{Op: Read, Path: "auth/token/lookup-self"})
+		a.Allowed(Request{Op: Read, Path: "kv/a/x"})
+		a.Allowed(Request{Op: List, Path: "kv/a/"})
+		a.Allowed(Request{Op: Read, Path: "/cubbyhole/a"})
+		a.Allowed(Request{Op: Read, Path: "nowhere"})
+		denies.Allowed(Request{Op: Update, Path: "k", Data: body})
+	}); n != 0 {
+		t.Errorf("%v allocations, want 0", n)
+	}
+}

@@ -2,8 +2,6 @@ package acl
 
 import (
 	"testing"
-
-	"github.com/tokengrove/grove/fsm/policy"
 )
 
 func TestGrantsBelow(t *testing.T) {
@@ -26,11 +24,7 @@ func TestGrantsBelow(t *testing.T) {
 		{`path "+/d*" { capabilities = ["read"] }`, "team/db/", true},
 		{`path "db" { capabilities = ["read"] }`, "db/", false},
 	} {
-		p, err := Parse("p", tc.rules)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := Compile([]policy.Policy{p}).GrantsBelow(tc.prefix); got != tc.want {
+		if got := mustCompile(t, tc.rules).GrantsBelow(tc.prefix); got != tc.want {
 			t.Errorf("%s: %s: got %t, want %t", tc.rules, tc.prefix, got, tc.want)
 		}
 	}

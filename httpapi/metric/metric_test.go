@@ -50,13 +50,3 @@ func TestCounting(t *testing.T) {
 		t.Errorf("summary: %+v, %v", s, err)
 	}
 }
-
-func BenchmarkObserve(b *testing.B) {
-	f := New(func(func(Metric)) {}).RouteTimer("a")
-	b.ReportAllocs()
-	b.RunParallel(func(pb *testing.PB) {
-		for pb.Next() {
-			f.Observe(200, time.Millisecond)
-		}
-	})
-}

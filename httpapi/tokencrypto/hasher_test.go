@@ -30,21 +30,3 @@ func TestHasher(t *testing.T) {
 		t.Error("two salts give one hash")
 	}
 }
-
-func BenchmarkHash(b *testing.B) {
-	salt := token.Salt{1}
-	h := &Hasher{Salt: salt}
-	const id = "hvs.012345678901234567890123"
-	b.Run("salt", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			salt.Hash(id)
-		}
-	})
-	b.Run("hasher", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			h.Hash(id)
-		}
-	})
-}
