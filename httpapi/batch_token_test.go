@@ -201,8 +201,9 @@ func TestBatchTokenRotation(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	ids := []string{s.batch(rootID, obj{"policies": arr{"default"}})}
-	for term := 2; term <= 4; term++ {
-		s.post(rootID, "sys/rotate", nil).want(204)
+	for i, path := range []string{"sys/rotate", "sys/rotate/keyring", "sys/rotate"} {
+		term := i + 2
+		s.post(rootID, path, nil).want(204)
 		s.get(rootID, "sys/key-status").want(200).is("data.term", term).is("data.encryptions", 0).is("term", term)
 		ids = append(ids, s.batch(rootID, obj{"policies": arr{"default"}}))
 	}

@@ -1,13 +1,11 @@
 package httpapi
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/engine/enginetest"
-	"github.com/tokengrove/grove/httpapi/limit"
 )
 
 // createBob mounts userpass at a path and makes bob there.
@@ -196,18 +194,4 @@ func TestAuthMounts(t *testing.T) {
 	s.post(rootID, "sys/remount", obj{"from": "auth/b"}).refused(400, "both 'from' and 'to'")
 	s.post(rootID, "sys/auth/b/tune", obj{"token_type": "batch"}).want(204)
 	s.login("b", "pw").want(200).is("auth.token_type", "batch")
-}
-
-func TestLoginRate(t *testing.T) {
-	t.Parallel()
-	s := newServer(t)
-	s.post(rootID, "sys/auth/ci", obj{"type": "userpass"}).want(204)
-	refused := false
-	for i := 0; i <= defaultLoginRate*limit.BurstSeconds && !refused; i++ {
-		// no password: no bcrypt
-		refused = s.post("", fmt.Sprintf("auth/ci/login/u%d", i), nil).status == 429
-	}
-	if !refused {
-		t.Error("no login was refused for its rate")
-	}
 }

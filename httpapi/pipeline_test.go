@@ -62,6 +62,7 @@ func TestRouting(t *testing.T) {
 		part             string
 	}{
 		{"GET", rootID, "nowhere/x", 404, `no handler for route "nowhere/x". route entry not found.`},
+		{"GET", rootID, "", 404, ""},
 		{"GET", weak, "nowhere/x", 403, "permission denied"},
 		{"GET", rootID, "auth/token/nosuch", 404, "1 error occurred:\n\t* unsupported path\n\n"},
 		{"POST", rootID, "sys/nosuch", 404, "unsupported path"},
@@ -174,13 +175,8 @@ func TestChargedOnce(t *testing.T) {
 func TestLastUseIsServed(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
-	id := s.token(obj{"policies": arr{"default"}, "num_uses": 2})
-	s.get(id, "auth/token/lookup-self").want(200).is("data.num_uses", 1)
-	s.get(id, "auth/token/lookup-self").want(200).is("data.num_uses", 0)
-	s.get(id, "auth/token/lookup-self").refused(403, "invalid token")
-
-	// A token with one use left may look itself up by its accessor, too.
-	id = s.tokenWithPolicy(`path "auth/token/lookup-accessor" { capabilities = ["update"] }`, obj{"num_uses": 1})
+	// A token with one use left may look itself up by its accessor.
+	id := s.tokenWithPolicy(`path "auth/token/lookup-accessor" { capabilities = ["update"] }`, obj{"num_uses": 1})
 	accessor := s.post(rootID, "auth/token/lookup", obj{"token": id}).want(200).text("data.accessor")
 	s.post(id, "auth/token/lookup-accessor", obj{"accessor": accessor}).want(200).is("data.id", "").is("data.num_uses", 0)
 	s.wantUses(id, -1)

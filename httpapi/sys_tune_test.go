@@ -81,12 +81,6 @@ func TestTuneRefused(t *testing.T) {
 	s.login("x", "pw").want(200)
 }
 
-// TestNoPath: an empty path gives a 404 without a message.
-func TestNoPath(t *testing.T) {
-	t.Parallel()
-	newServer(t).get(rootID, "").refused(404, "")
-}
-
 // TestBuiltInMounts: sys/mounts can read the built-in mounts, and auth methods below auth/.
 func TestBuiltInMounts(t *testing.T) {
 	t.Parallel()

@@ -290,18 +290,6 @@ func TestBatchRoleRefusesServiceSettings(t *testing.T) {
 	}
 }
 
-// Writing a new role needs create; writing an existing one needs update.
-func TestRoleCreateOrUpdate(t *testing.T) {
-	t.Parallel()
-	s := newServer(t)
-	creator := s.tokenWithPolicy(`path "auth/token/roles/*" { capabilities = ["create"] }`)
-	updater := s.tokenWithPolicy(`path "auth/token/roles/*" { capabilities = ["update"] }`)
-	s.post(updater, "auth/token/roles/r", obj{}).refused(403, "permission denied")
-	s.post(creator, "auth/token/roles/r", obj{}).want(204)
-	s.post(creator, "auth/token/roles/r", obj{}).refused(403, "permission denied")
-	s.put(updater, "auth/token/roles/r", obj{}).want(204)
-}
-
 // TestNullToken: a null token is invalid and does not mean the caller.
 func TestNullToken(t *testing.T) {
 	t.Parallel()

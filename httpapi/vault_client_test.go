@@ -17,16 +17,6 @@ func TestLocalMounts(t *testing.T) {
 	s.get(rootID, "sys/auth/token").is("data.local", false)
 }
 
-// TestRotateKeyring: both spellings rotate.
-func TestRotateKeyring(t *testing.T) {
-	t.Parallel()
-	s := newServer(t)
-	s.post(rootID, "sys/rotate", nil).want(204)
-	before := s.get(rootID, "sys/key-status").at("data.term").(float64)
-	s.post(rootID, "sys/rotate/keyring", nil).want(204)
-	s.get(rootID, "sys/key-status").is("data.term", before+1)
-}
-
 // TestTeamWithoutMapping: reading it is no error.
 func TestTeamWithoutMapping(t *testing.T) {
 	t.Parallel()

@@ -318,13 +318,9 @@ func TestWrappedResponseIsReplayed(t *testing.T) {
 	}
 }
 
-func TestWrappingBounds(t *testing.T) {
+func TestWrappedSizeIsLimited(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
-	id := s.tokenWithPolicy(`path "sys/wrapping/wrap" { capabilities = ["update"] min_wrapping_ttl = "1m" max_wrapping_ttl = "2m" }`)
-	for ttl, status := range map[string]int{"59": 403, "60": 200, "2m": 200, "121s": 403, "0": 403} {
-		s.call("POST", id, "sys/wrapping/wrap", obj{"a": "b"}, wrapHeader, ttl).want(status)
-	}
 	s.call("POST", rootID, "sys/wrapping/wrap", obj{"a": strings.Repeat("x", 1<<20-1), "b": strings.Repeat("x", 1<<20-1), "c": strings.Repeat("x", 1<<20-1), "d": strings.Repeat("x", 1<<20-1)}, wrapHeader, "60").want(400)
 }
 

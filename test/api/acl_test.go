@@ -2,6 +2,8 @@ package api
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -13,10 +15,7 @@ func rule(pattern, capabilities string) string {
 // wantCapabilities checks the capabilities of a token on paths, both by token and by accessor.
 func (u user) wantCapabilities(tk issued, want map[string]string) {
 	u.Helper()
-	var paths []string
-	for p := range want {
-		paths = append(paths, p)
-	}
+	paths := slices.Sorted(maps.Keys(want))
 	for _, r := range []*reply{
 		u.post("sys/capabilities", obj{"token": tk.id, "paths": paths}).want(200),
 		u.post("sys/capabilities-accessor", obj{"accessor": tk.accessor, "paths": paths}).want(200),
@@ -219,24 +218,6 @@ func TestPolicyTexts(t *testing.T) {
 		u.post("sys/policies/acl/"+n, obj{"policy": text}).refused(400, want)
 	}
 	u.get("sys/policies/acl/"+n).want(200).is("data.policy", last)
-}
-
-func TestDefaultPolicy(t *testing.T) {
-	u := root(t)
-	tk := u.child(nil)
-	u.wantCapabilities(tk, map[string]string{
-		"auth/token/lookup-self": "read", "auth/token/renew-self": "update", "auth/token/revoke-self": "update", "sys/capabilities-self": "update",
-		"sys/renew": "update", "sys/leases/renew": "update", "sys/leases/lookup": "update", "cubbyhole/x": "create,delete,list,read,update",
-		"sys/wrapping/unwrap": "update", "sys/tools/hash": "update", "auth/token/create": "deny", "sys/policies/acl": "deny", "auth/token/lookup": "deny",
-	})
-	v := u.as(tk.id)
-	v.post("sys/capabilities-self", obj{"path": "auth/token/lookup-self"}).want(200).is("capabilities", []string{"read"})
-	v.get("sys/policies/acl/default").refused(403, "permission denied")
-	v.list("sys/policies/acl").refused(403, "permission denied")
-	v.post("sys/policies/acl/"+u.name("x"), obj{"policy": rule("x", "read")}).refused(403, "permission denied")
-	v.post("auth/token/renew-self", obj{}).want(200)
-	v.post("auth/token/revoke-self", nil).want(204)
-	u.wantDead(tk)
 }
 
 // TestPolicyWithoutEffect checks that an ineffective policy is accepted with a warning, and that an

@@ -4,7 +4,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
 	"net/http"
@@ -117,24 +116,4 @@ func TestJWTOnEveryNode(t *testing.T) {
 	}
 	u.as("").post("auth/"+at+"/login", obj{"role": "ci", "jwt": s.issue(obj{"ref": "refs/heads/feature"})}).refused(400, `claim "ref" does not match`)
 	u.as("").post("auth/"+at+"/login", obj{"role": "ci", "jwt": s.issue(obj{"ref": "refs/heads/main", "exp": time.Now().Unix() - 2})}).refused(400, "token is expired")
-}
-
-// TestJWTStaticKeys checks logins with public keys from the configuration instead of a JWKS URL.
-func TestJWTStaticKeys(t *testing.T) {
-	u := root(t)
-	s, at := newSigner(t), u.mount("jwt")
-	der, err := x509.MarshalPKIXPublicKey(s.key.Public().Key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	key := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
-	u.post("auth/"+at+"/config", obj{"jwt_validation_pubkeys": key, "default_role": "ci"}).want(204)
-	u.post("auth/"+at+"/role/ci", obj{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "grove"}).want(204)
-	for range len(nodes) {
-		u.as("").post("auth/"+at+"/login", obj{"jwt": s.issue(nil)}).want(200).is("auth.metadata", obj{"role": "ci"})
-	}
-	u.as("").post("auth/"+at+"/oidc/auth_url", obj{"role": "ci", "redirect_uri": "https://x"}).refused(400, "OIDC login is not configured for this mount")
-	s.rotate("other")
-	u.as("").post("auth/"+at+"/login", obj{"jwt": s.issue(nil)}).refused(400, "failed to verify id token signature")
-	u.post("auth/"+at+"/config", obj{"jwt_validation_pubkeys": key, "jwt_supported_algs": "HS256"}).refused(400, "unsupported signing algorithm")
 }

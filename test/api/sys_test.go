@@ -47,9 +47,11 @@ func TestBreakGlass(t *testing.T) {
 	u.wantAlive(stays)
 }
 
+// TestBodyOverTheLimit exceeds the limit by a few bytes. With more, the server could close the
+// connection while the client still writes.
 func TestBodyOverTheLimit(t *testing.T) {
 	u := root(t)
-	u.post("auth/token/create", `{"display_name":"`+strings.Repeat("x", 33<<20)+`"}`).refused(413, "too large")
+	u.post("auth/token/create", `{"display_name":"`+strings.Repeat("x", 32<<20)+`"}`).refused(413, "too large")
 }
 
 func TestHealthAndStatus(t *testing.T) {

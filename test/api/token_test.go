@@ -53,7 +53,7 @@ func TestRenew(t *testing.T) {
 	tk := u.child(obj{"policies": []string{"default"}, "ttl": "10m"})
 	u.as(tk.id).post("auth/token/renew-self", obj{"increment": "20m"}).want(200).is("auth.lease_duration", 1200).is("auth.client_token", tk.id)
 	u.post("auth/token/renew", obj{"token": tk.id}).want(200).is("auth.lease_duration", 1200)
-	u.post("auth/token/renew", obj{"token": tk.id, "increment": 60}).want(200).is("auth.lease_duration", 60)
+	u.post("auth/token/renew", obj{"token": tk.id, "increment": 300}).want(200).is("auth.lease_duration", 300)
 	begin := time.Now()
 	u.post("auth/token/renew-accessor", obj{"accessor": tk.accessor, "increment": "901"}).want(200).is("auth.lease_duration", 901).is("auth.client_token", "")
 	u.post("auth/token/lookup", obj{"token": tk.id}).want(200).remainingTTL("data.ttl", 901, begin)

@@ -2,12 +2,12 @@ package api
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -89,9 +89,7 @@ func (u user) doOnce(method, path string, body any, headers ...string) *reply {
 	if !strings.HasPrefix(path, "/") {
 		path = "/v1/" + path
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, nodes[nextNode.Add(1)%uint64(len(nodes))]+path, rd)
+	req, err := http.NewRequest(method, nodes[nextNode.Add(1)%uint64(len(nodes))]+path, rd)
 	if err != nil {
 		u.Fatal(err)
 	}
@@ -209,12 +207,7 @@ func (r *reply) str(path string) string {
 // has reports whether the list at a path holds s.
 func (r *reply) has(path, s string) bool {
 	l, _ := r.at(path).([]any)
-	for _, e := range l {
-		if e == s {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(l, any(s))
 }
 
 // issued is a token that a test made.

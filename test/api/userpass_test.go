@@ -3,10 +3,9 @@ package api
 import (
 	"sync"
 	"testing"
-)
 
-// cheapHash is a bcrypt hash of "pw" with the lowest cost, which keeps logins fast.
-const cheapHash = "$2a$04$S/K1mJycPH.yixw0pEzgkOJdg1tnYxFlZQG6RXjlY26Z6JDrKqCLq"
+	"github.com/tokengrove/grove/engine/enginetest"
+)
 
 // mount enables a login method at a new path, and disables it at the end.
 func (u user) mount(kind string) string {
@@ -23,7 +22,7 @@ func TestUserpassOnEveryNode(t *testing.T) {
 	at := u.mount("userpass")
 	for i := range 6 {
 		password := []string{"a", "b"}[i%2]
-		u.do("POST", "auth/"+at+"/users/bob", obj{"password": password, "token_policies": "x"}).want(204)
+		u.do("POST", "auth/"+at+"/users/bob", obj{"password_hash": enginetest.CheapHash(password), "token_policies": "x"}).want(204)
 		u.as("").do("POST", "auth/"+at+"/login/bob", obj{"password": "wrong"}).want(400)
 		id := u.as("").do("POST", "auth/"+at+"/login/bob", obj{"password": password}).want(200).str("auth.client_token")
 		u.as(id).do("GET", "auth/token/lookup-self", nil).want(200)
@@ -35,7 +34,7 @@ func TestUserpassOnEveryNode(t *testing.T) {
 func TestDisableKillsAtOnce(t *testing.T) {
 	u := root(t)
 	at := u.mount("userpass")
-	u.do("POST", "auth/"+at+"/users/bob", obj{"password_hash": cheapHash, "token_policies": "default"}).want(204)
+	u.do("POST", "auth/"+at+"/users/bob", obj{"password_hash": enginetest.CheapHash("pw"), "token_policies": "default"}).want(204)
 	var ids []string
 	for range 4 {
 		ids = append(ids, u.as("").do("POST", "auth/"+at+"/login/bob", obj{"password": "pw"}).want(200).str("auth.client_token"))

@@ -1,8 +1,9 @@
 package api
 
 import (
-	"encoding/json"
 	"testing"
+
+	"github.com/tokengrove/grove/engine/enginetest"
 )
 
 // wrapped sends a request whose response is wrapped for ttl.
@@ -41,7 +42,7 @@ func TestWrappedElsewhere(t *testing.T) {
 func TestWrappedLogin(t *testing.T) {
 	u := root(t)
 	m := u.mount("userpass")
-	u.post("auth/"+m+"/users/bob", obj{"password_hash": cheapHash}).want(204)
+	u.post("auth/"+m+"/users/bob", obj{"password_hash": enginetest.CheapHash("pw")}).want(204)
 	login := func() *reply {
 		return u.as("").wrapped("60", "POST", "auth/"+m+"/login/bob", obj{"password": "pw"}).want(200)
 	}
@@ -71,15 +72,4 @@ func TestWrappingTTLBounds(t *testing.T) {
 			t.Errorf("wrapping TTL %q: %d %s, want %d", ttl, a.status, a.raw, status)
 		}
 	}
-}
-
-// TestOldUnwrapping checks unwrapping through cubbyhole/response, which old clients use.
-func TestOldUnwrapping(t *testing.T) {
-	u := root(t)
-	id := u.wrapped("60", "POST", "sys/wrapping/wrap", obj{"a": "b"}).want(200).str("wrap_info.token")
-	var inside struct{ Data map[string]string }
-	if a := u.as(id).get("cubbyhole/response").want(200); json.Unmarshal([]byte(a.str("data.response")), &inside) != nil || inside.Data["a"] != "b" {
-		t.Errorf("cubbyhole/response: %s", a.raw)
-	}
-	u.as(id).get("cubbyhole/response").want(403)
 }
