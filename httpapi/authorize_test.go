@@ -64,10 +64,7 @@ func TestSelfLookupNeedsNoReplica(t *testing.T) {
 	id := s.token(obj{"num_uses": 3, "policies": arr{"default"}})
 	s.store.lagging, s.store.barriers = true, 0
 	for left := 2; left >= 0; left-- {
-		a := s.get(id, "auth/token/lookup-self").want(200)
-		if got := a.body["data"].(obj)["num_uses"]; got != float64(left) {
-			t.Errorf("num_uses %v, want %d", got, left)
-		}
+		s.get(id, "auth/token/lookup-self").want(200).is("data.num_uses", left)
 	}
 	if s.store.barriers != 0 {
 		t.Errorf("%d barriers for reads that are charged", s.store.barriers)

@@ -26,15 +26,11 @@ func TestAutomaticSnapshots(t *testing.T) {
 	s.get(rootID, status+"daily").want(200).is("data.next_snapshot_start", now).is("data.last_snapshot_url", "").is("data.consecutive_errors", 0)
 
 	at := token.InstantOf(s.clock)
-	note := func(run fsm.SnapshotRun) {
-		t.Helper()
-		s.apply(&fsm.RecordSnapshot{Name: "daily", Run: run})
-	}
-	note(fsm.SnapshotRun{Start: at, End: at, Index: 7, File: "/b/g 1.snap", Node: "n1"})
+	s.apply(&fsm.RecordSnapshot{Name: "daily", Run: fsm.SnapshotRun{Start: at, End: at, Index: 7, File: "/b/g 1.snap", Node: "n1"}})
 	s.get(rootID, status+"daily").want(200).is("data.last_snapshot_url", "file:///b/g%201.snap").is("data.last_snapshot_start", now).
 		is("data.last_snapshot_node", "n1").is("data.next_snapshot_start", s.clock.Add(time.Minute).UTC().Format(time.RFC3339Nano))
 	for i, wait := range []time.Duration{5, 10, 20, 40, 60, 60} {
-		note(fsm.SnapshotRun{Start: at, End: at, Node: "n2", Error: "no space left on device"})
+		s.apply(&fsm.RecordSnapshot{Name: "daily", Run: fsm.SnapshotRun{Start: at, End: at, Node: "n2", Error: "no space left on device"}})
 		s.get(rootID, status+"daily").want(200).is("data.consecutive_errors", i+1).is("data.last_snapshot_error", "no space left on device").
 			is("data.last_snapshot_node", "n1").is("data.snapshot_node", "n2").is("data.next_snapshot_start", s.clock.Add(wait*time.Second).UTC().Format(time.RFC3339Nano))
 	}

@@ -54,9 +54,8 @@ func TestCapabilities(t *testing.T) {
 	} {
 		want := arr{"create", "read"}
 		a.want(200).is("capabilities", want).is("data", obj{"capabilities": want, "kv/a": want})
-		if a.at("kv/a") == nil {
-			t.Errorf("%s: no kv/a at the top", name)
-		}
+		t.Log(name)
+		a.is("kv/a", want)
 	}
 	s.post(id, "sys/capabilities-self", obj{"paths": arr{"kv/a", "kv/b"}}).want(200).is("data", obj{"kv/a": arr{"create", "read"}, "kv/b": arr{"deny"}})
 	s.post(rootID, "sys/capabilities-self", obj{"paths": "x"}).want(200).is("capabilities", arr{"root"})

@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -145,11 +146,7 @@ func TestRejectedCertificates(t *testing.T) {
 		w.wantLogin(entry, c.text, c.cert, values{})
 		w.wantLogin(entry, c.text, c.cert, values{"name": "WEB"})
 		for _, name := range []string{"other", "none"} {
-			text := c.text
-			if text == "" {
-				text = noMatch
-			}
-			w.wantLogin("", text, c.cert, values{"name": name})
+			w.wantLogin("", cmp.Or(c.text, noMatch), c.cert, values{"name": name})
 		}
 	}
 	w.TLS = nil
@@ -181,13 +178,9 @@ func TestConstraints(t *testing.T) {
 		w.wantLogin("", noMatch, c, nil)
 		w.Write("certs/web", values{field: []string{}})
 	}
-	for text, admitted := range map[string]bool{"hex:1.2.3.4:*626C7565": true, "hex:1.2.3.4:626c7565": false, "1.2.3.5:*": false} {
+	for text, entry := range map[string]string{"hex:1.2.3.4:*626C7565": "web", "hex:1.2.3.4:626c7565": "", "1.2.3.5:*": ""} {
 		w.Write("certs/web", values{"required_extensions": []string{"1.2.3.4:*", text}})
-		if admitted {
-			w.wantLogin("web", "", c, nil)
-		} else {
-			w.wantLogin("", noMatch, c, nil)
-		}
+		w.wantLogin(entry, noMatch, c, nil)
 	}
 	w.Refused(fsm.Invalid, "neither OID:PATTERN nor hex:OID:PATTERN", engine.Write, "certs/web", values{"required_extensions": []string{"1.2.3.4"}})
 }

@@ -198,14 +198,10 @@ func TestConfig(t *testing.T) {
 	w.Is(data, "connection_details", map[string]any{
 		"username": "root", "port": int64(7), "wait": "3s", "hosts": []string{"a"}, "connection_url": "db://u:*****@host/x?y=:z@",
 	})
-	w.NotStored(`"first"`)
+	w.NotStored(`"first"`) // with quotes, because the role contains "first way"
 	w.NotStored("@host")
-	for i, warnings := range []int{1, 0} { // the second time nothing changes
-		rs, err := w.Do(engine.Write, "config/main", engine.Values{"port": int64(8)})
-		if err != nil || len(rs.Warnings) != warnings {
-			t.Errorf("write %d of another address: %+v, %v, want %d warnings", i, rs, err, warnings)
-		}
-	}
+	w.Warns("config/main", engine.Values{"port": int64(8)}, "")
+	w.Warns("config/main", engine.Values{"port": int64(8)}) // the address stays: no warning
 	for text, v := range map[string]engine.Values{
 		"wrong password":   {"password": "no"},
 		"port 13":          {"port": int64(13), "verify_connection": false},

@@ -77,27 +77,16 @@ func TestOtherDatabaseOfServer(t *testing.T) {
 func TestRetiredConnectionsArePruned(t *testing.T) {
 	w := newTestMount(t)
 	w.Must(engine.Delete, "config/main", nil)
-	hasLeases := true
-	due := func() {
-		t.Helper()
+	for i, step := range []struct {
+		after     time.Duration
+		hasLeases bool
+		want      int
+	}{{0, true, 1}, {retireGrace, true, 1}, {pruneInterval - time.Second, false, 1}, {time.Second, false, 0}} {
+		w.Now = w.Now.Add(step.after)
 		rq := w.Request(engine.Write, "", engine.Values{})
-		rq.HasLeasesBefore = func(before token.Instant) bool { return hasLeases }
-		if _, err := w.Serve(t.Context(), rq, w.d.Due); err != nil {
-			t.Error(err)
-		}
-	}
-	for _, want := range []int{1, 1, 0} {
-		due()
-		if n := w.Keys(retiredPrefix); n != want {
-			t.Errorf("%d retired connections, want %d", n, want)
-		}
-		w.Now = w.Now.Add(retireGrace)
-		if want == 1 && hasLeases {
-			due() // there are leases
-			hasLeases = false
-			w.Now = w.Now.Add(pruneInterval - time.Second)
-		} else {
-			w.Now = w.Now.Add(time.Second)
+		rq.HasLeasesBefore = func(token.Instant) bool { return step.hasLeases }
+		if _, err := w.Serve(t.Context(), rq, w.d.Due); err != nil || w.Keys(retiredPrefix) != step.want {
+			t.Errorf("step %d: %d retired connections, %v, want %d", i, w.Keys(retiredPrefix), err, step.want)
 		}
 	}
 }

@@ -2,32 +2,20 @@ package database
 
 import (
 	"context"
-	"net"
-	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/test/testservices"
 )
 
 // hangingServer is a Plugin whose calls hang unless awake is set. Setting it does not release calls
 // that already hang.
 type hangingServer struct {
 	*server
-	addr  string
 	awake atomic.Bool
 	asked atomic.Int32
-}
-
-func newHangingServer(t *testing.T) *hangingServer {
-	host, port := testservices.Silent(t)
-	return &hangingServer{
-		server: &server{passwords: map[string]string{"root": "first", "app": "old"}, ends: map[string]time.Time{}},
-		addr:   net.JoinHostPort(host, strconv.Itoa(port)),
-	}
 }
 
 func (m *hangingServer) Open(c *Connection) (Database, error) {
@@ -57,12 +45,7 @@ func (c *hangingSession) ask(ctx context.Context, f func() error) error {
 	if awake {
 		return f()
 	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", c.of.addr)
-	if err != nil {
-		return late
-	}
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	conn.Read(make([]byte, 1)) // blocks until ctx ends
+	<-ctx.Done()
 	return late
 }
 
@@ -119,7 +102,7 @@ func (w *testMount) saturate(m *hangingServer, h engine.Handler, path string, v 
 
 // newHangingMount returns a test mount with a second connection, "dead", to a hangingServer.
 func newHangingMount(t *testing.T) (*testMount, *hangingServer) {
-	w, m := newTestMount(t), newHangingServer(t)
+	w, m := newTestMount(t), &hangingServer{server: &server{passwords: map[string]string{"root": "first", "app": "old"}}}
 	w.d.plugins["mute"] = m
 	w.Write("config/dead", engine.Values{"plugin_name": "mute", "username": "root", "password": "first", "allowed_roles": []string{"*"}, "verify_connection": false})
 	w.Write("roles/dead", engine.Values{"db_name": "dead", "default_ttl": time.Minute})

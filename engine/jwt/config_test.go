@@ -15,9 +15,7 @@ import (
 
 func TestConfig(t *testing.T) {
 	w := newTestMount(t)
-	if _, err := w.Do(engine.Read, "config", values{}); err != engine.ErrNotFound {
-		t.Errorf("read before the first write: %v", err)
-	}
+	w.Refused(fsm.NotFound, "", engine.Read, "config", nil)
 	w.withOIDC(values{"oidc_response_mode": "form_post", "oidc_response_types": []string{"id_token"}, "namespace_in_state": false}, nil)
 	data := w.Must(engine.Read, "config", values{})
 	w.Has(data, map[string]any{
@@ -110,9 +108,7 @@ func TestPlainHTTPWarning(t *testing.T) {
 
 func TestRole(t *testing.T) {
 	w := newTestMount(t)
-	if _, err := w.Do(engine.Read, "role/r", values{}); err != engine.ErrNotFound {
-		t.Errorf("read before the first write: %v", err)
-	}
+	w.Refused(fsm.NotFound, "", engine.Read, "role/r", nil)
 	w.Write("role/R", values{
 		"role_type": "jwt", "user_claim": "sub", "bound_subject": "s", "bound_claims": map[string]any{"a": "b"}, "clock_skew_leeway": -time.Second,
 		"expiration_leeway": time.Minute, "ttl": time.Hour, "num_uses": int64(5), "policies": []string{"P"}, "max_age": 2 * time.Hour, "bound_cidrs": []string{"10.0.0.0/8"},
@@ -130,7 +126,7 @@ func TestRole(t *testing.T) {
 	w.Is(data, "user_claim", "sub")
 	w.Is(data, "ttl", nil)
 	w.Is(data, "bound_claims_type", "glob")
-	w.Warns("role/r", values{"role_type": "jwt", "verbose_oidc_logging": true, "token_max_ttl": 48 * time.Hour}, "verbose", "max")
+	w.Warns("role/r", values{"role_type": "jwt", "verbose_oidc_logging": true, "token_max_ttl": 48 * time.Hour}, "truncated", "verbose_oidc_logging")
 	// As in Vault, an omitted bound_claims_type reverts to its default.
 	w.Is(w.Must(engine.Read, "role/r", values{}), "bound_claims_type", "string")
 	w.Write("role/o", values{"user_claim": "sub", "allowed_redirect_uris": []string{"https://x"}})

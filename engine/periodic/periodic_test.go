@@ -98,6 +98,7 @@ func runWorker(t *testing.T, s *state, due engine.Handler, done chan struct{}) (
 func TestSteps(t *testing.T) {
 	t.Parallel()
 	done, tries := make(chan struct{}), 0
+	finish := sync.OnceFunc(func() { close(done) })
 	s := newState(t)
 	second := func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		if v, _ := rq.Storage.Find("step"); string(v) != "1" {
@@ -109,11 +110,7 @@ func TestSteps(t *testing.T) {
 	due := func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		v, _ := rq.Storage.Find("step")
 		if string(v) == "2" {
-			select {
-			case <-done:
-			default:
-				close(done)
-			}
+			finish()
 			return nil, nil // nothing is due
 		}
 		if tries++; tries == 1 { // simulate a conflicting write

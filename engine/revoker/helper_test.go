@@ -172,14 +172,11 @@ func (f *fake) called() []string {
 func (p *testReplica) start(f engine.LeaseEngine, l Limits) (stop func()) {
 	w := New(Config{Engines: map[string]engine.LeaseEngine{"fake": f}, Now: p.now, Limits: l})
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		w.Run(ctx, p)
-	}()
+	var running sync.WaitGroup
+	running.Go(func() { w.Run(ctx, p) })
 	stop = sync.OnceFunc(func() {
 		cancel()
-		<-done
+		running.Wait()
 	})
 	p.Cleanup(stop)
 	return stop

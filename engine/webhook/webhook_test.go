@@ -236,9 +236,7 @@ func TestConfigRefusals(t *testing.T) {
 	w.Sealer = nil
 	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "config", engine.Values{"secret": secret})
 	w.Sealer = sealer
-	if _, err := w.Do(engine.Read, "config", nil); !errors.Is(err, engine.ErrNotFound) {
-		t.Errorf("reading no configuration: %v", err)
-	}
+	w.Refused(fsm.NotFound, "", engine.Read, "config", nil)
 	generated, _ := w.Write("config", engine.Values{"allowed_hosts": []string{"a.example"}})["secret"].(string)
 	if len(generated) < 40 {
 		t.Errorf("minted the secret %q", generated)

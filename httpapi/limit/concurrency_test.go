@@ -31,28 +31,22 @@ func waitForQueued(t *testing.T, a *Concurrency, n int) {
 	}
 }
 
-// queuedRequest is a request that waits in a test.
-type queuedRequest struct {
-	name string
-	err  chan error
-}
-
-// queueRequests queues n requests from remote, in order.
-func queueRequests(t *testing.T, ctx context.Context, a *Concurrency, remote, name string, order chan<- string, n int) []*queuedRequest {
+// queueRequests queues n requests from remote, in order, and returns their result channels.
+func queueRequests(t *testing.T, ctx context.Context, a *Concurrency, remote, name string, order chan<- string, n int) []chan error {
 	t.Helper()
-	var es []*queuedRequest
+	var es []chan error
 	for i := range n {
 		a.mu.Lock()
 		before := a.waiting
 		a.mu.Unlock()
-		e := &queuedRequest{name: fmt.Sprint(name, i), err: make(chan error, 1)}
+		e := make(chan error, 1)
 		es = append(es, e)
 		go func() {
 			err := a.Acquire(ctx, remote)
 			if err == nil && order != nil {
-				order <- e.name
+				order <- fmt.Sprint(name, i)
 			}
-			e.err <- err
+			e <- err
 		}()
 		waitForQueued(t, a, before+1)
 	}
@@ -110,15 +104,12 @@ func TestQueueCapacityIsShared(t *testing.T) {
 	if err := a.Acquire(t.Context(), "192.0.2.1:2"); err != ErrOverloaded {
 		t.Errorf("full queue: %v, want a refusal", err)
 	}
-	acquireAsync := func(remote string) *queuedRequest {
-		e := &queuedRequest{err: make(chan error, 1)}
-		go func() { e.err <- a.Acquire(t.Context(), remote) }()
-		return e
-	}
-	var others []*queuedRequest
+	var others []chan error
 	for i := range 3 {
-		others = append(others, acquireAsync("192.0.2.2:1"))
-		if err := <-flood[5-i].err; err != ErrOverloaded {
+		e := make(chan error, 1)
+		go func() { e <- a.Acquire(t.Context(), "192.0.2.2:1") }()
+		others = append(others, e)
+		if err := <-flood[5-i]; err != ErrOverloaded {
 			t.Errorf("newest request of the flooding client: %v, want a refusal", err)
 		}
 	}
@@ -130,7 +121,7 @@ func TestQueueCapacityIsShared(t *testing.T) {
 	}
 	a.Release()
 	for _, e := range append(flood[:3], others...) {
-		if err := <-e.err; err != nil {
+		if err := <-e; err != nil {
 			t.Errorf("within the share: %v", err)
 		}
 	}
@@ -149,7 +140,7 @@ func TestWaitingEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	e := queueRequests(t, ctx, a, "192.0.2.1:1", "", nil, 1)[0]
 	cancel()
-	if err := <-e.err; err != ErrOverloaded {
+	if err := <-e; err != ErrOverloaded {
 		t.Errorf("a client that left: %v, want a refusal", err)
 	}
 	a.Release()

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"encoding/pem"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	jose "github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
 )
 
 // signer issues JWTs and serves its JWKS over HTTPS.
@@ -55,24 +57,14 @@ func (s *signer) rotate(kid string) {
 func (s *signer) issue(claims obj) string {
 	s.Helper()
 	all := obj{"iss": s.url, "aud": "grove", "sub": "bob", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Minute).Unix()}
-	for k, v := range claims {
-		all[k] = v
-	}
+	maps.Copy(all, claims)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sig, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: s.key}, nil)
 	if err != nil {
 		s.Fatal(err)
 	}
-	b, err := json.Marshal(all)
-	if err != nil {
-		s.Fatal(err)
-	}
-	jws, err := sig.Sign(b)
-	if err != nil {
-		s.Fatal(err)
-	}
-	text, err := jws.CompactSerialize()
+	text, err := jwt.Signed(sig).Claims(all).Serialize()
 	if err != nil {
 		s.Fatal(err)
 	}

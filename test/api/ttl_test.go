@@ -74,14 +74,11 @@ func (u user) renewed(body obj) (issued, *reply) {
 // awaitExpiry waits until a token is rejected, and checks that other nodes reject it too.
 func (u user) awaitExpiry(tk issued) {
 	u.Helper()
-	deadline := time.Now().Add(patience)
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for u.as(tk.id).get("auth/token/lookup-self").status == 200 {
-		if time.Now().After(deadline) {
-			u.Fatal("the token does not expire")
+	u.eventually(func() string {
+		if u.as(tk.id).get("auth/token/lookup-self").status == 200 {
+			return "the token is valid"
 		}
-		<-tick.C
-	}
+		return ""
+	})
 	u.wantDead(tk)
 }

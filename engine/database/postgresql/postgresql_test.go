@@ -3,7 +3,6 @@ package postgresql
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -21,9 +20,6 @@ const create = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL
 
 func open(t *testing.T, p *testservices.PostgreSQL, v engine.Values) database.Database {
 	t.Helper()
-	if v == nil {
-		v = engine.Values{}
-	}
 	v["connection_url"] = p.URL("{{username}}", "{{password}}")
 	db, err := New().Open(&database.Connection{Username: p.Username, Password: p.Password, Values: v})
 	if err != nil {
@@ -117,7 +113,7 @@ func TestConcurrentGrants(t *testing.T) {
 func TestDropAfterCreateTimesOut(t *testing.T) {
 	t.Parallel()
 	p := testservices.NewPostgreSQL(t)
-	db := open(t, p, nil)
+	db := open(t, p, engine.Values{})
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
 	err := db.Create(ctx, database.User{Name: "v-late", Password: "x", Expires: time.Now()}, []string{create, "SELECT pg_sleep(2)"})
@@ -148,12 +144,9 @@ func TestCustomStatements(t *testing.T) {
 
 	databasetest.Refused(t, db.Create(ctx, u, nil), fsm.Invalid, "no creation_statements")
 	databasetest.Refused(t, db.SetPassword(ctx, "nobody", "Secret-1", nil), fsm.Invalid, "no user")
-	plain := open(t, p, nil)
+	plain := open(t, p, engine.Values{})
 	err = plain.Create(ctx, u, []string{`CREATE ROLE "{{name}}" PASSWORD {{password}}`})
-	databasetest.Refused(t, err, fsm.Invalid, "syntax error")
-	if strings.Contains(err.Error(), "Secret") {
-		t.Errorf("the error contains the password: %v", err)
-	}
+	databasetest.Refused(t, err, fsm.Invalid, "syntax error", "Secret")
 	databasetest.Refused(t, plain.Create(ctx, u, []string{`CREATE ROLE "{{name}}"`, `GRANT SELECT ON nothing TO "{{name}}"`}), fsm.Invalid, `relation "nothing" does not exist`)
 	if p.Roles("v-") != 0 {
 		t.Error("a failed creation left a role behind")
@@ -202,7 +195,7 @@ func TestPlugin(t *testing.T) {
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	p := testservices.NewPostgreSQL(t)
-	db := open(t, p, nil)
+	db := open(t, p, engine.Values{})
 	must(t, db.Ping(t.Context()))
 	p.Stop()
 	databasetest.Refused(t, db.Ping(t.Context()), fsm.Unavailable, "the database ")
@@ -221,9 +214,6 @@ func TestConfiguration(t *testing.T) {
 		"tls_ca has no certificate": {"connection_url": "postgresql://a@h/x?sslmode=verify-full", "tls_ca": "nothing"},
 	} {
 		_, err := New().Open(&database.Connection{Values: v})
-		databasetest.Refused(t, err, fsm.Invalid, text)
-		if err != nil && strings.Contains(err.Error(), "hidden") {
-			t.Errorf("%v contains a password", err)
-		}
+		databasetest.Refused(t, err, fsm.Invalid, text, "hidden")
 	}
 }
