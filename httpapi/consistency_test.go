@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -102,17 +103,25 @@ func TestConsistencyOfAFollowerThatIsCutOff(t *testing.T) {
 			t.Errorf("%s %s, stale, cut off: %+v; want an old answer with its age", r[0], r[1], a)
 		}
 	}
-	for name, a := range map[string]httpResponse{
-		"a read":                        send(t, f, "GET", "auth/token/lookup-self", id, ""),
-		"a list":                        send(t, f, "LIST", "auth/token/accessors", id, ""),
-		"a write, stale":                send(t, f, "POST", "auth/token/create", id, `{}`, stale, "stale"),
-		"a read that is charged, stale": send(t, f, "GET", "auth/token/lookup-self", limited, "", stale, "stale"),
-		"a refusal, stale":              send(t, f, "GET", "auth/token/lookup-self", "nobody", "", stale, "stale"),
+	var requests sync.WaitGroup // each waits for a leader until its timeout
+	for name, r := range map[string]struct {
+		method, path, id string
+		headers          []string
+	}{
+		"a read":                        {"GET", "lookup-self", id, nil},
+		"a list":                        {"LIST", "accessors", id, nil},
+		"a write, stale":                {"POST", "create", id, []string{stale, "stale"}},
+		"a read that is charged, stale": {"GET", "lookup-self", limited, []string{stale, "stale"}},
+		"a refusal, stale":              {"GET", "lookup-self", "nobody", []string{stale, "stale"}},
 	} {
-		if a.code != 503 || a.header.Get("Retry-After") == "" || a.header.Get("X-Grove-Age-Ms") != "" {
-			t.Errorf("%s, cut off: %+v; want 503", name, a)
-		}
+		requests.Go(func() {
+			a := send(t, f, r.method, "auth/token/"+r.path, r.id, "", r.headers...)
+			if a.code != 503 || a.header.Get("Retry-After") == "" || a.header.Get("X-Grove-Age-Ms") != "" {
+				t.Errorf("%s, cut off: %+v; want 503", name, a)
+			}
+		})
 	}
+	requests.Wait()
 	c.Heal()
 	index := w.header.Get("X-Grove-Index")
 	if a := sendUntilAvailable(t, f, "LIST", "auth/token/accessors", id, "", "X-Grove-Index", index, stale, "stale"); a.code != 200 || !strings.Contains(a.raw, added) {

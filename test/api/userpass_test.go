@@ -52,7 +52,7 @@ func TestDisableKillsAtOnce(t *testing.T) {
 func TestGuessersOnAllNodes(t *testing.T) {
 	u := root(t)
 	at := u.mount("userpass")
-	u.do("POST", "auth/"+at+"/users/bob", obj{"password": "pw"}).want(204)
+	u.do("POST", "auth/"+at+"/users/bob", obj{"password_hash": enginetest.CheapHash("pw")}).want(204)
 	var wait sync.WaitGroup
 	for range 8 {
 		wait.Go(func() { u.as("").do("POST", "auth/"+at+"/login/bob", obj{"password": "guess"}) })
