@@ -88,7 +88,7 @@ func TestEndedTokensAreAudited(t *testing.T) {
 	do("PUT", s.root, "sys/audit/f", fileDevice(file, ""))
 	for _, mount := range []string{"one", "two", "three"} {
 		do("POST", s.root, "sys/auth/"+mount, `{"type":"userpass"}`)
-		do("POST", s.root, "auth/"+mount+"/users/amy", `{"password":"wonderland","token_policies":"root-like"}`)
+		do("POST", s.root, "auth/"+mount+"/users/amy", `{"password_hash":"`+cheapHash+`","token_policies":"root-like"}`)
 	}
 	do("PUT", s.root, "sys/policies/acl/root-like", `{"policy":"path \"*\" { capabilities = [\"create\",\"read\",\"update\",\"delete\",\"list\",\"sudo\"] }"}`)
 	for _, c := range []struct {
@@ -115,7 +115,7 @@ func TestEndedTokensAreAudited(t *testing.T) {
 			if c.by == "" {
 				id, accessor = mustIssueToken(t, s.addrs[0], s.root, "auth/token/create", fmt.Sprintf(`{"policies":"root-like","ttl":"1h","meta":{"case":%q}}`, c.name))
 			} else { // the parent has the login's metadata and is not counted
-				id, accessor = mustIssueToken(t, s.addrs[0], "", "auth/"+c.by+"/login/amy", `{"password":"wonderland"}`)
+				id, accessor = mustIssueToken(t, s.addrs[0], "", "auth/"+c.by+"/login/amy", `{"password":"pw"}`)
 			}
 			for range 2 {
 				mustIssueToken(t, s.addrs[2], id, "auth/token/create", fmt.Sprintf(`{"policies":"default","ttl":"1h","meta":{"case":%q}}`, c.name))

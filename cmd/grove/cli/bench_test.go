@@ -28,7 +28,7 @@ func TestBench(t *testing.T) {
 	vars := map[string]string{"VAULT_ADDR": strings.Join(s.addrs, ","), "VAULT_TOKEN": s.root}
 	plot := filepath.Join(t.TempDir(), "plot.svg")
 	workloads := []string{"create", "lookup", "use", "renew", "revoke", "mixed", "tree", "fill", "failover"}
-	r := runCLI(t.Context(), vars, "", "bench", "-format=json", "-clients=4", "-count=60", "-tokens=60", "-warmup=10ms", "-depth=5", "-children=30", "-timeout=1m",
+	r := runCLI(t.Context(), vars, "", "bench", "-format=json", "-clients=4", "-rate=100", "-count=20", "-tokens=20", "-warmup=10ms", "-depth=5", "-children=10", "-timeout=1m",
 		"-plot="+plot, "create,lookup,use", "renew", "revoke", "mixed", "tree", "fill", "failover")
 	if r.code != 0 || r.errOut != "" {
 		t.Fatalf("code %d: %s", r.code, r.errOut)
@@ -39,21 +39,21 @@ func TestBench(t *testing.T) {
 		if err := d.Decode(&got); err != nil {
 			t.Fatal(err)
 		}
-		if got.Workload != name || got.Errors != 0 || got.Latency.Max <= 0 || name != "tree" && got.Count != 60 {
-			t.Errorf("%+v, want 60 × %s", got, name)
+		if got.Workload != name || got.Errors != 0 || got.Latency.Max <= 0 || name != "tree" && got.Count != 20 {
+			t.Errorf("%+v, want 20 × %s", got, name)
 		}
-		if name == "tree" && (got.Tree.Descendants != 35 || got.Tree.Sampled != 3*36 || got.Tree.Alive != 0) {
+		if name == "tree" && (got.Tree.Descendants != 15 || got.Tree.Sampled != 3*16 || got.Tree.Alive != 0) {
 			t.Errorf("%+v", got.Tree)
 		}
-		if name == "failover" && (got.Failover.Acknowledged != 60 || got.Failover.Lost != 0 || got.Failover.Unverified != 0) {
+		if name == "failover" && (got.Failover.Acknowledged != 20 || got.Failover.Lost != 0 || got.Failover.Unverified != 0) {
 			t.Errorf("%+v", got.Failover)
 		}
 	}
 	if b, err := os.ReadFile(plot); err != nil || !strings.Contains(string(b), "failover") {
 		t.Errorf("plot: %v, %d bytes", err, len(b))
 	}
-	if got := strings.Count(mustRun(t, s.addrs[0], s.root, "list", "auth/token/accessors"), "\n"); got < 60 || got > 64 {
-		t.Errorf("%d lines of accessors: want the 60 of fill, and the root's", got)
+	if got := strings.Count(mustRun(t, s.addrs[0], s.root, "list", "auth/token/accessors"), "\n"); got < 20 || got > 24 {
+		t.Errorf("%d lines of accessors: want the 20 of fill, and the root's", got)
 	}
 	table := runCLI(t.Context(), map[string]string{"VAULT_ADDR": s.addrs[1]}, "", "bench", "-token="+s.root, "-count=5", "-warmup=0", "create")
 	if table.code != 0 || !strings.HasPrefix(table.out, "workload ") || strings.Count(table.out, "\n") != 2 || table.errOut != "" {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -33,6 +32,7 @@ func TestSnapshotCommands(t *testing.T) {
 	dir := t.TempDir()
 	file, again := filepath.Join(dir, "a.snap"), filepath.Join(dir, "b.snap")
 	snap := func(args ...string) []string { return append([]string{"operator", "raft", "snapshot"}, args...) }
+	checkData := fillCluster(t, from)
 	id := mustRun(t, from.addrs[0], from.root, "token", "create", "-field=token", "-ttl=1h")
 	if out := mustRun(t, from.addrs[1], from.root, snap("save", file)...); !strings.Contains(out, "verified") {
 		t.Errorf("save: %q", out)
@@ -60,6 +60,7 @@ func TestSnapshotCommands(t *testing.T) {
 	if after := inspectFile(t, again); after["state_hash"] != before["state_hash"] || after["cluster_id"] == before["cluster_id"] {
 		t.Errorf("after the restore: %v, before %v", after, before)
 	}
+	checkData(to)
 	if r := runWithRetry(t, map[string]string{"VAULT_ADDR": to.addrs[0], "VAULT_TOKEN": from.root}, snap("restore", again)...); r.code != 0 || !strings.Contains(r.errOut, "WORK AGAIN") {
 		t.Errorf("a restore with a table says nothing of its consequences: %+v", r)
 	}
@@ -67,17 +68,44 @@ func TestSnapshotCommands(t *testing.T) {
 	mustRun(t, to.addrs[0], id, "token", "lookup")
 }
 
+// fillCluster stores data of several kinds, and makes the log longer than that of a new cluster.
+// The returned function checks that another cluster has the data, and that its replicas agree.
+func fillCluster(t *testing.T, from *testServer) (checkData func(to *testServer)) {
+	run := func(args ...string) string { return strings.TrimSpace(mustRun(t, from.addrs[0], from.root, args...)) }
+	for range 100 {
+		mustIssueToken(t, from.addrs[0], from.root, "auth/token/create", `{"ttl":"1h"}`)
+	}
+	run("auth", "enable", "userpass")
+	run("write", "auth/userpass/users/amy", "password_hash="+cheapHash)
+	run("auth", "enable", "approle")
+	run("write", "auth/approle/role/r", "token_policies=default")
+	role := run("read", "-field=role_id", "auth/approle/role/r/role-id")
+	secret := run("write", "-force", "-field=secret_id", "auth/approle/role/r/secret-id")
+	run("write", "cubbyhole/a", "b=kept")
+	wrapping := run("write", "-wrap-ttl=1h", "-field=wrapping_token", "sys/wrapping/wrap", "a=wrapped")
+	return func(to *testServer) {
+		for _, addr := range to.addrs {
+			mustRun(t, addr, "", "login", "-method=userpass", "-no-store", "username=amy", "password=pw")
+			mustRun(t, addr, "", "write", "auth/approle/login", "role_id="+role, "secret_id="+secret)
+			if got := mustRun(t, addr, from.root, "read", "-field=b", "cubbyhole/a"); strings.TrimSpace(got) != "kept" {
+				t.Errorf("the cubbyhole has %q", got)
+			}
+		}
+		if got := mustRun(t, to.addrs[2], from.root, "unwrap", "-field=a", wrapping); strings.TrimSpace(got) != "wrapped" {
+			t.Errorf("unwrapped %q", got)
+		}
+		mustRun(t, to.addrs[0], from.root, "operator", "check")
+	}
+}
+
 // checkCorruptFiles checks that the commands and the API reject damaged copies of file.
 func checkCorruptFiles(t *testing.T, addrs []string, root, file string) {
 	t.Helper()
-	b, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	flipped := bytes.Clone(b)
+	b := cmdtest.ReadFile(t, file)
+	flipped := []byte(b)
 	flipped[len(b)/3] ^= 0x10
 	bad := filepath.Join(t.TempDir(), "bad.snap")
-	for name, content := range map[string][]byte{"flipped": flipped, "cut": b[:len(b)-3], "longer": append(bytes.Clone(b), "x"...), "large garbage": make([]byte, 33<<20)} {
+	for name, content := range map[string]string{"flipped": string(flipped), "cut": b[:len(b)-3], "longer": b + "x", "large garbage": strings.Repeat("\x00", 33<<20)} {
 		cmdtest.WriteFile(t, bad, content)
 		for _, command := range []string{"restore", "inspect"} {
 			r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": addrs[0], "VAULT_TOKEN": root}, "", "operator", "raft", "snapshot", command, bad)
@@ -86,12 +114,12 @@ func checkCorruptFiles(t *testing.T, addrs []string, root, file string) {
 			}
 		}
 		for _, addr := range addrs[:2] {
-			if status, text := callAPI(t, addr, root, "POST", snapshotPath+"-force", string(content)); status != http.StatusBadRequest || !strings.Contains(string(text), "corrupt snapshot") {
+			if status, text := callAPI(t, addr, root, "POST", snapshotPath+"-force", content); status != http.StatusBadRequest || !strings.Contains(string(text), "corrupt snapshot") {
 				t.Errorf("a %s file sent to the API: %d %s", name, status, text)
 			}
 		}
 	}
-	if status := callStatus(t, addrs[0], "wrong", "POST", snapshotPath+"-force", string(b)); status != http.StatusForbidden {
+	if status := callStatus(t, addrs[0], "wrong", "POST", snapshotPath+"-force", b); status != http.StatusForbidden {
 		t.Errorf("without a token: %d", status)
 	}
 }

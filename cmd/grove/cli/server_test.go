@@ -128,3 +128,6 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // httpClient has its own transport. Closing any httptest.Server closes the idle connections of the
 // default one, which can fail a request of a parallel test.
 var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 8}}
+
+// cheapHash is a bcrypt hash of "pw" with the lowest cost, which keeps logins fast.
+const cheapHash = "$2a$04$S/K1mJycPH.yixw0pEzgkOJdg1tnYxFlZQG6RXjlY26Z6JDrKqCLq"
