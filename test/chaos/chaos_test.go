@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/test/chaos/check"
+	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -64,12 +66,30 @@ func TestArguments(t *testing.T) {
 		"want 0 (no bound)":  {"-rate=-1"},
 		"want more than 0":   {"-duration=0s"},
 		"unexpected":         {"now"},
+		"needs -nodes=5":     {"-nodes=3", "-faults=ring"},
 		"no such file":       {"-judge=/nowhere"},
 		"not defined: -what": {"-what"},
 	} {
 		var out, errs bytes.Buffer
 		if code := run(t.Context(), args, &out, &errs); code != 2 || !strings.Contains(errs.String(), want) {
 			t.Errorf("%v: exit code %d, %q; want 2 and %q", args, code, errs.String(), want)
+		}
+	}
+}
+
+// TestReportShowsViolationsOnce also checks that a late violation of another promise is shown.
+func TestReportShowsViolationsOnce(t *testing.T) {
+	t.Parallel()
+	var r check.Report
+	for i := range shownViolations + 1 {
+		r.Violations = append(r.Violations, check.Violation{Promise: "P1", Token: history.Token(i)})
+	}
+	r.Violations = append(r.Violations, check.Violation{Promise: "P2"})
+	var out strings.Builder
+	report(&out, &history.History{}, &r)
+	for _, want := range []string{"P1: token 0:", "P1: token 1:", "P2: token 0:", "and 2 more"} {
+		if n := strings.Count(out.String(), want); n != 1 {
+			t.Errorf("%q appears %d times, want once:\n%s", want, n, &out)
 		}
 	}
 }

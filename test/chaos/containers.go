@@ -34,6 +34,9 @@ func (o *composeOptions) check() error {
 		if !slices.Contains(fault.Kinds(), k) {
 			return fmt.Errorf("-faults: no kind %q; want some of %s", k, strings.Join(fault.Kinds(), ", "))
 		}
+		if k == fault.Ring && o.nodes == 3 {
+			return errors.New("-faults=ring needs -nodes=5: a ring of 3 nodes cuts no link")
+		}
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func report(out io.Writer, h *history.History, r *check.Report) {
 		return
 	}
 	fmt.Fprintf(out, "\nVERDICT: BROKEN: %s\n", r.Count())
-	for i, v := range append(r.FirstOf(), r.Violations...) {
+	for i, v := range r.FirstOfEachThenRest() {
 		if i == shownViolations {
 			fmt.Fprintf(out, "  … and %d more\n", len(r.Violations)-i)
 			break

@@ -54,17 +54,19 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	return r
 }
 
-// FirstOf returns the first violation of each promise.
-func (r *Report) FirstOf() []Violation {
+// FirstOfEachThenRest returns all violations, beginning with the first one of each promise.
+func (r *Report) FirstOfEachThenRest() []Violation {
 	seen := map[string]bool{}
-	var first []Violation
+	var first, rest []Violation
 	for _, v := range r.Violations {
-		if !seen[v.Promise] {
-			seen[v.Promise] = true
+		if seen[v.Promise] {
+			rest = append(rest, v)
+		} else {
 			first = append(first, v)
 		}
+		seen[v.Promise] = true
 	}
-	return first
+	return append(first, rest...)
 }
 
 // Count returns the number of violations of each promise as text.
