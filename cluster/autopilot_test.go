@@ -11,16 +11,6 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-func pointerTo[T any](v T) *T { return &v }
-
-// configureAutopilot changes the autopilot's configuration.
-func configureAutopilot(c *harness.Cluster, cmd fsm.PutAutopilot) {
-	c.T.Helper()
-	if r, err := c.Leader().Propose(ctx, &cmd); err != nil || r.Err() != nil {
-		c.T.Fatalf("configuring the autopilot: %+v, %v", r, err)
-	}
-}
-
 // serverIDs returns the IDs of the voters and of all servers.
 func serverIDs(n *harness.Node) (voters, all string) {
 	var v, a []string
@@ -36,9 +26,9 @@ func serverIDs(n *harness.Node) (voters, all string) {
 // TestDeadServersAreCleanedUp: dead servers are removed, but never below the minimum of voters.
 func TestDeadServersAreCleanedUp(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 5})
+	c := start(t, 5)
 	l, fs := c.Lineup()
-	configureAutopilot(c, fsm.PutAutopilot{CleanupDeadServers: pointerTo(true), MinQuorum: pointerTo(uint64(4)), DeadServerLastContactThreshold: pointerTo(time.Second)})
+	apply(t, c.Leader(), &fsm.PutAutopilot{CleanupDeadServers: new(true), MinQuorum: new(uint64(4)), DeadServerLastContactThreshold: new(time.Second)})
 	fs[0].Kill()
 	fs[1].Kill()
 	harness.Await(t, "one of the two dead nodes is taken out", func() bool { return len(c.Leader().Status().Servers) == 4 })
@@ -69,7 +59,7 @@ func TestDeadServersAreCleanedUp(t *testing.T) {
 		}
 		return err != nil && strings.Contains(err.Error(), "min_quorum is 4")
 	})
-	configureAutopilot(c, fsm.PutAutopilot{MinQuorum: pointerTo(uint64(3))})
+	apply(t, c.Leader(), &fsm.PutAutopilot{MinQuorum: new(uint64(3))})
 	harness.Await(t, "with a lower minimum it is taken out", func() bool { return serverCount(l) == 3 })
 	create(c, l, 0)
 }
@@ -78,8 +68,8 @@ func TestDeadServersAreCleanedUp(t *testing.T) {
 // the final probe.
 func TestSlowServersAreNotCleanedUp(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 4})
-	configureAutopilot(c, fsm.PutAutopilot{CleanupDeadServers: pointerTo(true), MinQuorum: pointerTo(uint64(3)), DeadServerLastContactThreshold: pointerTo(time.Nanosecond)})
+	c := start(t, 4)
+	apply(t, c.Leader(), &fsm.PutAutopilot{CleanupDeadServers: new(true), MinQuorum: new(uint64(3)), DeadServerLastContactThreshold: new(time.Nanosecond)})
 	l, followers := c.Lineup()
 	for _, f := range followers {
 		if err := l.RemoveDeadServer(f.Name); err != nil {
@@ -97,18 +87,11 @@ func serverCount(l *harness.Node) int { return len(l.Status().Servers) }
 // others look dead to it.
 func TestMinorityRemovesNoServers(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 5})
-	configureAutopilot(c, fsm.PutAutopilot{CleanupDeadServers: pointerTo(true), MinQuorum: pointerTo(uint64(3)), DeadServerLastContactThreshold: pointerTo(300 * time.Millisecond)})
+	c := start(t, 5)
+	apply(t, c.Leader(), &fsm.PutAutopilot{CleanupDeadServers: new(true), MinQuorum: new(uint64(3)), DeadServerLastContactThreshold: new(300 * time.Millisecond)})
 	l, fs := c.Lineup()
 	c.Partition([]*harness.Node{l, fs[0]}, fs[1:])
-	harness.Await(t, "the majority has a leader", func() bool {
-		for _, f := range fs[1:] {
-			if f.Status().IsLeader {
-				return true
-			}
-		}
-		return false
-	})
+	awaitLeaderAmong(t, fs[1:])
 	harness.Await(t, "the old leader has given up", func() bool { return !l.Status().IsLeader })
 	for _, nd := range []*harness.Node{l, fs[0]} {
 		if _, all := serverIDs(nd); len(strings.Fields(all)) != 5 {
@@ -116,12 +99,7 @@ func TestMinorityRemovesNoServers(t *testing.T) {
 		}
 	}
 	harness.Await(t, "the majority takes the minority out, as far as it may", func() bool {
-		for _, f := range fs[1:] {
-			if f.Status().IsLeader {
-				return serverCount(f) == 3
-			}
-		}
-		return false
+		return serverCount(awaitLeaderAmong(t, fs[1:])) == 3
 	})
 }
 
@@ -129,19 +107,13 @@ func TestMinorityRemovesNoServers(t *testing.T) {
 // writes, also after a restart.
 func TestNonVoter(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	reader := c.Add("n4", harness.NonVoter)
 	voter := c.Add("n5")
 	serves := func() {
 		t.Helper()
-		h := create(c, reader, 0)
-		if _, ok, err := lookup(c.Leader(), h); !ok || err != nil {
-			t.Errorf("written through the non-voter: %v, %v", ok, err)
-		}
-		h = create(c, c.Leader(), 0)
-		if _, ok, err := lookup(reader, h); !ok || err != nil {
-			t.Errorf("read from the non-voter at once: %v, %v", ok, err)
-		}
+		awaitTokens(t, c.Leader(), create(c, reader, 0))
+		awaitTokens(t, reader, create(c, c.Leader(), 0))
 	}
 	harness.Await(t, "the non-voter is a member", func() bool {
 		_, all := serverIDs(reader)
@@ -180,8 +152,8 @@ func TestNonVoter(t *testing.T) {
 // that wait, so the test retries with another node after an election.
 func TestStabilization(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
-	configureAutopilot(c, fsm.PutAutopilot{ServerStabilizationTime: pointerTo(2 * time.Second)})
+	c := start(t, 3)
+	apply(t, c.Leader(), &fsm.PutAutopilot{ServerStabilizationTime: new(2 * time.Second)})
 	for i := 4; i < 10; i++ {
 		l := c.Leader()
 		term := l.Status().Term

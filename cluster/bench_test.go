@@ -47,21 +47,3 @@ func BenchmarkPropose(b *testing.B) {
 		}
 	}
 }
-
-// BenchmarkBarrier is the cost of a linearizable read index.
-func BenchmarkBarrier(b *testing.B) {
-	c := harness.Start(b, harness.Options{Nodes: 3})
-	for name, n := range map[string]*harness.Node{"leader": c.Leader(), "follower": c.Followers()[0]} {
-		b.Run(name, func(b *testing.B) {
-			b.ReportAllocs()
-			b.SetParallelism(16)
-			b.RunParallel(func(pb *testing.PB) {
-				for pb.Next() {
-					if err := n.Barrier(ctx); err != nil {
-						b.Error(err)
-					}
-				}
-			})
-		})
-	}
-}

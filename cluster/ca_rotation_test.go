@@ -1,9 +1,8 @@
 package cluster_test
 
 import (
+	"errors"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,39 +48,18 @@ func waitForRotation(t *testing.T, c *harness.Cluster, old fsm.AuthorityStatus) 
 // can join.
 func TestRotation(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	old := currentAuthority(t, c.Nodes[0])
-	h := createAll(c, 30, 200)
-	var done atomic.Bool
-	var clients sync.WaitGroup
-	end := func() { done.Store(true); clients.Wait() }
-	t.Cleanup(end) // runs before the nodes close, even after a failure
-	failed := make(chan error, 5)
-	for _, n := range c.Followers() {
-		clients.Go(func() { // Polling the rotation status must not fail either.
-			for !done.Load() {
-				if _, err := n.TrustStatus(ctx); err != nil {
-					failed <- err
-					return
-				}
-			}
+	h := create(c, c.Any(), 1_000_000)
+	clients := newLoad(t)
+	for _, n := range c.Nodes {
+		clients.repeat(func() error { // Polling the rotation status must not fail either.
+			_, err := n.TrustStatus(ctx)
+			return err
 		})
-	}
-	for i, n := range c.Nodes {
-		clients.Go(func() {
-			for at := 0; !done.Load(); at++ {
-				res, err := n.Propose(ctx, &fsm.UseToken{Caller: fsm.Caller{Token: h[(at+i)%len(h)], Epoch: 1}})
-				if err == nil && res.Code != 0 && res.Code != fsm.Forbidden {
-					err = res.Err()
-				}
-				if err == nil {
-					err = n.Barrier(ctx)
-				}
-				if err != nil {
-					failed <- err
-					return
-				}
-			}
+		clients.repeat(func() error {
+			res, err := n.Propose(ctx, &fsm.UseToken{Caller: fsm.Caller{Token: h, Epoch: 1}})
+			return errors.Join(err, res.Err(), n.Barrier(ctx))
 		})
 	}
 	if err := c.Followers()[0].RotateCA(ctx); err != nil {
@@ -91,12 +69,7 @@ func TestRotation(t *testing.T) {
 		t.Fatalf("a rotation while one is under way: %v", err)
 	}
 	now := waitForRotation(t, c, old)
-	end()
-	select {
-	case err := <-failed:
-		t.Errorf("a client noticed: %v", err)
-	default:
-	}
+	clients.stop()
 	for _, n := range c.Nodes {
 		harness.Await(t, n.Name+" has no links of before the last step", func() bool { return n.OldLinks() == 0 })
 	}
@@ -116,7 +89,7 @@ func TestRotation(t *testing.T) {
 // returns. A removed node stays removed.
 func TestRotationWaits(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3, NoKey: true})
+	c := startWith(t, harness.Options{Nodes: 3, NoKey: true})
 	gone := startOutsideNode(t, "gone", cluster.Join{})
 	checkJoins(t, gone, c.Nodes[0].API(), c.JoinToken(time.Hour))
 	waitForMembership(t, gone)
@@ -150,7 +123,7 @@ func TestRotationWaits(t *testing.T) {
 // a new certificate.
 func TestCredentialsOfBeforeARotation(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	api := c.Leader().API()
 	bearer, keeper := startOutsideNode(t, "bearer", cluster.Join{}), startOutsideNode(t, "keeper", cluster.Join{Key: harness.Key})
 	for n, text := range map[*cluster.Node]string{bearer: c.JoinToken(time.Hour), keeper: ""} {
@@ -184,7 +157,7 @@ func TestCredentialsOfBeforeARotation(t *testing.T) {
 // TestRotationWithoutItsKey: if the new CA's key is lost with its leader, another CA is generated.
 func TestRotationWithoutItsKey(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	old := currentAuthority(t, c.Nodes[0])
 	lost, err := c.Leader().LoseAuthority()
 	if err != nil {
@@ -200,7 +173,7 @@ func TestRotationWithoutItsKey(t *testing.T) {
 // certificate is still valid.
 func TestRemovedNodesAreServedNothing(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	gone := c.Followers()[0]
 	removePeer(c, gone.Name)
 	// The leader may have changed.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -25,20 +24,6 @@ func writePeers(t *testing.T, dir, peers string) string {
 	return file
 }
 
-// awaitTokens waits until a node has all tokens of hs.
-func awaitTokens(t *testing.T, n *harness.Node, hs []token.Hash) {
-	t.Helper()
-	for _, h := range hs {
-		harness.Await(t, n.Name+" serves", func() bool {
-			_, ok, err := lookup(n, h)
-			if err == nil && !ok {
-				t.Fatalf("%s lacks a token that was acknowledged", n.Name)
-			}
-			return err == nil
-		})
-	}
-}
-
 // TestRecoverAlone: two of three nodes lose their data. The third leads after a recovery, and the
 // others rejoin empty.
 func TestRecoverAlone(t *testing.T) {
@@ -46,10 +31,10 @@ func TestRecoverAlone(t *testing.T) {
 	for name, tune := range map[string]cluster.Tuning{"a log": {}, "snapshots": {SnapshotThreshold: 8, TrailingLogs: 4, SnapshotInterval: 20 * time.Millisecond}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := harness.Start(t, harness.Options{Nodes: 3, Tune: tune})
+			c := startWith(t, harness.Options{Nodes: 3, Tune: tune})
 			hs := createAll(c, 30, 0)
-			left := c.Nodes[0] // it knows the addresses of the others
-			harness.Await(t, "the one that stays has all", func() bool { _, ok, err := lookup(left, hs[29]); return ok && err == nil })
+			left := c.Nodes[0]
+			awaitTokens(t, left, hs...)
 			peers := fmt.Sprintf(`[{"id": %q, "address": %q}]`, left.Name, left.Addr())
 			for _, n := range c.Nodes {
 				n.Kill()
@@ -58,15 +43,15 @@ func TestRecoverAlone(t *testing.T) {
 				n.Wipe()
 			}
 			file := writePeers(t, left.Dir(), peers)
-			left.Start()
-			awaitTokens(t, left, hs)
+			restartAlone(t, left)
+			awaitTokens(t, left, hs...)
 			if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the file after the recovery: %v, want it gone", err)
 			}
 			left.Kill() // Simulate a crash before the file was deleted: the recovery repeats.
 			writePeers(t, left.Dir(), peers)
-			left.Start()
-			awaitTokens(t, left, hs)
+			restartAlone(t, left)
+			awaitTokens(t, left, hs...)
 			for _, n := range c.Nodes[1:] {
 				n.Start()
 			}
@@ -76,7 +61,7 @@ func TestRecoverAlone(t *testing.T) {
 			left.Start()
 			c.AwaitVoters(3)
 			for _, n := range c.Nodes {
-				awaitTokens(t, n, hs)
+				awaitTokens(t, n, hs...)
 			}
 		})
 	}
@@ -86,7 +71,7 @@ func TestRecoverAlone(t *testing.T) {
 // node had ends up on all nodes or on none.
 func TestRecoverMoved(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	hs := createAll(c, 30, 0)
 	leader, others := c.Lineup()
 	c.Isolate(leader)
@@ -116,9 +101,9 @@ func TestRecoverMoved(t *testing.T) {
 	c.AwaitVoters(3)
 	hs = append(hs, create(c, leader, 0))
 	for _, n := range c.Nodes {
-		awaitTokens(t, n, hs)
-		if _, ok, err := lookup(n, tail.Token.Hash); ok || err != nil {
-			t.Errorf("%s has what was never committed: %v, %v", n.Name, ok, err)
+		awaitTokens(t, n, hs...)
+		if hasToken(n, tail.Token.Hash) {
+			t.Errorf("%s has what was never committed", n.Name)
 		}
 	}
 }
@@ -127,7 +112,7 @@ func TestRecoverMoved(t *testing.T) {
 // lacks are replaced, although both nodes led after their last common term.
 func TestRecoverFoundAgain(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	left, others := c.Lineup()
 	peers := fmt.Sprintf(`[{"id": %q, "address": %q}]`, left.Name, left.Addr())
 	left.Kill()
@@ -137,15 +122,15 @@ func TestRecoverFoundAgain(t *testing.T) {
 		n.Kill()
 	}
 	writePeers(t, left.Dir(), peers)
-	left.Start()
+	restartAlone(t, left)
 	hs := createAll(c, 30, 0)
 	found.Start()
 	retryChange(t, "the found node joins", func() error { return found.Rejoin(ctx, left.API()) })
 	c.AwaitVoters(2)
-	awaitTokens(t, found, hs)
+	awaitTokens(t, found, hs...)
 	for _, h := range lost {
-		if _, ok, err := lookup(found, h); ok || err != nil {
-			t.Fatalf("the found node has what the cluster has not: %v, %v", ok, err)
+		if hasToken(found, h) {
+			t.Fatal("the found node has what the cluster has not")
 		}
 	}
 }
@@ -153,15 +138,11 @@ func TestRecoverFoundAgain(t *testing.T) {
 // TestRecoverRefusals: an invalid peers.json is refused with the reason, and changes nothing.
 func TestRecoverRefusals(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := start(t, 1)
 	n := c.Nodes[0]
 	h := create(c, n, 0)
 	term := n.Status().Term
 	n.Kill()
-	open := func(dir string) (*cluster.Node, error) {
-		return cluster.Open(cluster.Config{DataDir: dir, NodeID: n.Name, ClusterAddr: "127.0.0.1:0", Tune: cluster.Tuning{NoGossip: true}})
-	}
-	var file string
 	for peers, want := range map[string]string{
 		``:                                   "EOF",
 		`["10.0.0.1:8201"]`:                  "cannot unmarshal string",
@@ -180,56 +161,34 @@ func TestRecoverRefusals(t *testing.T) {
 		`[{"id":"n2","address":"a:1"},{"id":"n3","address":"10.0.0.3:1"}]`: "this node, n1, is not in it",
 		`[{"id":"n1","address":"127.0.0.1:1"}]`:                            "but its cluster address is 127.0.0.1:",
 	} {
-		file = writePeers(t, n.Dir(), peers)
-		nd, err := open(n.Dir())
-		if err == nil {
-			nd.Close()
-		}
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), `"address": "HOST:PORT"`) {
-			t.Errorf("%s: %v, want %q, the file's name and its form", peers, err, want)
-		}
+		file := writePeers(t, n.Dir(), peers)
+		checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, want, file, `"address": "HOST:PORT"`)
 		if b, err := os.ReadFile(file); err != nil || string(b) != peers {
 			t.Errorf("%s: the file is %q afterwards, %v", peers, b, err)
 		}
 	}
-	if err := os.Remove(file); err != nil {
-		t.Fatal(err)
-	}
-	n.Start()
-	awaitTokens(t, n, []token.Hash{h})
+	n.Wipe("raft/peers.json")
+	restartAlone(t, n)
+	awaitTokens(t, n, h)
 	if now := n.Status().Term; now > term+1000 {
 		t.Errorf("term %d after refusals, %d before: something was recovered", now, term)
 	}
 	empty := t.TempDir()
 	writePeers(t, empty, `[{"id":"n1","address":"a:1"}]`)
-	nd, err := open(empty)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nd.Close()
-	if err := nd.Init(ctx, harness.Genesis("x")); err == nil || !strings.Contains(err.Error(), "no data to recover") {
-		t.Errorf("a node without data: %v", err)
-	}
+	nd := openNode(t, cluster.Config{DataDir: empty, NodeID: n.Name})
+	checkError(t, nd.Init(ctx, harness.Genesis("x")), "no data to recover")
 }
 
 // TestRecoverBehind: a node that has not caught up since its admission does not vote, but can lead
 // as the sole survivor.
 func TestRecoverBehind(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := start(t, 1)
 	n := c.Nodes[0]
 	h, addr := create(c, n, 0), n.Addr()
 	n.Kill()
-	name := filepath.Join(n.Dir(), "grove.json")
-	b, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	behind := strings.NewReplacer("{", `{"admitted_at": 1000000,`, `"checksum"`, `"unchecked"`).Replace(string(b))
-	if err := os.WriteFile(name, []byte(behind), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	editIdentity(t, n.Dir(), "{", `{"admitted_at": 1000000,`)
 	writePeers(t, n.Dir(), fmt.Sprintf(`[{"id":"n1","address":%q}]`, addr))
-	n.Start()
-	awaitTokens(t, n, []token.Hash{h})
+	restartAlone(t, n)
+	awaitTokens(t, n, h)
 }

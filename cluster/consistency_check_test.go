@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,10 +12,8 @@ import (
 
 func TestReplicasAreEqual(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
-	for i := range 20 {
-		create(c, c.Nodes[i%3], 0)
-	}
+	c := start(t, 3)
+	createAll(c, 20, 0)
 	for _, n := range c.Nodes {
 		r, err := n.CheckReplicas(ctx)
 		if err != nil || !r.OK() || len(r.Nodes) != 3 || len(r.Hash) != 64 {
@@ -43,7 +40,7 @@ func TestDivergedReplicaStops(t *testing.T) {
 	for _, who := range []string{"follower", "leader"} {
 		t.Run(who, func(t *testing.T) {
 			t.Parallel()
-			c := harness.Start(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{CheckInterval: 200 * time.Millisecond}})
+			c := startWith(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{CheckInterval: 200 * time.Millisecond}})
 			create(c, c.Nodes[0], 0)
 			bad := c.Leader()
 			if who == "follower" {
@@ -56,9 +53,7 @@ func TestDivergedReplicaStops(t *testing.T) {
 			harness.Await(t, "the replica that differs fails", func() bool {
 				select {
 				case err := <-bad.Failed():
-					if !strings.Contains(err.Error(), "diverged") {
-						t.Errorf("failed with %v", err)
-					}
+					checkError(t, err, "diverged")
 					return true
 				default:
 					// triggers a check; the outcome is unknown if this node stops
@@ -82,12 +77,10 @@ func TestDivergedReplicaStops(t *testing.T) {
 // TestCheckNamesDivergedNode: an on-demand check finds the divergence and names the node.
 func TestCheckNamesDivergedNode(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	create(c, c.Nodes[0], 0)
 	bad := c.Followers()[0]
-	if err := bad.Barrier(ctx); err != nil {
-		t.Fatal(err)
-	}
+	waitForMembership(t, bad.Node)
 	gone, err := bad.Diverge()
 	if err != nil || tokenExists(t, bad, gone) {
 		t.Fatalf("nothing is planted: %v", err)
@@ -108,12 +101,5 @@ func TestCheckNamesDivergedNode(t *testing.T) {
 	if last, err := c.Leader().LastCheck(ctx); err != nil || last.Index != r.Index {
 		t.Errorf("the last check: %+v, %v", last, err)
 	}
-	harness.Await(t, "it fails", func() bool {
-		select {
-		case <-bad.Failed():
-			return true
-		default:
-			return false
-		}
-	})
+	awaitFailure(t, bad, "diverged")
 }

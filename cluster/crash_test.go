@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
+	"github.com/tokengrove/grove/test/poll"
 )
 
 // crashImages copies a running node's data directory at each log message that marks a step.
@@ -120,7 +121,7 @@ func (p *crashPoint) crashed() string {
 	select {
 	case image := <-p.image:
 		return image
-	case <-time.After(harness.Patience):
+	case <-time.After(poll.Patience):
 		p.Fatal("the node does not get to the step at which it is to crash")
 		return ""
 	}
@@ -156,12 +157,8 @@ func checkRestart(t *testing.T, c *harness.Cluster, n, other *harness.Node, imag
 		t.Run(image.name, func(t *testing.T) {
 			n.Crash(image.dir)
 			acknowledged = append(acknowledged, write(t, c, other))
-			harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
-			for _, h := range acknowledged {
-				if !tokenExists(t, n, h) {
-					t.Fatal("an acknowledged write is lost")
-				}
-			}
+			awaitEqualStates(t, c.Nodes)
+			awaitTokens(t, n, acknowledged...)
 		})
 	}
 }
@@ -172,12 +169,12 @@ func TestCrashWhileInstallingASnapshot(t *testing.T) {
 	t.Parallel()
 	steps := []string{snapshotBegins, snapshotStored, entriesGo, entriesGone, "Installed remote snapshot", entriesCome, entriesWritten}
 	images := newCrashImages(t, snapshotBegins, steps...)
-	c := harness.Start(t, harness.Options{Nodes: 3, Logged: images.logged})
+	c := startWith(t, harness.Options{Nodes: 3, Logged: images.logged})
 	before := create(c, c.Any(), 0)
 	leader, others := c.Lineup()
 	away := others[0]
 	file := saveSnapshot(t, leader)
-	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+	awaitEqualStates(t, c.Nodes)
 	c.Isolate(away)
 	// Retry on the new leader after an election.
 	harness.Await(t, "the state is restored", func() bool {
@@ -191,7 +188,7 @@ func TestCrashWhileInstallingASnapshot(t *testing.T) {
 	after := write(t, c, leader)
 	images.arm(away)
 	c.Heal()
-	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+	awaitEqualStates(t, c.Nodes)
 	checkRestart(t, c, away, others[1], images.collect(steps...), before, after)
 }
 
@@ -200,10 +197,10 @@ func TestCrashWhileInstallingASnapshot(t *testing.T) {
 func TestCrashWhileReplacingEntries(t *testing.T) {
 	t.Parallel()
 	images := newCrashImages(t, "clearing log suffix", "clearing log suffix", entriesGo, entriesGone, entriesCome, entriesWritten)
-	c := harness.Start(t, harness.Options{Nodes: 3, Logged: images.logged})
+	c := startWith(t, harness.Options{Nodes: 3, Logged: images.logged})
 	before := create(c, c.Any(), 0)
 	old, others := c.Lineup()
-	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+	awaitEqualStates(t, c.Nodes)
 	c.Isolate(old)
 	last := old.LastIndex()
 	lost := logToken(t, c, old)
@@ -211,7 +208,7 @@ func TestCrashWhileReplacingEntries(t *testing.T) {
 	after := write(t, c, others[0])
 	images.arm(old)
 	c.Heal()
-	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+	awaitEqualStates(t, c.Nodes)
 	checkRestart(t, c, old, others[0], images.collect(entriesGo, entriesGone, entriesCome, entriesWritten), before, after)
 	if tokenExists(t, old, lost) {
 		t.Error("an entry that was never committed is applied")
@@ -226,7 +223,7 @@ func TestCrashWhileMembersChange(t *testing.T) {
 		t.Run(who, func(t *testing.T) {
 			t.Parallel()
 			images := newCrashImages(t, entriesCome, entriesCome, entriesWritten)
-			c := harness.Start(t, harness.Options{Nodes: 3, Logged: images.logged})
+			c := startWith(t, harness.Options{Nodes: 3, Logged: images.logged})
 			before := create(c, c.Any(), 0)
 			leader, others := c.Lineup()
 			crashes := leader
@@ -244,7 +241,7 @@ func TestCrashWhileMembersChange(t *testing.T) {
 				return err == nil
 			})
 			after := write(t, c, others[0])
-			harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+			awaitEqualStates(t, c.Nodes)
 			checkRestart(t, c, crashes, others[0], images.collect(entriesCome, entriesWritten), before, after)
 			c.AwaitVoters(3)
 		})

@@ -1,11 +1,9 @@
 package cluster_test
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/damage"
 	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/harness"
 )
@@ -21,12 +20,7 @@ import (
 // startOutsideNode starts a node that is in no cluster.
 func startOutsideNode(t *testing.T, id string, join cluster.Join) *cluster.Node {
 	t.Helper()
-	n, err := cluster.Open(cluster.Config{DataDir: t.TempDir(), NodeID: id, ClusterAddr: "127.0.0.1:0", Multiplier: 2, Join: join, Tune: cluster.Tuning{NoGossip: true}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
-	return n
+	return openNode(t, cluster.Config{NodeID: id, Join: join})
 }
 
 // checkJoins has a node join through the API of a member.
@@ -39,12 +33,11 @@ func checkJoins(t *testing.T, n *cluster.Node, api, token string) {
 func checkRefused(t *testing.T, what, want string, join func() error) {
 	t.Helper()
 	var err error
-	var e *fsm.Error
 	harness.Await(t, what+" gets an answer", func() bool {
 		err = join()
-		return !errors.As(err, &e) || e.Code != fsm.Unavailable
+		return !isRefusal(err, fsm.Unavailable, "")
 	})
-	if !errors.As(err, &e) || e.Code != fsm.Invalid || !strings.Contains(e.Message, want) {
+	if !isRefusal(err, fsm.Invalid, want) {
 		t.Errorf("%s: %v, want Invalid with %q", what, err, want)
 	}
 }
@@ -57,7 +50,7 @@ func waitForMembership(t *testing.T, n *cluster.Node) {
 
 func TestJoinTokens(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})
+	c := startWith(t, harness.Options{Nodes: 1, NoKey: true})
 	api := c.Nodes[0].API()
 	text := c.JoinToken(time.Hour)
 	n := startOutsideNode(t, "a", cluster.Join{})
@@ -77,11 +70,7 @@ func TestJoinTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := c.Nodes[0].Status().Applied
 	checkRefused(t, "a token that the cluster does not know", "unknown, or its time is over", func() error { return startOutsideNode(t, "c", cluster.Join{}).Join(ctx, api, unknown, false) })
-	if after := c.Nodes[0].Status().Applied; after > before+2 {
-		t.Logf("a stranger's token: index %d to %d", before, after)
-	}
 	short := c.JoinToken(time.Millisecond)
 	harness.Await(t, "the token's time is over", func() bool {
 		err := startOutsideNode(t, "d", cluster.Join{}).Join(ctx, api, short, false)
@@ -93,26 +82,16 @@ func TestJoinTokens(t *testing.T) {
 // directory, even with a token from a copy of its own cluster.
 func TestMembersDoNotJoin(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})
+	c := startWith(t, harness.Options{Nodes: 1, NoKey: true})
 	n := c.Nodes[0]
 	var asked atomic.Int64
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1) }))
 	defer other.Close()
-	read := func() (all string) {
-		for _, name := range []string{"grove.json", "credentials.json"} {
-			b, err := os.ReadFile(filepath.Join(n.Dir(), name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			all += string(b)
-		}
-		return all
-	}
+	read := func() string { return readFile(t, n.Dir(), "grove.json") + readFile(t, n.Dir(), "credentials.json") }
 	before := read()
 	for _, api := range []string{other.URL, n.API()} {
 		err := n.Join(ctx, api, c.JoinToken(time.Hour), true)
-		var e *fsm.Error
-		if !errors.As(err, &e) || e.Code != fsm.Invalid || !strings.Contains(e.Message, "in a cluster already") {
+		if !isRefusal(err, fsm.Invalid, "in a cluster already") {
 			t.Errorf("joining %s: %v", api, err)
 		}
 	}
@@ -131,18 +110,12 @@ func TestFailedJoinChangesNothing(t *testing.T) {
 	outer := httptest.NewServer(http.RedirectHandler(inner.URL, http.StatusFound))
 	defer outer.Close()
 	dir := t.TempDir()
-	n, err := cluster.Open(cluster.Config{DataDir: dir, NodeID: "a", ClusterAddr: "127.0.0.1:0", Join: cluster.Join{Key: harness.Key}, Tune: cluster.Tuning{NoGossip: true}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
-	var e *fsm.Error
-	if err := n.Join(ctx, outer.URL, "", true); !errors.As(err, &e) || e.Code != fsm.Unavailable {
+	n := openNode(t, cluster.Config{DataDir: dir, NodeID: "a", Join: cluster.Join{Key: harness.Key}})
+	if err := n.Join(ctx, outer.URL, "", true); !isRefusal(err, fsm.Unavailable, "") {
 		t.Errorf("joining through a redirect: %v, want Unavailable", err)
 	}
-	b, err := os.ReadFile(filepath.Join(dir, "grove.json"))
-	if err != nil || strings.Contains(string(b), "non_voter") {
-		t.Errorf("the identity is %s, %v", b, err)
+	if b := readFile(t, dir, "grove.json"); strings.Contains(b, "non_voter") {
+		t.Errorf("the identity is %s", b)
 	}
 	if asked.Load() != 0 {
 		t.Errorf("%d redirects were followed", asked.Load())
@@ -152,21 +125,18 @@ func TestFailedJoinChangesNothing(t *testing.T) {
 // TestJoinByItself: retry_join with a token in the configuration; then a restart without it.
 func TestJoinByItself(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})
+	c := startWith(t, harness.Options{Nodes: 1, NoKey: true})
 	// Reserve the address, so that it stays free while the node is down.
 	free, err := freeport.Get(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	cfg := cluster.Config{
-		DataDir: t.TempDir(), NodeID: "a", ClusterAddr: fmt.Sprintf("127.0.0.1:%d", free), Multiplier: 2, Tune: cluster.Tuning{NoGossip: true},
+		DataDir: t.TempDir(), NodeID: "a", ClusterAddr: fmt.Sprintf("127.0.0.1:%d", free),
 		Join: cluster.Join{Addresses: []string{c.Nodes[0].API()}, Token: c.JoinToken(time.Hour)},
 	}
 	for range 2 {
-		n, err := cluster.Open(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
+		n := openNode(t, cfg)
 		waitForMembership(t, n)
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
@@ -179,47 +149,36 @@ func TestJoinByItself(t *testing.T) {
 // stays valid.
 func TestJoinTokenOfAnother(t *testing.T) {
 	t.Parallel()
-	a := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})
-	b := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})
+	a := startWith(t, harness.Options{Nodes: 1, NoKey: true})
+	b := startWith(t, harness.Options{Nodes: 1, NoKey: true})
 	text := a.JoinToken(time.Hour)
 	n := startOutsideNode(t, "x", cluster.Join{})
-	err := n.Join(ctx, b.Nodes[0].API(), text, false)
-	if err == nil || !strings.Contains(err.Error(), "does not show the authority that the join token names") {
-		t.Errorf("the token of another cluster: %v", err)
-	}
+	checkError(t, n.Join(ctx, b.Nodes[0].API(), text, false), "does not show the authority that the join token names")
 	checkJoins(t, n, a.Nodes[0].API(), text)
 }
 
 func TestClusterKeys(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := start(t, 1)
 	api := c.Nodes[0].API()
 	other := startOutsideNode(t, "a", cluster.Join{Key: strings.Repeat("x", 40)})
-	if err := other.Join(ctx, api, "", false); err == nil || !strings.Contains(err.Error(), "does not prove the cluster key") {
-		t.Errorf("another key: %v", err)
-	}
-	none := harness.Start(t, harness.Options{Nodes: 1, NoKey: true})
+	checkError(t, other.Join(ctx, api, "", false), "does not prove the cluster key")
+	none := startWith(t, harness.Options{Nodes: 1, NoKey: true})
 	n := startOutsideNode(t, "a", cluster.Join{Key: harness.Key})
-	if err := n.Join(ctx, none.Nodes[0].API(), "", false); err == nil || !strings.Contains(err.Error(), "does not prove the cluster key") {
-		t.Errorf("a member without a key: %v", err)
-	}
+	checkError(t, n.Join(ctx, none.Nodes[0].API(), "", false), "does not prove the cluster key")
 	checkJoins(t, n, api, "")
 	waitForMembership(t, n)
 	checkRefused(t, "the ID of a member", "member already", func() error {
 		return startOutsideNode(t, "a", cluster.Join{Key: harness.Key}).Join(ctx, api, "", false)
 	})
-	if _, err := cluster.Open(cluster.Config{DataDir: t.TempDir(), ClusterAddr: "127.0.0.1:0", Join: cluster.Join{Key: "short"}}); err == nil || !strings.Contains(err.Error(), "at least 32") {
-		t.Errorf("a short key: %v", err)
-	}
-	if _, err := cluster.Open(cluster.Config{DataDir: t.TempDir(), ClusterAddr: "127.0.0.1:0", Join: cluster.Join{Token: "bad"}}); err == nil || !strings.Contains(err.Error(), "malformed join token") {
-		t.Errorf("a bad token: %v", err)
-	}
+	checkOpenFails(t, cluster.Config{Join: cluster.Join{Key: "short"}}, "at least 32")
+	checkOpenFails(t, cluster.Config{Join: cluster.Join{Token: "bad"}}, "malformed join token")
 }
 
 // TestSecretsStayOnDisk: neither log nor snapshot holds a key or a join token.
 func TestSecretsStayOnDisk(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, NoKey: true, Tune: cluster.Tuning{SnapshotThreshold: 1, SnapshotInterval: 50 * time.Millisecond}})
+	c := startWith(t, harness.Options{Nodes: 1, NoKey: true, Tune: cluster.Tuning{SnapshotThreshold: 1, SnapshotInterval: 50 * time.Millisecond}})
 	text := c.JoinToken(time.Hour)
 	n := startOutsideNode(t, "a", cluster.Join{})
 	checkJoins(t, n, c.Nodes[0].API(), text)
@@ -230,21 +189,16 @@ func TestSecretsStayOnDisk(t *testing.T) {
 	if err != nil || len(own) < 3 {
 		t.Fatalf("%d secrets, %v", len(own), err)
 	}
-	files := 0
-	err = filepath.WalkDir(dir, func(name string, d os.DirEntry, err error) error {
-		if err != nil || d.IsDir() || d.Name() == "credentials.json" {
-			return err
-		}
-		b, err := os.ReadFile(name)
-		files++
+	files, err := damage.Files(dir)
+	if err != nil || len(files) < 3 {
+		t.Errorf("files %q, %v", files, err)
+	}
+	for _, name := range files {
+		content := readFile(t, name)
 		for _, s := range own {
-			if strings.Contains(string(b), string(s)) {
+			if filepath.Base(name) != "credentials.json" && strings.Contains(content, string(s)) {
 				t.Errorf("%s holds a secret", name)
 			}
 		}
-		return err
-	})
-	if err != nil || files < 2 {
-		t.Errorf("%d files, %v", files, err)
 	}
 }

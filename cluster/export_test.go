@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -85,9 +86,6 @@ func (n *Node) CallEverything(addr string) []error {
 	return errs
 }
 
-// ErrOtherNode is peertls.ErrOtherNode.
-var ErrOtherNode = peertls.ErrOtherNode
-
 // DialAll dials addr with each protocol that members use.
 func (n *Node) DialAll(addr string) map[string]error {
 	errs := map[string]error{}
@@ -129,16 +127,14 @@ func (n *Node) Enroll(ctx context.Context, api, token string) error {
 	return n.joiner.requestCertificate(ctx, p, by)
 }
 
-// UnknownClocks counts the voters without a clock sample.
-func (n *Node) UnknownClocks() int {
+// SampleClocks samples the clocks of the other voters now, and returns how many are still unknown.
+func (n *Node) SampleClocks() int {
+	n.clocks.Sample(n.tasks.Context())
 	return n.clocks.Unsampled()
 }
 
 // CampaignAnyway is for how long a node that must not lead waits for another leader.
 const CampaignAnyway = campaignAnyway * localraft.ElectionTimeout
-
-// WriteDeadline is raftlog.WriteDeadline.
-const WriteDeadline = raftlog.WriteDeadline
 
 // StallDisk blocks log writes until release is called. It returns the last index on disk, which can
 // be ahead of Raft's.
@@ -153,15 +149,6 @@ func (n *Node) StallDisk() (last uint64, release func()) {
 
 // LastIndex is the last index of the node's log.
 func (n *Node) LastIndex() uint64 { return n.raft.LastIndex() }
-
-// FirstIndex is the first index of the node's log.
-func (n *Node) FirstIndex() uint64 {
-	first, err := n.raft.Store().FirstIndex()
-	if err != nil {
-		panic(err)
-	}
-	return first
-}
 
 // RaftLeads reports whether Raft has elected this node: it may not serve as the leader yet.
 func (n *Node) RaftLeads() bool { return n.raft.Get().State() == raft.Leader }
@@ -301,4 +288,22 @@ func privateField[T any](structPointer any, path ...string) *T {
 // BlockTransfer leaves Raft as a failed transfer does: it refuses entries for ever.
 func (n *Node) BlockTransfer() {
 	atomic.StoreInt32(privateField[int32](n.raft.Get(), "leaderState", "leadershipTransferInProgress"), 1)
+}
+
+// InitAtOnce is Init without the wait for the first election timeout.
+func (n *Node) InitAtOnce(ctx context.Context, c fsm.Initialize) error {
+	if _, err := n.runner.bootstrap(c.ClusterID); err != nil {
+		return err
+	}
+	return errors.Join(n.SkipTimeout(), n.Init(ctx, c))
+}
+
+// SkipTimeout makes a node without a leader campaign now. Raft checks the last contact with a
+// leader as soon as its timeout is lowered.
+func (n *Node) SkipTimeout() error {
+	r := n.raft.Get()
+	usual, longer := r.ReloadableConfig(), r.ReloadableConfig()
+	longer.HeartbeatTimeout++
+	longer.ElectionTimeout++
+	return errors.Join(r.ReloadConfig(longer), r.ReloadConfig(usual))
 }

@@ -3,7 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
-	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,7 +13,6 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/snapshot"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -25,20 +24,18 @@ type useRace struct {
 	wg      sync.WaitGroup
 }
 
-// startRace starts clients that cycle through the tokens, with pause between two uses.
+// startRace starts clients that cycle through the tokens.
 func startRace(nodes []*cluster.Node, clients int, hs []token.Hash) *useRace {
 	r := &useRace{granted: make([]atomic.Int64, len(hs)), unknown: make([]atomic.Int64, len(hs))}
 	for w := range clients {
-		r.wg.Add(1)
-		go func() {
-			defer r.wg.Done()
+		r.wg.Go(func() {
 			n := nodes[w%len(nodes)]
 			for i := range hs {
 				at := (i + w) % len(hs)
 				for r.use(n, hs[at], at) {
 				}
 			}
-		}()
+		})
 	}
 	return r
 }
@@ -73,12 +70,7 @@ func (r *useRace) sum() int64 {
 
 // createAll creates tokens with the given number of uses, on all running nodes in turn.
 func createAll(c *harness.Cluster, tokens int, uses uint32) []token.Hash {
-	var up []*harness.Node
-	for _, n := range c.Nodes {
-		if n.Up() {
-			up = append(up, n)
-		}
-	}
+	up := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return !n.Up() })
 	var hs []token.Hash
 	for i := range tokens {
 		hs = append(hs, create(c, up[i%len(up)], uses))
@@ -88,14 +80,10 @@ func createAll(c *harness.Cluster, tokens int, uses uint32) []token.Hash {
 
 func survivors(c *harness.Cluster, victims ...*harness.Node) []*cluster.Node {
 	var ns []*cluster.Node
-next:
 	for _, n := range c.Nodes {
-		for _, v := range victims {
-			if n == v {
-				continue next
-			}
+		if !slices.Contains(victims, n) {
+			ns = append(ns, n.Node)
 		}
-		ns = append(ns, n.Node)
 	}
 	return ns
 }
@@ -104,22 +92,15 @@ next:
 // the leader dies meanwhile, and no proposal of a surviving node fails.
 func TestUsesThroughLeaderKills(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	const uses, tokens = 5, 40
-	for round := range 3 {
+	for range 3 {
 		hs := createAll(c, tokens, uses)
 		victim := c.Leader()
 		r := startRace(survivors(c, victim), 8, hs)
 		victim.Kill()
 		r.wg.Wait()
-		for i := range hs {
-			if g := r.granted[i].Load(); g != uses {
-				t.Errorf("round %d token %d: %d uses granted, want %d", round, i, g, uses)
-			}
-		}
-		if n := r.refused.Load(); n != 0 {
-			t.Errorf("round %d: %d proposals of survivors failed", round, n)
-		}
+		r.checkUses(t, uses)
 		victim.Start()
 		c.AwaitVoters(3)
 	}
@@ -129,21 +110,14 @@ func TestUsesThroughLeaderKills(t *testing.T) {
 // clients may be told "unknown", but nothing is doubled and nothing is lost.
 func TestUsesThroughPartitions(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	const uses, tokens = 5, 40
 	for round := range 2 {
 		hs := createAll(c, tokens, uses)
 		r := startRace(survivors(c), 9, hs)
-		old := c.Leader()
+		old, others := c.Lineup()
 		c.Isolate(old)
-		harness.Await(t, "another leader", func() bool {
-			for _, n := range c.Nodes {
-				if n != old && n.Status().IsLeader {
-					return true
-				}
-			}
-			return false
-		})
+		awaitLeaderAmong(t, others)
 		c.Heal()
 		r.wg.Wait()
 		for i := range hs {
@@ -161,7 +135,7 @@ func TestUsesThroughPartitions(t *testing.T) {
 // because the clients can finish early.
 func TestUsesThroughLostAnswers(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	const uses, tokens = 10, 40
 	cuts := 0
 	for round := 0; cuts < 5; round++ {
@@ -218,7 +192,7 @@ func (r *useRace) checkUses(t *testing.T, uses int64) {
 // TestFiveNodes loses two of five at once, the leader among them.
 func TestFiveNodes(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 5})
+	c := start(t, 5)
 	const uses, tokens = 3, 12
 	hs := createAll(c, tokens, uses)
 	leader, others := c.Lineup()
@@ -232,28 +206,18 @@ func TestFiveNodes(t *testing.T) {
 	other.Start()
 	h := create(c, c.Leader(), 0)
 	for _, n := range c.Nodes {
-		harness.Await(t, n.Name+" reads what was written last", func() bool {
-			_, ok, err := lookup(n, h)
-			return ok && err == nil
-		})
+		awaitTokens(t, n, h)
 	}
 }
 
 func TestRestartKeepsEverything(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{SnapshotThreshold: 50, TrailingLogs: 10, SnapshotInterval: 50 * time.Millisecond}})
+	c := startWith(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{SnapshotThreshold: 50, TrailingLogs: 10, SnapshotInterval: 50 * time.Millisecond}})
 	behind := c.Followers()[0]
 	behind.Kill()
-	var hs []token.Hash
-	for range 120 {
-		hs = append(hs, create(c, c.Leader(), 0))
-	}
+	hs := createAll(c, 120, 0)
 	behind.Start() // its entries were compacted, so it needs a snapshot
-	for _, h := range hs {
-		if _, ok, err := lookup(behind, h); !ok || err != nil {
-			t.Fatalf("token is missing on the node that was away: %v", err)
-		}
-	}
+	awaitTokens(t, behind, hs...)
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
@@ -261,25 +225,9 @@ func TestRestartKeepsEverything(t *testing.T) {
 		n.Start()
 	}
 	for _, n := range c.Nodes {
-		harness.Await(t, "the restarted node has everything", func() bool {
-			_, ok, err := lookup(n, hs[len(hs)-1])
-			return ok && err == nil
-		})
+		awaitTokens(t, n, hs...)
 	}
-	digests := map[uint64]string{}
-	for _, n := range c.Nodes {
-		var f *fsm.Frozen
-		n.Barrier(ctx)
-		n.View(func(m *fsm.Machine) { f = m.Freeze() })
-		d, err := snapshot.Digest(f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if old, ok := digests[f.Index()]; ok && old != fmt.Sprintf("%x", d) {
-			t.Errorf("%s differs at index %d", n.Name, f.Index())
-		}
-		digests[f.Index()] = fmt.Sprintf("%x", d)
-	}
+	awaitEqualStates(t, c.Nodes)
 }
 
 // processClock measures the time in which this process was scheduled. It counts ticks, which are
@@ -307,23 +255,20 @@ func (l *processClock) now() time.Duration { return time.Duration(l.steps.Load()
 // the reason.
 func TestNoQuorumIsRefusedInTime(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3, Multiplier: 1, Tune: cluster.Tuning{ProbeTimeout: 300 * time.Millisecond}})
+	c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1, Tune: cluster.Tuning{ProbeTimeout: 300 * time.Millisecond}})
 	last := c.Nodes[0]
 	c.Nodes[1].Kill()
 	c.Nodes[2].Kill()
 	harness.Await(t, "the leader is lost", func() bool { return last.Status().Leader.ID == "" })
 	const bound = 2500 * time.Millisecond // 2 s plus slack for a busy machine
 	var clock processClock
-	end := make(chan struct{})
-	defer close(end)
-	go clock.run(end)
+	go clock.run(t.Context().Done())
 	var wg sync.WaitGroup
 	ask := func(what string, f func() error) {
 		defer wg.Done()
 		start := clock.now()
 		err := f()
-		var e *fsm.Error
-		if !errors.As(err, &e) || e.Code != fsm.Unavailable || !strings.Contains(e.Message, "1 of 3 voters answer") {
+		if !isRefusal(err, fsm.Unavailable, "1 of 3 voters answer") {
 			t.Errorf("%s without a quorum: %v, want Unavailable with the reason", what, err)
 		}
 		if d := clock.now() - start; d > bound {
@@ -349,7 +294,7 @@ func TestNoQuorumIsRefusedInTime(t *testing.T) {
 
 func TestIsolatedLeader(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	h := create(c, c.Any(), 3)
 	old, others := c.Lineup()
 	c.Isolate(old)
@@ -359,27 +304,23 @@ func TestIsolatedLeader(t *testing.T) {
 		_, err := old.Propose(ctx, &fsm.UseToken{Caller: fsm.Caller{Token: h, Epoch: 1}})
 		done <- err
 	}()
-	harness.Await(t, "another leader", func() bool { return others[0].Status().IsLeader || others[1].Status().IsLeader })
-	r, err := others[0].Propose(ctx, &fsm.RevokeToken{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Target: fsm.Target{Token: h}})
-	if err != nil || r.Count != 1 {
-		t.Fatalf("revoke on the majority's side: %+v, %v", r, err)
-	}
-	if _, ok, err := lookup(old, h); err == nil && ok {
+	awaitLeaderAmong(t, others)
+	revoke(c, others[0], h)
+	if ok, err := lookup(old, h); err == nil && ok {
 		t.Error("the isolated leader served a read of a revoked token")
 	}
 	c.Heal()
 	<-done
-	harness.Await(t, "the old leader follows", func() bool {
-		_, ok, err := lookup(old, h)
-		return err == nil && !ok
-	})
+	if tokenExists(t, old, h) {
+		t.Error("the old leader has the revoked token after the partition")
+	}
 }
 
 // TestStepDownUnderLoad: leadership moves repeatedly while clients use limited tokens. No request
 // fails or is applied twice. The load repeats if no transfer succeeded, as on a busy machine.
 func TestStepDownUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	const uses, tokens = 10, 60
 	moved := 0
 	for round := 0; moved == 0; round++ {
@@ -406,7 +347,7 @@ func TestStepDownUnderLoad(t *testing.T) {
 // and accepts writes immediately.
 func TestNoTransferToIneligibleNode(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	c.Followers()[0].Kill()
 	l, next := c.HandOver()
 	l.Kill() // No other voter is left, and the leader has not noticed yet.
@@ -422,7 +363,7 @@ func TestNoTransferToIneligibleNode(t *testing.T) {
 // another node leads then.
 func TestLateTransfer(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	from, to := c.HandOver()
@@ -435,16 +376,14 @@ func TestLateTransfer(t *testing.T) {
 // stops, and the others continue.
 func TestLeaderWithStuckTransferStops(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	jammed, others := c.Lineup()
 	jammed.BlockTransfer()
 	create(c, others[0], 0)
 	harness.Await(t, "the jammed node stops", func() bool {
 		select {
 		case err := <-jammed.Failed():
-			if !strings.Contains(err.Error(), "transfer of leadership") {
-				t.Errorf("the node stopped for another reason: %v", err)
-			}
+			checkError(t, err, "transfer of leadership")
 			return true
 		default:
 		}

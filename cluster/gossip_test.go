@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"io"
 	"net"
+	"net/netip"
 	"runtime"
 	"strconv"
 	"testing"
@@ -19,18 +20,12 @@ import (
 // TestGossipIsSecret: members find each other, and a node without the key cannot join the pool.
 func TestGossipIsSecret(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 2})
+	c := start(t, 2)
 	harness.Await(t, "both nodes gossip", func() bool { return c.Nodes[0].Gossips() == 2 && c.Nodes[1].Gossips() == 2 })
 	var label string
 	c.Nodes[0].View(func(m *fsm.Machine) { label = m.Identity().ClusterID })
-	host, port, err := net.SplitHostPort(c.Nodes[0].Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := strconv.Atoi(port)
-	if err != nil {
-		t.Fatal(err)
-	}
+	addr := netip.MustParseAddrPort(c.Nodes[0].Addr())
+	host, p := addr.Addr().String(), int(addr.Port())
 	key := make([]byte, 32)
 	rand.Read(key)
 	for what, key := range map[string][]byte{"no key": nil, "another key": key} {

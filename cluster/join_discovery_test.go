@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"errors"
 	"io"
 	"log"
 	"net/http"
@@ -24,11 +23,7 @@ func TestNoSecondCluster(t *testing.T) {
 		return s.URL
 	}
 	initialize := func(addresses ...string) error {
-		n, err := cluster.Open(cluster.Config{DataDir: t.TempDir(), ClusterAddr: "127.0.0.1:0", Join: cluster.Join{Addresses: addresses}, Tune: cluster.Tuning{NoGossip: true}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer n.Close()
+		n := openNode(t, cluster.Config{Join: cluster.Join{Addresses: addresses}})
 		return n.Init(ctx, harness.Genesis("new"))
 	}
 	// The member has just started and reports only that it is initialized.
@@ -47,8 +42,7 @@ func TestNoSecondCluster(t *testing.T) {
 	// Retry, because the member must answer within a second.
 	harness.Await(t, "init is refused beside a member", func() bool {
 		err := initialize(down, blank, member)
-		var e *fsm.Error
-		if err != nil && (!errors.As(err, &e) || e.Code != fsm.Invalid || !strings.Contains(e.Message, member)) {
+		if err != nil && (!isRefusal(err, fsm.Invalid, member)) {
 			t.Fatalf("init beside a member: %v", err)
 		}
 		return err != nil
@@ -59,12 +53,8 @@ func TestNoSecondCluster(t *testing.T) {
 // other addresses do not answer. Those nodes may be starting too.
 func TestOneForeignAddress(t *testing.T) {
 	t.Parallel()
-	a := harness.Start(t, harness.Options{Nodes: 1})
-	b := harness.Start(t, harness.Options{Nodes: 1})
+	a := start(t, 1)
+	b := start(t, 1)
 	a.Nodes[0].Kill()
-	n, err := cluster.Open(cluster.Config{DataDir: a.Nodes[0].Dir(), ClusterAddr: "127.0.0.1:0", Join: cluster.Join{Addresses: []string{b.Nodes[0].API(), "http://127.0.0.1:1"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.Close()
+	openNode(t, cluster.Config{DataDir: a.Nodes[0].Dir(), Join: cluster.Join{Addresses: []string{b.Nodes[0].API(), "http://127.0.0.1:1"}}})
 }

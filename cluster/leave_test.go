@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -26,7 +25,7 @@ func leave(c *harness.Cluster, n *harness.Node) {
 // higher.
 func TestLeave(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 5})
+	c := start(t, 5)
 	leaver := c.Leader()
 	harness.Await(t, "another leader", func() bool {
 		leaver.Yield(ctx) // retried: a transfer can time out on a busy machine
@@ -36,17 +35,14 @@ func TestLeave(t *testing.T) {
 	if _, all := serverIDs(c.Leader()); strings.Contains(all, leaver.Name) {
 		t.Errorf("%s has left, the servers are %s", leaver.Name, all)
 	}
-	configureAutopilot(c, fsm.PutAutopilot{MinQuorum: pointerTo(uint64(4))})
+	apply(t, c.Leader(), &fsm.PutAutopilot{MinQuorum: new(uint64(4))})
 	next := slices.DeleteFunc(c.Followers(), func(n *harness.Node) bool { return n == leaver })[0]
-	var e *fsm.Error
-	if err := next.Leave(ctx); !errors.As(err, &e) || e.Code != fsm.Invalid || !strings.Contains(err.Error(), "4 must stay") {
+	if err := next.Leave(ctx); !isRefusal(err, fsm.Invalid, "4 must stay") {
 		t.Errorf("leaving at min_quorum: %v", err)
 	}
-	configureAutopilot(c, fsm.PutAutopilot{MinQuorum: pointerTo(uint64(0))})
+	apply(t, c.Leader(), &fsm.PutAutopilot{MinQuorum: new(uint64(0))})
 	leave(c, next)
 	l := c.Leader()
-	if err := l.Leave(ctx); err == nil || !strings.Contains(err.Error(), "3 must stay") {
-		t.Errorf("leaving three: %v", err)
-	}
+	checkError(t, l.Leave(ctx), "3 must stay")
 	create(c, l, 0)
 }

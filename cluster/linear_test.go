@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,24 +14,15 @@ import (
 // while leaders are partitioned from all followers or from one.
 func TestReadsSeeAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	var acknowledged, reads atomic.Uint64 // the greatest index; how many reads were served
-	stop := make(chan struct{})
-	var running sync.WaitGroup
-	end := sync.OnceFunc(func() { close(stop); running.Wait() })
-	t.Cleanup(end) // runs before the nodes close, even after a failure
+	clients := newLoad(t)
 	loop := func(f func(ctx context.Context)) {
-		running.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-				f(ctx)
-				cancel()
-			}
+		clients.repeat(func() error {
+			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+			defer cancel()
+			f(ctx)
+			return nil
 		})
 	}
 	for _, n := range c.Nodes {
@@ -78,5 +68,4 @@ func TestReadsSeeAcknowledgedWrites(t *testing.T) {
 		c.Heal()
 		progress("reads and writes at the end")
 	}
-	end()
 }

@@ -4,9 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
 )
@@ -75,12 +73,8 @@ func (m *memberCrash) checkWrites(members []*harness.Node) {
 	for _, n := range members {
 		m.acknowledged = append(m.acknowledged, write(m.T, m.Cluster, n))
 	}
-	harness.Await(m, "equal states", func() bool { return sameStates(m.T, members) })
-	for _, h := range m.acknowledged {
-		if !hasToken(members[0], h) {
-			m.Fatal("an acknowledged write is lost")
-		}
-	}
+	awaitEqualStates(m.T, members)
+	awaitTokens(m.T, members[0], m.acknowledged...)
 }
 
 func (m *memberCrash) moves(step int) {
@@ -128,8 +122,7 @@ func TestCrashInAChangeOfMembers(t *testing.T) {
 		t.Run(who, func(t *testing.T) {
 			t.Parallel()
 			m := &memberCrash{crashPoint: crashPoint{T: t}, who: who}
-			m.Cluster = harness.Start(t, harness.Options{Nodes: 3, Multiplier: 1, Logged: m.logged})
-			configureAutopilot(m.Cluster, fsm.PutAutopilot{ServerStabilizationTime: pointerTo(time.Duration(0))})
+			m.Cluster = startWith(t, harness.Options{Nodes: 3, Multiplier: 1, Logged: m.logged})
 			m.changing = m.Add("n4")
 			m.AwaitVoters(4)
 			for step := 1; step <= 2; step++ {

@@ -2,15 +2,12 @@ package cluster_test
 
 import (
 	"errors"
-	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/harness"
 )
@@ -48,7 +45,7 @@ func removePeer(c *harness.Cluster, id string) {
 
 func TestJoinRemoveStepDown(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	c.Add("n4")
 	c.AwaitVoters(4)
 	harness.Await(t, "all four are announced", func() bool {
@@ -68,87 +65,40 @@ func TestJoinRemoveStepDown(t *testing.T) {
 	gone := c.Nodes[3]
 	c.Nodes = c.Nodes[:3]
 	c.AwaitVoters(3)
-	var e *fsm.Error
-	harness.Await(t, "the removed node refuses", func() bool {
-		_, err := gone.Propose(ctx, newToken(c, 0))
-		return errors.As(err, &e) && e.Code == fsm.Unavailable && strings.Contains(e.Message, "not a member")
-	})
-	if err := c.Nodes[0].RemovePeer(ctx, "nobody"); !errors.As(err, &e) || e.Code != fsm.Invalid {
+	awaitNotMember(c, gone.Node)
+	if err := c.Nodes[0].RemovePeer(ctx, "nobody"); !isRefusal(err, fsm.Invalid, "") {
 		t.Errorf("removing an unknown node: %v, want Invalid", err)
 	}
-	if err := c.Nodes[0].Init(ctx, fsm.Initialize{ClusterID: "x"}); !errors.As(err, &e) || e.Code != fsm.Invalid {
+	if err := c.Nodes[0].Init(ctx, fsm.Initialize{ClusterID: "x"}); !isRefusal(err, fsm.Invalid, "") {
 		t.Errorf("second init: %v, want Invalid", err)
 	}
 }
 
 func TestDataDirectoryOfAnother(t *testing.T) {
 	t.Parallel()
-	open := func(dir, id string) error {
-		n, err := cluster.Open(cluster.Config{DataDir: dir, NodeID: id, ClusterAddr: "127.0.0.1:0"})
-		if err == nil {
-			n.Close()
-		}
-		return err
-	}
 	dir := t.TempDir()
-	if err := open(dir, "a"); err != nil {
-		t.Fatal(err)
-	}
-	if err := open(dir, "b"); err == nil || !strings.Contains(err.Error(), `belongs to node "a"`) {
-		t.Errorf("another node's folder: %v", err)
-	}
-	file := filepath.Join(dir, "grove.json")
-	if err := os.WriteFile(file, []byte(`{"format_version":99,"node_id":"a"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := open(dir, "a"); err == nil || !strings.Contains(err.Error(), "newer Grove") {
-		t.Errorf("a newer folder: %v", err)
-	}
-	if err := os.WriteFile(file, []byte(`nonsense`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := open(dir, "a"); err == nil {
-		t.Error("a damaged identity file was accepted")
-	}
-}
-
-func TestForeignClusterAndNonsenseAreRefused(t *testing.T) {
-	t.Parallel()
-	a := harness.Start(t, harness.Options{Nodes: 1})
-	b := harness.Start(t, harness.Options{Nodes: 1})
-	if err := b.Nodes[0].Join(ctx, a.Nodes[0].API(), "", false); err == nil || !strings.Contains(err.Error(), "is in a cluster") {
-		t.Errorf("joining a second cluster: %v", err)
-	}
-	for _, bytes := range []string{"", "GET / HTTP/1.1\r\n\r\n", "R\x01\x05wrong", "G\x01\x05wrong", "G\x09\x00", "R\x01\x00", "G\x01\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"} {
-		conn, err := net.Dial("tcp", a.Nodes[0].Addr())
-		if err != nil {
-			t.Fatal(err)
-		}
-		conn.Write([]byte(bytes))
-		conn.Close()
-	}
-	create(a, a.Nodes[0], 0) // it still works
+	openNode(t, cluster.Config{DataDir: dir, NodeID: "a"}).Close()
+	checkOpenFails(t, cluster.Config{DataDir: dir, NodeID: "b"}, `belongs to node "a"`)
+	writeIdentity(t, dir, `{"format_version":99,"node_id":"a"}`)
+	checkOpenFails(t, cluster.Config{DataDir: dir, NodeID: "a"}, "newer Grove")
+	writeIdentity(t, dir, "nonsense")
+	checkOpenFails(t, cluster.Config{DataDir: dir, NodeID: "a"}, "grove.json")
 }
 
 // TestRemovedWhileAway: a node that was removed while it was down learns of it, says so, and
 // does not come back by itself; with an empty data directory it joins again.
 func TestRemovedWhileAway(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	gone := c.Followers()[0]
 	gone.Kill()
 	removePeer(c, gone.Name)
 	gone.Start()
-	refusal := func() bool {
-		_, err := gone.Propose(ctx, newToken(c, 0))
-		var e *fsm.Error
-		return errors.As(err, &e) && e.Code == fsm.Unavailable && strings.Contains(e.Message, "not a member")
-	}
-	harness.Await(t, "the removed node refuses", refusal)
+	awaitNotMember(c, gone.Node)
 	gone.Kill()
 	gone.Move()
 	gone.Start()
-	harness.Await(t, "the removed node refuses at its new address", refusal)
+	awaitNotMember(c, gone.Node)
 	if n := len(c.Leader().Status().Servers); n != 2 {
 		t.Errorf("%d servers, want 2: the removed node came back by itself", n)
 	}
@@ -162,17 +112,14 @@ func TestRemovedWhileAway(t *testing.T) {
 // TestMoved: a member that comes back at another address tells the others.
 func TestMoved(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	n := c.Followers()[0]
 	old := n.Addr()
 	n.Kill()
 	h := create(c, c.Leader(), 0)
 	n.Move()
 	n.Start()
-	harness.Await(t, "the moved node has what was written meanwhile", func() bool {
-		_, ok, err := lookup(n, h)
-		return ok && err == nil
-	})
+	awaitTokens(t, n, h)
 	harness.Await(t, "the new address is in the log", func() bool {
 		var m fsm.Member
 		c.Leader().View(func(mc *fsm.Machine) { m, _ = mc.Membership().Get(n.Name) })
@@ -185,7 +132,7 @@ func TestMoved(t *testing.T) {
 // gets its vote.
 func TestMovedWithoutLeader(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3, Multiplier: 1})
+	c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1})
 	leader, others := c.Lineup()
 	moved, next := others[0], others[1]
 	moved.Kill()
@@ -194,17 +141,15 @@ func TestMovedWithoutLeader(t *testing.T) {
 	moved.Move()
 	moved.Start()
 	write(t, c, next)
-	harness.Await(t, "the node that has moved has both writes", func() bool { return sameStates(t, []*harness.Node{moved, next}) })
-	if !hasToken(moved, h) {
-		t.Error("an acknowledged write is lost")
-	}
+	awaitEqualStates(t, []*harness.Node{moved, next})
+	awaitTokens(t, moved, h)
 }
 
 // TestAnotherNodeAtAnAddress: neither RPC nor Raft connects to a member other than the one
 // configured at an address.
 func TestAnotherNodeAtAnAddress(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 4})
+	c := start(t, 4)
 	n, others := c.Lineup()
 	a, b := others[0], others[1]
 	addr := a.Addr()
@@ -215,7 +160,7 @@ func TestAnotherNodeAtAnAddress(t *testing.T) {
 	b.SwapAddress(a)
 	b.Start()
 	for what, err := range n.DialAll(addr) {
-		if !errors.Is(err, cluster.ErrOtherNode) || !strings.Contains(err.Error(), a.Name) || !strings.Contains(err.Error(), b.Name) {
+		if !errors.Is(err, peertls.ErrOtherNode) || !strings.Contains(err.Error(), a.Name) || !strings.Contains(err.Error(), b.Name) {
 			t.Errorf("%s at the address of a node that is down: %v", what, err)
 		}
 	}
@@ -233,14 +178,8 @@ func TestAnotherNodeAtAnAddress(t *testing.T) {
 func TestInitGoesOn(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "grove.json"), []byte(`{"format_version":1,"node_id":"a","cluster_id":"first","founding":true}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n, err := cluster.Open(cluster.Config{DataDir: dir, ClusterAddr: "127.0.0.1:0", Tune: cluster.Tuning{NoGossip: true}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+	writeIdentity(t, dir, `{"format_version":1,"node_id":"a","cluster_id":"first","founding":true}`)
+	n := openNode(t, cluster.Config{DataDir: dir})
 	if n.Status().Initialized {
 		t.Error("a cluster that is not made yet counts as initialized")
 	}
@@ -249,12 +188,15 @@ func TestInitGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	var id fsm.Identity
-	n.View(func(m *fsm.Machine) { id = m.Identity() })
+	var version uint32
+	n.View(func(m *fsm.Machine) { id, version = m.Identity(), m.ClusterVersion() })
+	if version != fsm.ClusterVersion {
+		t.Errorf("the cluster is at version %d when Init returns, want %d", version, fsm.ClusterVersion)
+	}
 	if id.ClusterID != "first" || !n.Status().Initialized {
 		t.Errorf("cluster %q, initialized %v; want the first attempt's", id.ClusterID, n.Status().Initialized)
 	}
-	var e *fsm.Error
-	if err := n.Init(ctx, cmd); !errors.As(err, &e) || e.Code != fsm.Invalid {
+	if err := n.Init(ctx, cmd); !isRefusal(err, fsm.Invalid, "") {
 		t.Errorf("second init: %v, want Invalid", err)
 	}
 }
@@ -262,8 +204,8 @@ func TestInitGoesOn(t *testing.T) {
 // TestDataOfAnotherCluster: neither a folder nor a log of another cluster is used.
 func TestDataOfAnotherCluster(t *testing.T) {
 	t.Parallel()
-	a := harness.Start(t, harness.Options{Nodes: 1})
-	b := harness.Start(t, harness.Options{Nodes: 1})
+	a := start(t, 1)
+	b := start(t, 1)
 	n := a.Nodes[0]
 	n.Kill()
 	var err error
@@ -280,53 +222,17 @@ func TestDataOfAnotherCluster(t *testing.T) {
 		}
 		return err != nil
 	})
-	if !strings.Contains(err.Error(), "belongs to cluster") {
-		t.Errorf("a folder of another cluster than retry_join: %v", err)
-	}
-	file := filepath.Join(n.Dir(), "grove.json")
-	own, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, []byte(`{"format_version":1,"node_id":"n1","cluster_id":"other"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := cluster.Open(cluster.Config{DataDir: n.Dir(), ClusterAddr: "127.0.0.1:0"}); err == nil || !strings.Contains(err.Error(), "credentials") {
-		t.Errorf("credentials of another cluster: %v", err)
-	}
-	if err := os.WriteFile(file, own, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	checkError(t, err, "belongs to cluster")
+	own := readFile(t, n.Dir(), "grove.json")
+	writeIdentity(t, n.Dir(), `{"format_version":1,"node_id":"n1","cluster_id":"other"}`)
+	checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, "credentials")
+	writeIdentity(t, n.Dir(), own)
 	b.Nodes[0].Kill()
-	wal := filepath.Join(n.Dir(), "wal")
-	if err := errors.Join(os.RemoveAll(wal), os.Remove(filepath.Join(n.Dir(), "acknowledged"))); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(wal, os.DirFS(filepath.Join(b.Nodes[0].Dir(), "wal"))); err != nil {
-		t.Fatal(err)
-	}
+	n.Wipe("acknowledged")
+	replaceLog(t, n, b.Nodes[0].Dir())
 	n.Start()
-	select {
-	case err = <-n.Failed():
-	case <-time.After(harness.Patience):
-		t.Fatal("the node goes on with the log of another cluster")
-	}
-	if err == nil || !strings.Contains(err.Error(), "is of cluster") {
-		t.Errorf("a log of another cluster: %v", err)
-	}
-	var e *fsm.Error
-	if _, err := n.Propose(ctx, newToken(a, 0)); !errors.As(err, &e) || e.Code != fsm.Unavailable {
+	awaitFailure(t, n, "is of cluster")
+	if _, err := n.Propose(ctx, newToken(a, 0)); !isRefusal(err, fsm.Unavailable, "") {
 		t.Errorf("a node that has stopped: %v, want Unavailable", err)
 	}
-}
-
-// TestNewClusterStartsAtTheNewestVersion: Init raises the cluster version before it returns.
-func TestNewClusterStartsAtTheNewestVersion(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
-	c.Nodes[0].View(func(m *fsm.Machine) {
-		if v := m.ClusterVersion(); v != fsm.ClusterVersion {
-			t.Errorf("the cluster is at version %d, want %d", v, fsm.ClusterVersion)
-		}
-	})
 }

@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
+	"github.com/tokengrove/grove/test/poll"
 )
 
 var ctx = context.Background()
@@ -36,36 +36,34 @@ func newToken(c *harness.Cluster, uses uint32) *fsm.CreateToken {
 // create makes a token through n.
 func create(c *harness.Cluster, n *harness.Node, uses uint32) token.Hash {
 	c.T.Helper()
-	r, err := n.Propose(ctx, newToken(c, uses))
-	if err != nil || r.Err() != nil || r.Stale {
-		c.T.Fatalf("create through %s: %+v, %v", n.Name, r, err)
-	}
-	return r.Token.Hash
+	return apply(c.T, n, newToken(c, uses)).Token.Hash
 }
 
-func lookup(n *harness.Node, h token.Hash) (rec token.Record, ok bool, err error) {
-	if err := n.Barrier(ctx); err != nil {
-		return rec, false, err
+func revoke(c *harness.Cluster, n *harness.Node, h token.Hash) {
+	c.T.Helper()
+	if r := apply(c.T, n, &fsm.RevokeToken{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Target: fsm.Target{Token: h}}); r.Count != 1 {
+		c.T.Fatalf("%d tokens revoked, want 1", r.Count)
 	}
-	n.View(func(m *fsm.Machine) { rec, ok = m.Lookup(h, token.InstantOf(time.Now())) })
-	return rec, ok, nil
+}
+
+// lookup is one attempt of a linearizable read.
+func lookup(n *harness.Node, h token.Hash) (bool, error) {
+	err := n.Barrier(ctx)
+	return err == nil && hasToken(n, h), err
 }
 
 func TestWriteAnywhereReadEverywhere(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	for i := range 30 {
 		h := create(c, c.Nodes[i%3], 0)
 		for _, n := range c.Nodes {
-			if _, ok, err := lookup(n, h); !ok || err != nil {
+			if ok, err := lookup(n, h); !ok || err != nil {
 				t.Fatalf("token %d made on n%d, read on %s at once: %v %v", i, i%3+1, n.Name, ok, err)
 			}
 		}
-		r, err := c.Nodes[(i+1)%3].Propose(ctx, &fsm.RevokeToken{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Target: fsm.Target{Token: h}})
-		if err != nil || r.Count != 1 {
-			t.Fatalf("revoke: %+v, %v", r, err)
-		}
-		if _, ok, err := lookup(c.Nodes[(i+2)%3], h); ok || err != nil {
+		revoke(c, c.Nodes[(i+1)%3], h)
+		if ok, err := lookup(c.Nodes[(i+2)%3], h); ok || err != nil {
 			t.Fatalf("token %d lives on another node after its revocation was acknowledged (%v)", i, err)
 		}
 	}
@@ -73,12 +71,10 @@ func TestWriteAnywhereReadEverywhere(t *testing.T) {
 
 func TestExpiryIsSwept(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := start(t, 1)
 	cmd := newToken(c, 0)
 	cmd.Token.TTL = 300 * time.Millisecond
-	if r, err := c.Nodes[0].Propose(ctx, cmd); err != nil || r.Err() != nil {
-		t.Fatal(r, err)
-	}
+	apply(t, c.Nodes[0], cmd)
 	harness.Await(t, "the leader sweeps what expired", func() bool {
 		var next token.Instant
 		var pending bool
@@ -91,28 +87,21 @@ func TestExpiryIsSwept(t *testing.T) {
 // a future that Raft never answers must not hold it up.
 func TestCloseUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := start(t, 1)
 	n := c.Nodes[0]
 	for range 5 {
 		node := n.Node
 		c.Leader()
 		create(c, n, 0)
-		stop := make(chan struct{})
+		running, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		for range 16 {
-			wg.Add(1)
-			go func() {
-				defer wg.Done()
-				for {
-					select {
-					case <-stop:
-						return
-					default:
-					}
+			wg.Go(func() {
+				// Both calls fail at once when the node is closed.
+				for err := error(nil); err == nil && running.Err() == nil; err = node.Barrier(ctx) {
 					node.Propose(ctx, newToken(c, 0))
-					node.Barrier(ctx)
 				}
-			}()
+			})
 		}
 		closed := make(chan struct{})
 		go func() {
@@ -121,12 +110,12 @@ func TestCloseUnderLoad(t *testing.T) {
 		}()
 		select {
 		case <-closed:
-		case <-time.After(harness.Patience):
+		case <-time.After(poll.Patience):
 			t.Fatal("the node did not close")
 		}
-		close(stop)
+		stop()
 		wg.Wait()
-		n.Start()
+		restartAlone(t, n)
 	}
 }
 
@@ -134,7 +123,7 @@ func TestCloseUnderLoad(t *testing.T) {
 // snapshots and files that were readable before the start.
 func TestDataDirectoryIsPrivate(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, Tune: cluster.Tuning{SnapshotThreshold: 1, SnapshotInterval: 50 * time.Millisecond}})
+	c := startWith(t, harness.Options{Nodes: 1, Tune: cluster.Tuning{SnapshotThreshold: 1, SnapshotInterval: 50 * time.Millisecond}})
 	n := c.Nodes[0]
 	check := func(when string) {
 		t.Helper()
@@ -142,10 +131,8 @@ func TestDataDirectoryIsPrivate(t *testing.T) {
 			found, err := filepath.Glob(filepath.Join(n.Dir(), "snapshots", "*-*-*[0-9]", "state.bin"))
 			return err == nil && len(found) > 0
 		})
+		n.Kill() // so that no snapshot is half made
 		err := filepath.WalkDir(n.Dir(), func(path string, d fs.DirEntry, err error) error {
-			if errors.Is(err, fs.ErrNotExist) {
-				return nil
-			}
 			if st, e := d.Info(); e == nil && st.Mode().Perm()&0o077 != 0 {
 				t.Errorf("%s: %s has mode %v", when, path, st.Mode())
 			}
@@ -156,8 +143,7 @@ func TestDataDirectoryIsPrivate(t *testing.T) {
 		}
 	}
 	create(c, n, 0)
-	check("running")
-	n.Kill()
+	check("first start")
 	for _, name := range []string{"", "grove.json", "snapshots", "wal"} {
 		if err := os.Chmod(filepath.Join(n.Dir(), name), 0o755); err != nil {
 			t.Fatal(err)
@@ -170,11 +156,10 @@ func TestDataDirectoryIsPrivate(t *testing.T) {
 // TestCanceledCallToLeader checks that a call is not retried after its context has ended.
 func TestCanceledCallToLeader(t *testing.T) {
 	t.Parallel()
-	_, followers := harness.Start(t, harness.Options{Nodes: 2}).Lineup()
+	_, followers := start(t, 2).Lineup()
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	var refusal *fsm.Error
-	if _, err := followers[0].TrustStatus(canceled); !errors.As(err, &refusal) || refusal.Code != fsm.Unavailable {
+	if _, err := followers[0].TrustStatus(canceled); !isRefusal(err, fsm.Unavailable, "") {
 		t.Errorf("got %v, want an error with the code Unavailable", err)
 	}
 }

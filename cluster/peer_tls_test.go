@@ -22,6 +22,8 @@ import (
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/poll"
 )
 
 // TestPlainConnectionsAreRefused: a connection without a valid TLS handshake never receives the
@@ -29,7 +31,7 @@ import (
 func TestPlainConnectionsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
-	for _, text := range []string{"R\x01\x03one", "G\x01\x03one", "GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01\xff\xff", strings.Repeat("x", 4096)} {
+	for _, text := range []string{"", "R\x01\x03one", "G\x01\x03one", "GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01\xff\xff", strings.Repeat("x", 4096)} {
 		conn, err := net.Dial("tcp", n.Addr())
 		if err != nil {
 			t.Fatal(err)
@@ -47,6 +49,9 @@ func TestPlainConnectionsAreRefused(t *testing.T) {
 			t.Errorf("%.10q was answered with %q, %v", text, got, err)
 		}
 		conn.Close()
+	}
+	if _, err := n.Propose(t.Context(), &fsm.Tick{}); err != nil {
+		t.Errorf("a write afterwards: %v", err)
 	}
 }
 
@@ -198,14 +203,8 @@ func TestRenewal(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := n.peers.tls.Current().Certificate
-	deadline := time.Now().Add(30 * time.Second)
-	for !n.peers.tls.Current().Certificate.NotAfter.After(first.NotAfter) && time.Now().Before(deadline) {
-		time.Sleep(10 * time.Millisecond)
-	}
+	poll.Until(t, "the running node renews", func() bool { return n.peers.tls.Current().Certificate.NotAfter.After(first.NotAfter) })
 	second := n.peers.tls.Current().Certificate
-	if second.Equal(first) || !second.NotAfter.After(first.NotAfter) {
-		t.Error("the certificate was not renewed while the node ran")
-	}
 	n.Close()
 	n = open(func() time.Time { return time.Now().Add(48 * time.Hour) })
 	defer n.Close()
@@ -214,7 +213,7 @@ func TestRenewal(t *testing.T) {
 	}
 	var err error
 	// Retry, because the short-lived certificate may have expired again.
-	waitForCondition(t, "a link with the renewed certificate", func() bool {
+	poll.Until(t, "a link with the renewed certificate", func() bool {
 		_, err = n.peers.port.Dial(peertls.ProtoCalls, n.Addr(), time.Minute)
 		if err != nil {
 			t.Log(err)
@@ -295,7 +294,7 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 	}
 	for _, c := range conns {
 		c.SetReadDeadline(time.Now().Add(30 * time.Second))
-		if b, err := io.ReadAll(c); len(b) > 0 || err != nil && isTimeout(err) {
+		if b, err := io.ReadAll(c); len(b) > 0 || os.IsTimeout(err) {
 			t.Fatalf("a silent connection got %q, %v; want its end", b, err)
 		}
 	}
@@ -310,16 +309,6 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 		defer mu.Unlock()
 		return *privateField[int](n.peers.port, "handshakes", "total")
 	}
-	deadline := time.Now().Add(30 * time.Second)
 	// the last one is counted until its byte is written
-	for tick := time.NewTicker(time.Millisecond); left() != 0; <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d strangers are left", left())
-		}
-	}
-}
-
-func isTimeout(err error) bool {
-	e, ok := err.(net.Error)
-	return ok && e.Timeout()
+	poll.Until(t, "no handshake is counted", func() bool { return left() == 0 })
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/harness"
 )
@@ -15,7 +15,7 @@ import (
 // deadline it would keep sending heartbeats and accept no writes.
 func TestStalledLeader(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	stalled, others := c.Lineup()
 	_, release := stalled.StallDisk()
 	defer release()
@@ -33,7 +33,7 @@ func TestStalledLeader(t *testing.T) {
 // committed, and answered, when the leader has it, too.
 func TestDisksWriteAtTheSameTime(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	create(c, c.Any(), 0)
 	leader, followers := c.Lineup()
 	last, release := leader.StallDisk()
@@ -47,13 +47,13 @@ func TestDisksWriteAtTheSameTime(t *testing.T) {
 	for _, f := range followers {
 		harness.Await(t, "a follower has the entry", func() bool { return f.LastIndex() > last })
 	}
-	if at, committed := leader.LastIndex(), leader.Committed(); time.Since(begin) < cluster.WriteDeadline && max(at, committed) > last {
+	if at, committed := leader.LastIndex(), leader.Committed(); time.Since(begin) < raftlog.WriteDeadline && max(at, committed) > last {
 		t.Errorf("the leader counts an entry that it does not have: last %d, committed %d, on its disk %d", at, committed, last)
 	}
 	select {
 	case err := <-answered:
 		// else another node leads
-		if leader.Status().IsLeader && time.Since(begin) < cluster.WriteDeadline {
+		if leader.Status().IsLeader && time.Since(begin) < raftlog.WriteDeadline {
 			t.Errorf("the write was answered before the leader had it: %v", err)
 		}
 		answered <- err
@@ -76,7 +76,7 @@ func TestUnknownEntriesStopNodes(t *testing.T) {
 	}{"version": {[]byte("\xff\xff"), "unknown entry version"}, "kind": {kind, "9999"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cl := harness.Start(t, harness.Options{Nodes: 3})
+			cl := start(t, 3)
 			failed := make(chan error, 3)
 			for _, n := range cl.Nodes {
 				go func(f <-chan error) { failed <- <-f }(n.Failed())

@@ -1,12 +1,8 @@
 package cluster_test
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,35 +18,14 @@ func TestRejoinAfterDataLoss(t *testing.T) {
 	for name, lost := range map[string][]string{"everything": nil, "the log": {"wal", "snapshots"}, "all but the identity": {"wal", "snapshots", "raft.db"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := harness.Start(t, harness.Options{Nodes: 3})
-			first := c.Nodes[0] // it knows the addresses of the others
-			victim := slices.DeleteFunc(c.Followers(), func(n *harness.Node) bool { return n == first })[0]
+			c := start(t, 3)
+			victim := c.Followers()[0]
 			before := create(c, c.Any(), 0)
 			// Delay the promotion, so that the test cannot miss the demotion.
-			configureAutopilot(c, fsm.PutAutopilot{ServerStabilizationTime: pointerTo(time.Second), LastContactThreshold: pointerTo(time.Nanosecond)})
-			var writes atomic.Int64
-			end := make(chan struct{})
-			var load sync.WaitGroup
-			halt := sync.OnceFunc(func() { close(end); load.Wait() })
-			t.Cleanup(halt) // runs before the nodes close, even after a failure
-			for _, n := range c.Nodes {
-				if n == victim {
-					continue
-				}
-				load.Go(func() {
-					for {
-						select {
-						case <-end:
-							return
-						default:
-						}
-						if r, err := n.Propose(ctx, newToken(c, 0)); err != nil || r.Err() != nil {
-							t.Errorf("a write on %s: %+v, %v", n.Name, r, err)
-							return
-						}
-						writes.Add(1)
-					}
-				})
+			apply(t, c.Leader(), &fsm.PutAutopilot{ServerStabilizationTime: new(time.Second), LastContactThreshold: new(time.Nanosecond)})
+			clients := newLoad(t)
+			for _, n := range survivors(c, victim) {
+				clients.createTokens(c, n)
 			}
 			victim.Kill()
 			victim.Wipe(lost...)
@@ -67,13 +42,10 @@ func TestRejoinAfterDataLoss(t *testing.T) {
 				}
 				return running && !votes
 			})
-			configureAutopilot(c, fsm.PutAutopilot{LastContactThreshold: pointerTo(time.Minute)})
-			harness.Await(t, "the wiped node is a voter again", func() bool { v, _ := serverIDs(c.Leader()); return strings.Contains(v, victim.Name) })
-			halt()
-			if _, ok, err := lookup(victim, before); !ok || err != nil {
-				t.Errorf("what was written before: %v, %v", ok, err)
-			}
-			t.Logf("%d writes meanwhile", writes.Load())
+			apply(t, c.Leader(), &fsm.PutAutopilot{LastContactThreshold: new(time.Minute)})
+			awaitVoter(c, victim)
+			clients.stop()
+			awaitTokens(t, victim, before)
 		})
 	}
 }
@@ -82,39 +54,22 @@ func TestRejoinAfterDataLoss(t *testing.T) {
 // refused everywhere.
 func TestReplacedIncarnationIsRefused(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	victim := c.Nodes[2]
 	victim.Kill()
-	old := t.TempDir()
-	if err := os.CopyFS(old, os.DirFS(victim.Dir())); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"credentials.json", "grove.json"} {
-		if err := os.Chmod(filepath.Join(old, name), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	old := copyData(t, victim)
 	victim.Wipe()
 	victim.Start()
-	harness.Await(t, "the wiped node is a voter again", func() bool {
-		v, _ := serverIDs(c.Leader())
-		return victim.Running() && strings.Contains(v, victim.Name)
-	})
+	awaitVoter(c, victim)
 	victim.Kill()
-	n, err := cluster.Open(cluster.Config{DataDir: old, NodeID: victim.Name, ClusterAddr: "127.0.0.1:0", Multiplier: 2, Tune: cluster.Tuning{NoGossip: true}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+	n := openNode(t, cluster.Config{DataDir: old, NodeID: victim.Name})
 	for what, err := range n.DialAll(c.Leader().Addr()) {
 		if err == nil {
 			t.Errorf("%s: the old folder of a node was taken", what)
 		}
 	}
-	for what, err := range c.Leader().DialAll(n.Addr()) {
-		if err == nil || !strings.Contains(err.Error(), "was replaced") {
-			t.Errorf("%s: the leader takes the old folder: %v", what, err)
-		}
+	for _, err := range c.Leader().DialAll(n.Addr()) {
+		checkError(t, err, "was replaced")
 	}
 	victim.Start()
 	create(c, victim, 0)
@@ -124,7 +79,7 @@ func TestReplacedIncarnationIsRefused(t *testing.T) {
 // unknown incarnation, which may be the leader by now.
 func TestReplacedWhileAway(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 5})
+	c := start(t, 5)
 	followers := c.Followers()
 	away, victim := followers[0], followers[1]
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == away })
@@ -132,10 +87,7 @@ func TestReplacedWhileAway(t *testing.T) {
 	victim.Kill()
 	victim.Wipe()
 	victim.Start()
-	harness.Await(t, "the wiped node is a voter again", func() bool {
-		v, _ := serverIDs(c.Leader())
-		return victim.Running() && strings.Contains(v, victim.Name)
-	})
+	awaitVoter(c, victim)
 	c.Heal()
 	c.Partition([]*harness.Node{away}, slices.DeleteFunc(others, func(n *harness.Node) bool { return n == victim }))
 	for what, err := range away.DialAll(victim.Addr()) {
@@ -155,31 +107,43 @@ func TestReplacedWhileAway(t *testing.T) {
 // TestNoVoteBeforeCatchUp: a node that has not reached its join index neither votes nor campaigns.
 func TestNoVoteBeforeCatchUp(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	n := c.Followers()[0]
 	if err := n.Vote(); err != nil {
 		t.Errorf("a voter: %v", err)
 	}
-	if err := n.VoteAt(1 << 40); err == nil || !strings.Contains(err.Error(), "does not vote") {
-		t.Errorf("a node that has not caught up: %v", err)
-	}
+	checkError(t, n.VoteAt(1<<40), "does not vote")
 }
 
-// TestLiveMemberIsNotReplaced: a new node with the ID of a live member is refused.
+// TestLiveMemberIsNotReplaced: a new node with the ID or address of a live member is refused.
 func TestLiveMemberIsNotReplaced(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
-	other, err := cluster.Open(cluster.Config{
-		DataDir: t.TempDir(), NodeID: c.Nodes[1].Name, ClusterAddr: "127.0.0.1:0", Join: cluster.Join{Key: harness.Key}, Tune: cluster.Tuning{NoGossip: true},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close()
-	if err := other.Join(ctx, c.Nodes[0].API(), "", false); err == nil || !strings.Contains(err.Error(), "is a member already, and answers") {
-		t.Errorf("the ID of a member that answers: %v", err)
+	c := start(t, 3)
+	member, key := c.Nodes[1], cluster.Join{Key: harness.Key}
+	for want, n := range map[string]*cluster.Node{
+		"is a member already, and answers": openNode(t, cluster.Config{NodeID: member.Name, Join: key}),
+		"belongs to node " + member.Name:   openNode(t, cluster.Config{Advertise: cluster.Advertise{Cluster: member.Addr()}, Join: key}),
+	} {
+		// Retry, because an election may interfere.
+		harness.Await(t, "a refusal with "+want, func() bool {
+			err := n.Join(ctx, c.Nodes[0].API(), "", false)
+			if err == nil {
+				t.Fatalf("the node has joined, want %q", want)
+			}
+			return strings.Contains(err.Error(), want)
+		})
 	}
 	if v, _ := serverIDs(c.Leader()); len(strings.Fields(v)) != 3 {
 		t.Errorf("voters %s, want all three", v)
 	}
+}
+
+// awaitVoter waits until Raft runs on n and n has a vote.
+func awaitVoter(c *harness.Cluster, n *harness.Node) {
+	c.T.Helper()
+	harness.Await(c.T, n.Name+" is a voter", func() bool {
+		running := n.Running() // read before the suffrage: a wiped node is demoted before it runs
+		v, _ := serverIDs(c.Leader())
+		return running && strings.Contains(v, n.Name)
+	})
 }

@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -30,7 +27,7 @@ var restoreSteps = []string{restoreBegins, snapshotBegins, snapshotStored, entri
 func TestCrashInRestoreOfOneNode(t *testing.T) {
 	t.Parallel()
 	images := newCrashImages(t, restoreBegins, restoreSteps...)
-	c := harness.Start(t, harness.Options{Nodes: 1, Multiplier: 1, Logged: images.logged})
+	c := startWith(t, harness.Options{Nodes: 1, Multiplier: 1, Logged: images.logged})
 	n := c.Nodes[0]
 	file := saveSnapshot(t, n)
 	marker := create(c, n, 0) // the restore removes it
@@ -63,7 +60,7 @@ func TestCrashInRestoreOfALeader(t *testing.T) {
 			c.Isolate(n)
 		}
 	}
-	c = harness.Start(t, harness.Options{Nodes: 3, Logged: images.logged})
+	c = startWith(t, harness.Options{Nodes: 3, Logged: images.logged})
 	file := saveSnapshot(t, c.Nodes[0])
 	marker := create(c, c.Nodes[0], 0)
 	old, others := c.Lineup()
@@ -75,10 +72,8 @@ func TestCrashInRestoreOfALeader(t *testing.T) {
 	taken := images.collect(restoreBegins, snapshotBegins, snapshotStored, entriesGo, entriesGone)
 	rejoins := func(t *testing.T) {
 		write(t, c, others[0])
-		harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
-		if !tokenExists(t, old, marker) {
-			t.Error("an acknowledged write is lost")
-		}
+		awaitEqualStates(t, c.Nodes)
+		awaitTokens(t, old, marker)
 	}
 	write(t, c, others[0])
 	c.Heal()
@@ -100,7 +95,7 @@ func TestLostRestoreOnAFollower(t *testing.T) {
 	// the sides of the partition: the leader and the follower, and the others
 	var cut atomic.Pointer[[2][]*harness.Node]
 	installed := make(chan struct{}, 1)
-	c = harness.Start(t, harness.Options{Nodes: 5, Logged: func(n *harness.Node, message string) {
+	c = startWith(t, harness.Options{Nodes: 5, Logged: func(n *harness.Node, message string) {
 		switch sides := cut.Load(); {
 		case sides == nil:
 		case message == snapshotStored && n == sides[0][0]:
@@ -117,9 +112,7 @@ func TestLostRestoreOnAFollower(t *testing.T) {
 	for reached := false; !reached; {
 		leader, others := c.Lineup()
 		near := []*harness.Node{leader, others[0]}
-		if !tokenExists(t, others[0], marker) {
-			t.Fatal("the follower does not have the token")
-		}
+		awaitTokens(t, others[0], marker)
 		cut.Store(&[2][]*harness.Node{near, others[1:]})
 		done := make(chan error, 1)
 		go func() {
@@ -130,11 +123,9 @@ func TestLostRestoreOnAFollower(t *testing.T) {
 		case <-installed:
 			reached = true
 			for _, n := range near {
-				n.View(func(m *fsm.Machine) {
-					if _, ok := m.Lookup(marker, token.InstantOf(time.Now())); !ok {
-						t.Errorf("%s shows a restored state that is not committed", n.Name)
-					}
-				})
+				if !hasToken(n, marker) {
+					t.Errorf("%s shows a restored state that is not committed", n.Name)
+				}
 			}
 			<-done
 		case err := <-done:
@@ -144,11 +135,9 @@ func TestLostRestoreOnAFollower(t *testing.T) {
 		write(t, c, others[1])
 		c.Heal()
 		write(t, c, others[1])
-		harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+		awaitEqualStates(t, c.Nodes)
 		for _, n := range c.Nodes {
-			if !tokenExists(t, n, marker) {
-				t.Errorf("an acknowledged write is lost on %s", n.Name)
-			}
+			awaitTokens(t, n, marker)
 		}
 	}
 }

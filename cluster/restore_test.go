@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
-	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -49,26 +47,22 @@ func nodeDigest(t *testing.T, n *harness.Node) (d [32]byte) {
 	return d
 }
 
+// tokenExists reads linearizably, and waits for a leader if necessary.
 func tokenExists(t *testing.T, n *harness.Node, h token.Hash) bool {
 	t.Helper()
-	_, ok, err := lookup(n, h)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return ok
+	waitForMembership(t, n.Node)
+	return hasToken(n, h)
 }
 
 // TestRestore: a restore through any node replaces the state on all nodes. Tokens revoked since the
 // snapshot return, and the report counts them.
 func TestRestore(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	kept, revoked := create(c, c.Nodes[0], 0), create(c, c.Nodes[1], 0)
 	file := saveSnapshot(t, c.Followers()[0])
 	after := create(c, c.Nodes[2], 0)
-	if r, err := c.Nodes[0].Propose(ctx, &fsm.RevokeToken{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Target: fsm.Target{Token: revoked}}); err != nil || r.Count != 1 {
-		t.Fatalf("revoke: %+v, %v", r, err)
-	}
+	revoke(c, c.Nodes[0], revoked)
 	back, err := c.Followers()[1].RestoreSnapshot(ctx, bytes.NewReader(file), false)
 	if err != nil {
 		t.Fatal(err)
@@ -76,17 +70,12 @@ func TestRestore(t *testing.T) {
 	if back.Tokens != 3 || back.Returned != 1 || back.Lost != 1 || back.StoreEpoch != 1 {
 		t.Errorf("restored %+v, want 3 tokens of which 1 returned, 1 lost, store epoch 1", back)
 	}
-	for _, n := range c.Nodes {
-		if !tokenExists(t, n, kept) || !tokenExists(t, n, revoked) || tokenExists(t, n, after) {
-			t.Errorf("%s does not have the state of the snapshot", n.Name)
-		}
-	}
 	m, err := snapshot.Read(bytes.NewReader(file))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range c.Nodes {
-		if nodeDigest(t, n) != stateDigest(t, m) {
+		if !tokenExists(t, n, kept) || !tokenExists(t, n, revoked) || tokenExists(t, n, after) || nodeDigest(t, n) != stateDigest(t, m) {
 			t.Errorf("%s has another content than the snapshot", n.Name)
 		}
 		n.View(func(m *fsm.Machine) {
@@ -97,11 +86,8 @@ func TestRestore(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		cmd := newToken(c, 0)
-		cmd.Caller.Epoch = 100 // made after the restore
 		n.View(func(m *fsm.Machine) { cmd.Caller.Epoch = m.Epoch() })
-		if r, err := n.Propose(ctx, cmd); err != nil || r.Err() != nil || r.Stale {
-			t.Errorf("a write through %s afterwards: %+v, %v", n.Name, r, err)
-		}
+		apply(t, n, cmd)
 		old := newToken(c, 0)
 		if r, err := n.Propose(ctx, old); err != nil || !r.Stale {
 			t.Errorf("a decision from before the restore: %+v, %v, want stale", r, err)
@@ -110,21 +96,18 @@ func TestRestore(t *testing.T) {
 	f := c.Followers()[0]
 	f.Kill()
 	f.Start()
-	if !tokenExists(t, f, revoked) {
-		t.Error("the restored state is lost by a restart")
-	}
+	awaitTokens(t, f, revoked)
 }
 
 // TestRestoreElsewhere: a snapshot of another cluster requires force. All its data is restored, and
 // the cluster keeps its identity.
 func TestRestoreElsewhere(t *testing.T) {
 	t.Parallel()
-	a := harness.Start(t, harness.Options{Nodes: 1})
-	b := harness.Start(t, harness.Options{Nodes: 3})
+	a := start(t, 1)
+	b := start(t, 3)
 	h := create(a, a.Nodes[0], 0)
 	file := saveSnapshot(t, a.Nodes[0])
-	var e *fsm.Error
-	if _, err := b.Nodes[1].RestoreSnapshot(ctx, bytes.NewReader(file), false); !errors.As(err, &e) || e.Code != fsm.Invalid || !strings.Contains(e.Message, "force") {
+	if _, err := b.Nodes[1].RestoreSnapshot(ctx, bytes.NewReader(file), false); !isRefusal(err, fsm.Invalid, "force") {
 		t.Fatalf("of another cluster: %v, want Invalid, and how to force it", err)
 	}
 	var before fsm.Identity
@@ -133,9 +116,7 @@ func TestRestoreElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range b.Nodes {
-		if !tokenExists(t, n, h) {
-			t.Errorf("%s does not have the token", n.Name)
-		}
+		awaitTokens(t, n, h)
 		n.View(func(m *fsm.Machine) {
 			if m.Identity().ClusterID != before.ClusterID || len(m.Membership().All()) != 3 {
 				t.Errorf("%s became %v with members %v", n.Name, m.Identity(), m.Membership().All())
@@ -153,15 +134,13 @@ func TestRestoreElsewhere(t *testing.T) {
 // impossible to revoke.
 func TestRestoreElsewhereOrphansNoLease(t *testing.T) {
 	t.Parallel()
-	a, b := harness.Start(t, harness.Options{Nodes: 1}), harness.Start(t, harness.Options{Nodes: 1})
+	a, b := start(t, 1), start(t, 1)
 	file, n := saveSnapshot(t, a.Nodes[0]), b.Nodes[0]
 	do := func(make func(fsm.Caller) fsm.Command) {
 		t.Helper()
 		by := fsm.Caller{Token: b.Root}
 		n.View(func(m *fsm.Machine) { by.Epoch = m.Epoch() })
-		if r, err := n.Propose(ctx, make(by)); err != nil || r.Err() != nil || r.Stale {
-			t.Fatalf("%+v, %v", r, err)
-		}
+		apply(t, n, make(by))
 	}
 	do(func(by fsm.Caller) fsm.Command {
 		return &fsm.EnableMount{Caller: by, Mount: mount.Mount{Path: "hook/", Type: "webhook", UUID: "u", Accessor: "hook"}}
@@ -172,8 +151,7 @@ func TestRestoreElsewhereOrphansNoLease(t *testing.T) {
 			Draft: fsm.LeaseDraft{ID: "hook/leases/1", TTL: time.Hour, MaxTTL: time.Hour},
 		}
 	})
-	var e *fsm.Error
-	if _, err := n.RestoreSnapshot(ctx, bytes.NewReader(file), true); !errors.As(err, &e) || e.Code != fsm.Invalid || !strings.Contains(e.Message, "leases of this cluster (1)") {
+	if _, err := n.RestoreSnapshot(ctx, bytes.NewReader(file), true); !isRefusal(err, fsm.Invalid, "leases of this cluster (1)") {
 		t.Fatalf("with an open lease: %v, want Invalid", err)
 	}
 	do(func(by fsm.Caller) fsm.Command { return &fsm.RevokeLease{Caller: by, ID: "hook/leases/1"} })
@@ -187,32 +165,26 @@ func TestRestoreElsewhereOrphansNoLease(t *testing.T) {
 // interrupted upload, and nothing changes.
 func TestNothingOfAWrongFileIsRestored(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	file := saveSnapshot(t, c.Nodes[0])
 	h := create(c, c.Nodes[0], 0)
 	flipped := bytes.Clone(file)
 	flipped[len(flipped)/2] ^= 1
-	for name, r := range map[string]io.Reader{
-		"cut":     bytes.NewReader(file[:len(file)-1]),
-		"flipped": bytes.NewReader(flipped),
-		"padded":  bytes.NewReader(append(bytes.Clone(file), 0)),
-		"empty":   bytes.NewReader(nil),
-		"broken":  io.MultiReader(bytes.NewReader(file), iotest.ErrReader(errors.New("connection reset"))),
-	} {
-		for _, n := range []*harness.Node{c.Leader(), c.Followers()[0]} {
-			var e *fsm.Error
-			if _, err := n.RestoreSnapshot(ctx, r, true); !errors.As(err, &e) || e.Code != fsm.Invalid {
+	for _, n := range []*harness.Node{c.Leader(), c.Followers()[0]} {
+		for name, r := range map[string]io.Reader{
+			"cut":     bytes.NewReader(file[:len(file)-1]),
+			"flipped": bytes.NewReader(flipped),
+			"padded":  bytes.NewReader(append(bytes.Clone(file), 0)),
+			"empty":   bytes.NewReader(nil),
+			"broken":  io.MultiReader(bytes.NewReader(file), iotest.ErrReader(errors.New("connection reset"))),
+		} {
+			if _, err := n.RestoreSnapshot(ctx, r, true); !isRefusal(err, fsm.Invalid, "") {
 				t.Errorf("%s through %s: %v, want Invalid", name, n.Name, err)
-			}
-			if s, ok := r.(io.Seeker); ok {
-				s.Seek(0, io.SeekStart)
 			}
 		}
 	}
 	for _, n := range c.Nodes {
-		if !tokenExists(t, n, h) {
-			t.Errorf("%s lost a token to a refused restore", n.Name)
-		}
+		awaitTokens(t, n, h)
 	}
 }
 
@@ -220,47 +192,33 @@ func TestNothingOfAWrongFileIsRestored(t *testing.T) {
 // get an error that guarantees no effect.
 func TestRestoreUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	file := saveSnapshot(t, c.Nodes[0])
 	marker := create(c, c.Nodes[0], 0) // alive before, gone after
-	runCtx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	end := func() { cancel(); wg.Wait() }
-	t.Cleanup(end)    // before the nodes are gone, also when the test fails
-	var gone sync.Map // reader saw the marker gone
-	writes := make(chan error, 1)
-	for i, n := range c.Nodes {
-		wg.Go(func() {
-			for runCtx.Err() == nil {
-				_, sawGone := gone.Load("gone")
-				_, ok, err := lookup(n, marker)
-				var e *fsm.Error
-				switch {
-				case err != nil && (!errors.As(err, &e) || e.Code != fsm.Unavailable):
-					t.Errorf("read: %v", err)
-				case err != nil:
-				case ok && sawGone:
-					t.Errorf("%s shows the state from before after somebody saw the one from after", n.Name)
-				case !ok:
-					gone.Store("gone", true)
-				}
+	clients := newLoad(t)
+	var gone atomic.Bool // a reader saw the marker gone
+	for _, n := range c.Nodes {
+		clients.repeat(func() error {
+			sawGone := gone.Load()
+			ok, err := lookup(n, marker)
+			switch {
+			case isRefusal(err, fsm.Unavailable, ""):
+				return nil
+			case ok && sawGone:
+				t.Errorf("%s shows the state from before after somebody saw the one from after", n.Name)
+			case err == nil && !ok:
+				gone.Store(true)
 			}
+			return err
 		})
-		wg.Go(func() {
-			r := rand.New(rand.NewPCG(uint64(i), 7))
-			for runCtx.Err() == nil {
-				cmd := newToken(c, 0)
-				n.View(func(m *fsm.Machine) { cmd.Caller.Epoch = m.Epoch() })
-				res, err := n.Propose(ctx, cmd)
-				var e *fsm.Error
-				if err != nil && (!errors.As(err, &e) || e.Code != fsm.Unavailable) || err == nil && res.Err() != nil {
-					select {
-					case writes <- errors.Join(err, res.Err()):
-					default:
-					}
-				}
-				time.Sleep(time.Duration(r.IntN(3)) * time.Millisecond)
+		clients.repeat(func() error {
+			cmd := newToken(c, 0)
+			n.View(func(m *fsm.Machine) { cmd.Caller.Epoch = m.Epoch() })
+			res, err := n.Propose(ctx, cmd)
+			if isRefusal(err, fsm.Unavailable, "") {
+				return nil
 			}
+			return errors.Join(err, res.Err())
 		})
 	}
 	for i := range 3 {
@@ -271,69 +229,43 @@ func TestRestoreUnderLoad(t *testing.T) {
 	if tokenExists(t, c.Nodes[0], marker) {
 		t.Error("the marker is still there")
 	}
-	end()
-	select {
-	case err := <-writes:
-		t.Errorf("write: %v, want a result, or certainly not applied", err)
-	default:
-	}
-	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+	clients.stop()
+	awaitEqualStates(t, c.Nodes)
 }
 
 // TestRestoreWhileMembersChange: a restore blocks configuration changes. A configuration entry
 // after the frozen state would make the replicas ignore the snapshot.
 func TestRestoreWhileMembersChange(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	file := saveSnapshot(t, c.Nodes[0])
-	leader, other := c.Leader(), c.Followers()[0]
-	stop, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-				if err := leader.DemoteAndPromote(other.ID()); err != nil {
-					t.Errorf("changing the configuration: %v", err)
-					return
-				}
-				time.Sleep(5 * time.Millisecond) // so that most restores begin between two changes
-			}
-		}
-	}()
+	leader, others := c.Lineup()
+	changes := newLoad(t) // it pauses, so that most restores begin between two changes
+	changes.repeat(func() error { return leader.DemoteAndPromote(others[0].ID()) })
 	for range 10 {
 		cmd := newToken(c, 0)
 		leader.View(func(m *fsm.Machine) { cmd.Caller.Epoch = m.Epoch() })
-		if r, err := leader.Propose(ctx, cmd); err != nil || r.Err() != nil {
-			t.Fatalf("a token: %+v, %v", r, err)
-		}
+		apply(t, leader, cmd)
 		if _, err := leader.RestoreSnapshot(ctx, bytes.NewReader(file), false); err != nil {
 			t.Errorf("restore: %v", err)
 		} else if tokenExists(t, leader, cmd.Token.Hash) {
 			t.Error("the restore is said to be done, and the state is that from before")
 		}
 	}
-	close(stop)
-	<-done
-	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+	changes.stop()
+	awaitEqualStates(t, c.Nodes)
 }
 
 // TestRestoreOfAnEarlierTerm: a state that was frozen before an election is refused.
 func TestRestoreOfAnEarlierTerm(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	file := saveSnapshot(t, c.Nodes[0])
 	h := create(c, c.Nodes[0], 0)
-	if err := c.Leader().RestoreLate(file); err == nil || !strings.Contains(err.Error(), "election") {
-		t.Errorf("restored: %v, want it refused because of an election", err)
-	}
+	checkError(t, c.Leader().RestoreLate(file), "election")
 	create(c, c.Nodes[1], 0)
 	for _, n := range c.Nodes {
-		if !tokenExists(t, n, h) {
-			t.Errorf("%s lost a token to a refused restore", n.Name)
-		}
+		awaitTokens(t, n, h)
 	}
 }
 
@@ -341,7 +273,7 @@ func TestRestoreOfAnEarlierTerm(t *testing.T) {
 // until its context ends.
 func TestUnwrittenSnapshotReleasesItsPlace(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Nodes: 1}).Nodes[0]
+	n := start(t, 1).Nodes[0]
 	asking, leave := context.WithCancel(ctx)
 	defer leave()
 	for range 2 {
@@ -349,8 +281,7 @@ func TestUnwrittenSnapshotReleasesItsPlace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var e *fsm.Error
-	if _, err := n.SaveSnapshot(ctx); !errors.As(err, &e) || e.Code != fsm.Unavailable {
+	if _, err := n.SaveSnapshot(ctx); !isRefusal(err, fsm.Unavailable, "") {
 		t.Fatalf("a third snapshot at once: %v, want Unavailable", err)
 	}
 	leave()
@@ -358,23 +289,4 @@ func TestUnwrittenSnapshotReleasesItsPlace(t *testing.T) {
 		image, err := n.SaveSnapshot(ctx)
 		return err == nil && image.Write(io.Discard) == nil
 	})
-}
-
-func sameStates(t *testing.T, nodes []*harness.Node) bool {
-	var first [32]byte
-	for i, n := range nodes {
-		var d [32]byte
-		var err error
-		n.View(func(m *fsm.Machine) { d, err = snapshot.Digest(m.Freeze()) })
-		if err != nil {
-			t.Fatal(err)
-		}
-		if i == 0 {
-			first = d
-		}
-		if d != first {
-			return false
-		}
-	}
-	return true
 }

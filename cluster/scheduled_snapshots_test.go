@@ -27,9 +27,7 @@ func (s *scheduledCluster) put(to fsm.Schedule) {
 	if to.Interval == 0 {
 		to.Interval = time.Second
 	}
-	if r, err := s.c.Nodes[0].Propose(ctx, &fsm.PutSchedule{Caller: fsm.Caller{Token: s.c.Root, Epoch: 1}, Schedule: to}); err != nil || r.Err() != nil {
-		s.Fatalf("%+v, %v", r, err)
-	}
+	apply(s, s.c.Nodes[0], &fsm.PutSchedule{Caller: fsm.Caller{Token: s.c.Root, Epoch: 1}, Schedule: to})
 }
 
 func (s *scheduledCluster) status() (found fsm.Schedule) {
@@ -63,7 +61,7 @@ func fileNames(t *testing.T, dir string) (all []string) {
 // Retention deletes only the schedule's own files.
 func TestAutomaticSnapshots(t *testing.T) {
 	t.Parallel()
-	s := &scheduledCluster{t, harness.Start(t, harness.Options{Nodes: 3})}
+	s := &scheduledCluster{t, start(t, 3)}
 	dir := filepath.Join(t.TempDir(), "new [folder]")
 	s.put(fsm.Schedule{PathPrefix: dir})
 	first := s.nextRun()
@@ -123,7 +121,7 @@ func checkSaved(t *testing.T, file string) {
 // TestAutomaticSnapshotsFail: a failure is reported and counted, leaves no file, and is retried.
 func TestAutomaticSnapshotsFail(t *testing.T) {
 	t.Parallel()
-	s := &scheduledCluster{t, harness.Start(t, harness.Options{Nodes: 1})}
+	s := &scheduledCluster{t, start(t, 1)}
 	blocked, dir := filepath.Join(t.TempDir(), "file"), t.TempDir()
 	if err := os.WriteFile(blocked, nil, 0o600); err != nil {
 		t.Fatal(err)

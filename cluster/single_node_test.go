@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/test/poll"
 )
 
 // newSingleNode starts a cluster of one node.
@@ -28,7 +29,7 @@ func newSingleNode(t *testing.T) *Node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Close() })
-	err = n.Init(context.Background(), fsm.Initialize{
+	err = n.InitAtOnce(context.Background(), fsm.Initialize{
 		ClusterID: "one", Policies: []policy.Policy{{Name: policy.Default}},
 		Root: token.Record{Hash: token.Hash{1}, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root"},
 	})
@@ -36,7 +37,7 @@ func newSingleNode(t *testing.T) *Node {
 		t.Fatal(err)
 	}
 	// After this the leader writes no entries on its own.
-	waitForCondition(t, "the leader has noted itself", func() (noted bool) {
+	poll.Until(t, "the leader has noted itself", func() (noted bool) {
 		n.View(func(m *fsm.Machine) { _, noted = m.Membership().Get(n.ID()) })
 		return noted && n.admin.members.IncarnationOf(n.ID()) != ""
 	})
@@ -122,17 +123,6 @@ func TestCorruptEntry(t *testing.T) {
 	}
 	if err := n.Barrier(context.Background()); err == nil {
 		t.Error("a consistent read afterwards")
-	}
-}
-
-func waitForCondition(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(2 * time.Minute); !ok(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within two minutes: %s", what)
-		}
 	}
 }
 

@@ -1,22 +1,42 @@
 package cluster_test
 
 import (
-	"context"
-	"errors"
+	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/damage"
 	"github.com/tokengrove/grove/test/harness"
 )
+
+const (
+	firstSegment = "wal/00000000000000000001-0000000000000000.wal"
+	olderCopy    = "this data directory is an older copy"
+)
+
+// startWatching starts three nodes. logged is set when one logs a message with the prefix.
+func startWatching(t *testing.T, prefix string) (c *harness.Cluster, logged *atomic.Bool) {
+	logged = new(atomic.Bool)
+	return startWith(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
+		if strings.HasPrefix(message, prefix) {
+			logged.Store(true)
+		}
+	}}), logged
+}
+
+// advance writes some entries, and returns the last index once the leader knows that n has it.
+func advance(c *harness.Cluster, n *harness.Node) uint64 {
+	createAll(c, 20, 0)
+	last := c.Leader().LastIndex()
+	harness.Await(c.T, "the leader knows how far the node is", func() bool { return c.Leader().KnownIndex(n.Incarnation()) >= last })
+	return last
+}
 
 // manySnapshots makes nodes take a snapshot after a few entries, and keep few behind it.
 var manySnapshots = cluster.Tuning{SnapshotThreshold: 20, TrailingLogs: 5, SnapshotInterval: 100 * time.Millisecond}
@@ -36,14 +56,6 @@ func awaitSnapshots(c *harness.Cluster) {
 	})
 }
 
-func awaitToken(t *testing.T, n *harness.Node, h token.Hash, what string) {
-	t.Helper()
-	harness.Await(t, what, func() bool {
-		_, ok, err := lookup(n, h)
-		return ok && err == nil
-	})
-}
-
 // TestLostLogBehindSnapshot: two nodes have acknowledged a write that the third has missed. One of
 // the two loses its log, or has an older one, and the other is down. The write must not be lost:
 // the damaged node must not help the third to lead.
@@ -52,22 +64,19 @@ func TestLostLogBehindSnapshot(t *testing.T) {
 	for name, damage := range map[string]func(t *testing.T, n *harness.Node, older string){
 		"the log is gone": func(_ *testing.T, n *harness.Node, _ string) { n.Wipe("wal") },
 		"the log and its list": func(_ *testing.T, n *harness.Node, _ string) {
-			n.Wipe("wal/wal-meta.db", "wal/00000000000000000001-0000000000000000.wal")
+			n.Wipe("wal/wal-meta.db", firstSegment)
 		},
-		"an older copy of the log": func(t *testing.T, n *harness.Node, older string) { restoreOlderCopy(t, n, older, "wal") },
+		"an older copy of the log": replaceLog,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := harness.Start(t, harness.Options{Nodes: 3, Tune: manySnapshots})
+			c := startWith(t, harness.Options{Nodes: 3, Tune: manySnapshots})
 			createAll(c, 60, 0)
 			awaitSnapshots(c)
 			leader, followers := c.Lineup()
 			damaged, behind := followers[0], followers[1]
 			damaged.Kill()
-			older := t.TempDir()
-			if err := damaged.Image(older); err != nil {
-				t.Fatal(err)
-			}
+			older := copyData(t, damaged)
 			damaged.Start()
 			harness.Await(t, "the node is back", func() bool { return damaged.LastIndex() >= leader.LastIndex() })
 			behind.Kill()
@@ -77,23 +86,21 @@ func TestLostLogBehindSnapshot(t *testing.T) {
 			damage(t, damaged, older)
 			damaged.Start()
 			behind.Start()
-			if err := damaged.Vote(); err == nil || !strings.Contains(err.Error(), "does not vote") {
-				t.Errorf("a node that has lost its log votes: %v", err)
-			}
+			checkError(t, damaged.Vote(), "does not vote")
 			leader.Start()
 			for _, n := range c.Nodes {
-				awaitToken(t, n, acknowledged, n.Name+" has the write that was acknowledged")
+				awaitTokens(t, n, acknowledged)
 			}
 			harness.Await(t, "the node votes again", func() bool { return damaged.Vote() == nil })
 		})
 	}
 }
 
-// restoreOlderCopy replaces a part of a node's folder by an older copy.
-func restoreOlderCopy(t *testing.T, n *harness.Node, older, part string) {
+// replaceLog replaces a node's log by that of another data directory.
+func replaceLog(t *testing.T, n *harness.Node, from string) {
 	t.Helper()
-	n.Wipe(part)
-	if err := os.CopyFS(filepath.Join(n.Dir(), part), os.DirFS(filepath.Join(older, part))); err != nil {
+	n.Wipe("wal")
+	if err := os.CopyFS(filepath.Join(n.Dir(), "wal"), os.DirFS(filepath.Join(from, "wal"))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -102,29 +109,13 @@ func restoreOlderCopy(t *testing.T, n *harness.Node, older, part string) {
 // that, and the node does not vote until it has caught up.
 func TestOlderCopy(t *testing.T) {
 	t.Parallel()
-	var told atomic.Bool
-	c := harness.Start(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
-		if strings.HasPrefix(message, "this data directory is an older copy") {
-			told.Store(true)
-		}
-	}})
-	leader, followers := c.Lineup()
-	n := followers[0]
+	c, told := startWatching(t, olderCopy)
+	n := c.Followers()[0]
 	n.Kill()
-	older := t.TempDir()
-	if err := n.Image(older); err != nil {
-		t.Fatal(err)
-	}
+	older := copyData(t, n)
 	n.Start()
-	createAll(c, 20, 0)
-	last := leader.LastIndex()
-	harness.Await(t, "the leader knows how far the node is", func() bool { return leader.KnownIndex(n.Incarnation()) >= last })
-	n.Kill()
-	n.Wipe()
-	if err := os.Rename(older, n.Dir()); err != nil {
-		t.Fatal(err)
-	}
-	n.Start()
+	last := advance(c, n)
+	n.Crash(older)
 	harness.Await(t, "the node has caught up, and votes", func() bool { return n.LastIndex() >= last && n.Vote() == nil })
 	if !told.Load() {
 		t.Error("the node took an older copy of its folder for the latest")
@@ -135,31 +126,18 @@ func TestOlderCopy(t *testing.T) {
 // look like an old copy.
 func TestRestartIsNoOlderCopy(t *testing.T) {
 	t.Parallel()
-	var told atomic.Bool
-	c := harness.Start(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
-		if strings.HasPrefix(message, "this data directory is an older copy") {
-			told.Store(true)
-		}
-	}})
+	c, told := startWatching(t, olderCopy)
 	leader, followers := c.Lineup()
 	n := followers[0]
-	writing, stop := context.WithCancel(t.Context())
-	var writer sync.WaitGroup
-	writer.Go(func() {
-		for writing.Err() == nil {
-			if r, err := leader.Propose(ctx, newToken(c, 0)); err != nil || r.Err() != nil {
-				t.Errorf("a write at the leader: %+v, %v", r, err)
-				return
-			}
-		}
-	})
+	clients := newLoad(t)
+	for range 4 {
+		clients.createTokens(c, leader.Node)
+	}
 	for range 5 {
 		n.Kill()
 		n.Start()
 		harness.Await(t, "the node votes", func() bool { return n.Vote() == nil })
 	}
-	stop()
-	writer.Wait()
 	if told.Load() {
 		t.Error("a node that was started again took its folder for an older copy")
 	}
@@ -169,19 +147,11 @@ func TestRestartIsNoOlderCopy(t *testing.T) {
 // old copy.
 func TestDamagedLogIsNoOlderCopy(t *testing.T) {
 	t.Parallel()
-	var told atomic.Bool
-	c := harness.Start(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
-		if strings.HasPrefix(message, "this data directory is an older copy") {
-			told.Store(true)
-		}
-	}})
-	leader, followers := c.Lineup()
-	n := followers[0]
-	createAll(c, 20, 0)
-	last := leader.LastIndex()
-	harness.Await(t, "the leader knows how far the node is", func() bool { return leader.KnownIndex(n.Incarnation()) >= last })
+	c, told := startWatching(t, olderCopy)
+	n := c.Followers()[0]
+	last := advance(c, n)
 	n.Kill()
-	damageLatest(t, filepath.Join(n.Dir(), "wal", "00000000000000000001-0000000000000000.wal"))
+	damageLatest(t, n)
 	n.Start()
 	harness.Await(t, "the node has caught up, and votes", func() bool { return n.LastIndex() >= last && n.Vote() == nil })
 	if told.Load() {
@@ -193,26 +163,15 @@ func TestDamagedLogIsNoOlderCopy(t *testing.T) {
 // the file and a remedy that works.
 func TestOnlyNodeWithDamagedLog(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := start(t, 1)
 	n := c.Nodes[0]
 	create(c, n, 0)
 	addr := n.Addr()
 	n.Kill()
-	damageLatest(t, filepath.Join(n.Dir(), "wal", "00000000000000000001-0000000000000000.wal"))
-	peers := filepath.Join(n.Dir(), "raft", "peers.json")
-	open := func() (*cluster.Node, error) {
-		return cluster.Open(cluster.Config{DataDir: n.Dir(), ClusterAddr: "127.0.0.1:0", Tune: cluster.Tuning{NoGossip: true}})
-	}
-	if nd, err := open(); err == nil || !strings.Contains(err.Error(), filepath.Join(n.Dir(), "wal")) || !strings.Contains(err.Error(), peers) {
-		t.Errorf("starting with a damaged log: %v, want the file and what to do", err)
-		if err == nil {
-			nd.Close()
-		}
-	}
-	if err := errors.Join(os.MkdirAll(filepath.Dir(peers), 0o700), os.WriteFile(peers, []byte(`[{"id":"n1","address":"`+addr+`"}]`), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	n.Start()
+	damageLatest(t, n)
+	checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, filepath.Join(n.Dir(), "wal"), filepath.Join(n.Dir(), "raft", "peers.json"))
+	writePeers(t, n.Dir(), `[{"id":"n1","address":"`+addr+`"}]`)
+	restartAlone(t, n)
 	create(c, n, 0)
 }
 
@@ -220,45 +179,32 @@ func TestOnlyNodeWithDamagedLog(t *testing.T) {
 // it.
 func TestOnlyNodeWithoutSnapshots(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, Tune: manySnapshots})
+	c := startWith(t, harness.Options{Nodes: 1, Tune: manySnapshots})
 	n := c.Nodes[0]
 	createAll(c, 40, 0)
 	awaitSnapshots(c)
 	n.Kill()
-	lost := filepath.Join(n.Dir(), "snapshots")
-	if err := os.RemoveAll(lost); err != nil {
-		t.Fatal(err)
-	}
-	nd, err := cluster.Open(cluster.Config{DataDir: n.Dir(), ClusterAddr: "127.0.0.1:0", Tune: cluster.Tuning{NoGossip: true}})
-	if err == nil {
-		nd.Close()
-	}
-	if err == nil || !strings.HasPrefix(err.Error(), lost+": damaged") || !strings.Contains(err.Error(), "peers.json") {
-		t.Errorf("starting without snapshots: %v, want the folder and what to do", err)
-	}
+	n.Wipe("snapshots")
+	checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, filepath.Join(n.Dir(), "snapshots")+": damaged", "peers.json")
 }
 
 // TestConfigurationNotStored: a leader whose disk stalls while it writes a change of the
 // configuration must not go on with a configuration that is in no log.
 func TestConfigurationNotStored(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	leader, followers := c.Lineup()
 	_, release := leader.StallDisk()
 	defer release()
 	if err := leader.DemoteAndPromote(followers[0].ID()); err == nil {
 		t.Error("a change that could not be written has succeeded")
 	}
-	select {
-	case <-leader.Failed():
-	case <-time.After(harness.Patience):
-		t.Fatal("the node counts with a configuration that is in no log")
-	}
+	awaitFailure(t, leader)
 	release()
 	leader.Kill()
 	leader.Start()
 	for _, n := range c.Nodes {
-		awaitToken(t, n, create(c, n, 0), n.Name+" serves")
+		awaitTokens(t, n, create(c, n, 0))
 	}
 	if v, _ := serverIDs(leader); len(strings.Fields(v)) != 3 {
 		t.Errorf("voters %s, want all three", v)
@@ -269,15 +215,12 @@ func TestConfigurationNotStored(t *testing.T) {
 func TestLogIsBoundedInBytes(t *testing.T) {
 	t.Parallel()
 	const limit = 24 << 20
-	c := harness.Start(t, harness.Options{Nodes: 1, Tune: cluster.Tuning{MaxLogBytes: limit, SnapshotInterval: 20 * time.Millisecond}})
+	c := startWith(t, harness.Options{Nodes: 1, Tune: cluster.Tuning{MaxLogBytes: limit, SnapshotInterval: 20 * time.Millisecond}})
 	n := c.Nodes[0]
 	for i := range 100 {
 		value := make([]byte, 1<<20)
 		value[0] = byte(i)
-		r, err := n.Propose(ctx, &fsm.WriteCubbyhole{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Path: "large", Value: value, Replaces: i > 0})
-		if err != nil || r.Err() != nil {
-			t.Fatalf("write %d: %+v, %v", i, r, err)
-		}
+		apply(t, n, &fsm.WriteCubbyhole{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Path: "large", Value: value, Replaces: i > 0})
 	}
 	harness.Await(t, "the log is no larger than it may be", func() bool {
 		size := int64(0)
@@ -290,7 +233,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		return size <= limit
 	})
 	n.Kill()
-	n.Start()
+	restartAlone(t, n)
 	create(c, n, 0)
 }
 
@@ -298,33 +241,19 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 // gets a snapshot instead, and no node stops.
 func TestDamageWhileRunning(t *testing.T) {
 	t.Parallel()
-	var told atomic.Bool
-	c := harness.Start(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
-		if message == "a log entry cannot be read" {
-			told.Store(true)
-		}
-	}})
+	c, told := startWatching(t, "a log entry cannot be read")
 	leader, followers := c.Lineup()
 	behind := followers[0]
 	behind.Kill()
 	missed := create(c, leader, 0)
-	segment := filepath.Join(leader.Dir(), "wal", "00000000000000000001-0000000000000000.wal")
-	b, err := os.ReadFile(segment)
-	if err != nil {
-		t.Fatal(err)
+	begin := damage.Written([]byte(readFile(t, leader.Dir(), firstSegment)))
+	for range 600 { // the latest 512 entries are in memory
+		logToken(t, c, leader)
 	}
-	begin := int64(len(strings.TrimRight(string(b), "\x00")))
-	createAll(c, 600, 0) // the latest 512 entries are in memory
-	f, err := os.OpenFile(segment, os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if _, err := f.WriteAt([]byte(strings.Repeat("damage", 500)), begin); err != nil {
-		t.Fatal(err)
-	}
+	create(c, leader, 0)
+	overwriteLog(t, leader, begin, 3000)
 	behind.Start()
-	awaitToken(t, behind, missed, "the node that was down has what it missed")
+	awaitTokens(t, behind, missed)
 	if !told.Load() {
 		t.Error("the leader has not read what is damaged")
 	}
@@ -342,38 +271,38 @@ func TestDamageWhileRunning(t *testing.T) {
 // a message, and its next start repairs the log.
 func TestDamageBeforeApplying(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	hashes := createAll(c, 20, 0)
 	damaged := c.Nodes[0]
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
 	damaged.Start()
-	damageLatest(t, filepath.Join(damaged.Dir(), "wal", "00000000000000000001-0000000000000000.wal"))
+	damageLatest(t, damaged)
 	c.Nodes[1].Start()
 	c.Nodes[2].Start()
-	select {
-	case err := <-damaged.Failed():
-		if !strings.Contains(err.Error(), damaged.Dir()) || !strings.Contains(err.Error(), "Start the node again") {
-			t.Errorf("the node has stopped: %v, want the file and what to do", err)
-		}
-	case <-time.After(harness.Patience):
-		t.Fatal("the node goes on without an entry")
-	}
+	awaitFailure(t, damaged, damaged.Dir(), "Start the node again")
 	damaged.Kill()
 	damaged.Start()
-	for _, h := range hashes {
-		awaitToken(t, damaged, h, "the node has all entries again")
-	}
+	awaitTokens(t, damaged, hashes...)
 }
 
 // damageLatest damages the latest entries in a file of the log: more bytes than the library ignores
 // between two entries.
-func damageLatest(t *testing.T, segment string) {
+func damageLatest(t *testing.T, n *harness.Node) {
 	t.Helper()
-	for i := range 64 {
-		if err := damage.FlipBit(segment, func(written int) int { return written - 100 - i }); err != nil {
-			t.Fatal(err)
-		}
+	overwriteLog(t, n, damage.Written([]byte(readFile(t, n.Dir(), firstSegment)))-164, 64)
+}
+
+// overwriteLog overwrites a part of the first file of a node's log.
+func overwriteLog(t *testing.T, n *harness.Node, offset, length int) {
+	t.Helper()
+	f, err := os.OpenFile(filepath.Join(n.Dir(), firstSegment), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteAt(bytes.Repeat([]byte("d"), length), int64(offset)); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/tokengrove/grove/cluster"
@@ -23,7 +22,7 @@ func TestCrashWhileReplacingNeededEntries(t *testing.T) {
 	p := &crashPoint{T: t}
 	// the node waits for the channel before it replaces anything
 	replaces := make(chan chan struct{}, 1)
-	p.Cluster = harness.Start(t, harness.Options{Nodes: 3, Multiplier: 1, Logged: func(n *harness.Node, message string) {
+	p.Cluster = startWith(t, harness.Options{Nodes: 3, Multiplier: 1, Logged: func(n *harness.Node, message string) {
 		if message == "clearing log suffix" {
 			select {
 			case known := <-replaces:
@@ -63,12 +62,8 @@ func TestCrashWhileReplacingNeededEntries(t *testing.T) {
 		p.Heal()
 		acknowledged = append(acknowledged, write(t, p.Cluster, next))
 		gone.Start()
-		harness.Await(t, "equal states", func() bool { return sameStates(t, p.Nodes) })
-		for _, h := range acknowledged {
-			if !hasToken(old, h) {
-				t.Fatalf("crash at %q: an acknowledged write is lost", step)
-			}
-		}
+		awaitEqualStates(t, p.Nodes)
+		awaitTokens(t, old, acknowledged...)
 		for _, h := range lost {
 			if hasToken(old, h) {
 				t.Fatalf("crash at %q: an entry that was never committed is applied", step)
@@ -86,7 +81,7 @@ func TestCrashWhileCompacting(t *testing.T) {
 			t.Parallel()
 			steps := []string{snapshotBegins, listBegins, listWritten, "snapshot complete up to"}
 			images := newCrashImages(t, snapshotBegins, steps...)
-			c := harness.Start(t, harness.Options{Nodes: 3, Multiplier: 1, Tune: cluster.Tuning{TrailingLogs: 5}, Logged: images.logged})
+			c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1, Tune: cluster.Tuning{TrailingLogs: 5}, Logged: images.logged})
 			acknowledged := createAll(c, 30, 0)
 			leader, others := c.Lineup()
 			behind, crashes, gone := others[0], leader, others[1]
@@ -95,7 +90,7 @@ func TestCrashWhileCompacting(t *testing.T) {
 			}
 			behind.Kill()
 			acknowledged = append(acknowledged, write(t, c, leader), write(t, c, leader))
-			harness.Await(t, "equal states", func() bool { return sameStates(t, []*harness.Node{leader, others[1]}) })
+			awaitEqualStates(t, []*harness.Node{leader, others[1]})
 			images.arm(crashes)
 			if err := crashes.TakeSnapshot(); err != nil {
 				t.Fatal(err)
@@ -103,10 +98,7 @@ func TestCrashWhileCompacting(t *testing.T) {
 			taken := images.collect(steps...)
 			var before []string // images of the node that is behind, one for each crash
 			for range taken {
-				before = append(before, filepath.Join(t.TempDir(), "image"))
-				if err := behind.Image(before[len(before)-1]); err != nil {
-					t.Fatal(err)
-				}
+				before = append(before, copyData(t, behind))
 			}
 			gone.Kill()
 			for i, image := range taken {
@@ -117,12 +109,8 @@ func TestCrashWhileCompacting(t *testing.T) {
 					behind.Crash(before[i])
 					crashes.Crash(image.dir)
 					write(t, c, behind)
-					harness.Await(t, "equal states", func() bool { return sameStates(t, []*harness.Node{crashes, behind}) })
-					for _, h := range acknowledged {
-						if !hasToken(behind, h) {
-							t.Fatal("an acknowledged write is lost")
-						}
-					}
+					awaitEqualStates(t, []*harness.Node{crashes, behind})
+					awaitTokens(t, behind, acknowledged...)
 				})
 			}
 		})

@@ -14,7 +14,7 @@ import (
 // to the former leader begins before its first entry exists.
 func TestUncommittedEntryIsNotApplied(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	create(c, c.Any(), 0)
 	old, others := c.Lineup()
 	harness.Await(t, "all nodes have the same log", func() bool {
@@ -41,10 +41,10 @@ func TestUncommittedEntryIsNotApplied(t *testing.T) {
 	for _, r := range release {
 		r()
 	}
-	harness.Await(t, "the new leader has committed an entry", func() bool { return leader.Committed() > last })
+	harness.Await(t, "the new leader has committed an entry", func() bool { return max(others[0].Committed(), others[1].Committed()) > last })
 	c.Heal()
 	create(c, others[0], 0)
-	harness.Await(t, "equal states", func() bool { return sameStates(t, c.Nodes) })
+	awaitEqualStates(t, c.Nodes)
 	for _, n := range c.Nodes {
 		if tokenExists(t, n, lost) {
 			t.Errorf("%s has applied an entry that was never committed", n.Name)

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -18,7 +17,7 @@ func TestWrongClockDoesNotLead(t *testing.T) {
 	for name, jump := range map[string]time.Duration{"ahead": 30 * time.Minute, "behind": -30 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := harness.Start(t, harness.Options{Nodes: 3})
+			c := start(t, 3)
 			off := c.Leader()
 			awaitClocks(c)
 			begin := time.Now()
@@ -33,15 +32,14 @@ func TestWrongClockDoesNotLead(t *testing.T) {
 				}
 			})
 			harness.Await(t, "the skew is shown on another node", func() bool {
+				awaitClocks(c) // TestTwoNodesWithDifferentClocks waits for the periodic sample
 				return skewOf(c.Leader(), off.Name).Round(time.Minute) == jump
 			})
 			onlyOthersLead(c, off)
 			off.Shift(0)
 			harness.Await(t, "the node with the repaired clock leads", func() bool {
 				if l := c.Leader(); l != off {
-					if err := l.StepDown(ctx); err != nil && !strings.Contains(err.Error(), "leadership") {
-						t.Log(err)
-					}
+					l.StepDown(ctx) // retried if it fails
 				}
 				return off.Status().IsLeader
 			})
@@ -57,7 +55,7 @@ const campaignAnyway = 3 * cluster.CampaignAnyway // the harness stretches it
 func awaitClocks(c *harness.Cluster) {
 	harness.Await(c.T, "all clocks are known", func() bool {
 		for _, n := range c.Nodes {
-			if n.UnknownClocks() > 0 {
+			if n.SampleClocks() > 0 {
 				return false
 			}
 		}
@@ -95,7 +93,7 @@ func onlyOthersLead(c *harness.Cluster, off *harness.Node) {
 // continue.
 func TestTwoNodesWithDifferentClocks(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 2})
+	c := start(t, 2)
 	awaitClocks(c)
 	right, off := c.Nodes[0], c.Nodes[1]
 	off.Shift(-time.Hour)
@@ -108,7 +106,7 @@ func TestTwoNodesWithDifferentClocks(t *testing.T) {
 // clock is corrected, peers refuse that certificate, so the node renews it again.
 func TestClockSetAfterStart(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	n := c.Followers()[0]
 	n.Kill()
 	n.Shift(25 * 24 * time.Hour)
@@ -123,7 +121,7 @@ func TestClockSetAfterStart(t *testing.T) {
 // TestTimeOfANodeWithAWrongClock: a node with a wrong clock uses the other voters' time for expiry.
 func TestTimeOfANodeWithAWrongClock(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 3})
+	c := start(t, 3)
 	n := c.Followers()[0]
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
 		n.Shift(jump)

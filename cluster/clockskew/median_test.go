@@ -68,8 +68,9 @@ func TestOwnClockJumpIsDetected(t *testing.T) {
 
 // TestCorrectedTime: a clock that jumps is corrected at once, one that differs by less than the
 // limit is not.
-func TestCorrectedTime(t *testing.T) {
-	t.Parallel()
+func TestCorrectedTime(t *testing.T) { synctest.Test(t, testCorrectedTime) }
+
+func testCorrectedTime(t *testing.T) {
 	off := time.Duration(0)
 	cl := newVoterClocks(func() time.Time { return time.Now().Add(off) }, DefaultLimit)
 	voters := []raft.Server{{ID: "self"}, {ID: "a"}, {ID: "b"}}

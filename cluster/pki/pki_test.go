@@ -19,13 +19,22 @@ const week = 7 * 24 * time.Hour
 
 var now = time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
 
-func newTestCredentials(t *testing.T, cluster, node string) *Credentials {
+func newTestCredentials(t testing.TB, cluster, node string) *Credentials {
 	t.Helper()
 	c, err := Bootstrap(rand.Reader, Name{cluster, node, "b"}, now, week, seal.Key{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return c
+}
+
+func newTestApplicant(t testing.TB) *Applicant {
+	t.Helper()
+	a, err := NewApplicant(rand.Reader, "n2", "b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a
 }
 
 func publicKey(c *Credentials) ed25519.PublicKey { return c.Key.Public().(ed25519.PublicKey) }
@@ -226,10 +235,7 @@ func TestAuthorityFromAhead(t *testing.T) {
 func TestEnroll(t *testing.T) {
 	t.Parallel()
 	m := newTestCredentials(t, "a", "n1")
-	a, err := NewApplicant(rand.Reader, "n2", "b")
-	if err != nil {
-		t.Fatal(err)
-	}
+	a := newTestApplicant(t)
 	request, err := a.Request(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -254,10 +260,7 @@ func TestEnroll(t *testing.T) {
 	if strings.Contains(string(grant), string(m.Key.Seed())) {
 		t.Error("the grant contains the private key of the member")
 	}
-	other, err := NewApplicant(rand.Reader, "n2", "b")
-	if err != nil {
-		t.Fatal(err)
-	}
+	other := newTestApplicant(t)
 	if _, err := other.Accept(grant); err == nil {
 		t.Error("a grant for another key was accepted")
 	}
@@ -321,10 +324,7 @@ func TestDerive(t *testing.T) {
 }
 
 func FuzzRequest(f *testing.F) {
-	a, err := NewApplicant(rand.Reader, "n", "b")
-	if err != nil {
-		f.Fatal(err)
-	}
+	a := newTestApplicant(f)
 	der, err := a.Request(rand.Reader)
 	if err != nil {
 		f.Fatal(err)
@@ -339,14 +339,8 @@ func FuzzRequest(f *testing.F) {
 }
 
 func FuzzGrant(f *testing.F) {
-	m, err := Bootstrap(rand.Reader, Name{"a", "n1", "b"}, now, week, seal.Key{})
-	if err != nil {
-		f.Fatal(err)
-	}
-	a, err := NewApplicant(rand.Reader, "n2", "b")
-	if err != nil {
-		f.Fatal(err)
-	}
+	m := newTestCredentials(f, "a", "n1")
+	a := newTestApplicant(f)
 	grant, err := m.Grant(rand.Reader, Name{Node: "n2", Incarnation: "b"}, a.key.Public().(ed25519.PublicKey), now, week)
 	if err != nil {
 		f.Fatal(err)

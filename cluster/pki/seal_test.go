@@ -1,22 +1,17 @@
 package pki
 
 import (
-	"crypto/rand"
 	"os"
 	"regexp"
 	"testing"
 
 	"github.com/tokengrove/grove/cluster/disk"
-	"github.com/tokengrove/grove/cluster/seal"
 )
 
 func TestSealKeyIsStored(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c, err := Bootstrap(rand.Reader, Name{"c1", "n1", "b"}, now, week, seal.Key{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newTestCredentials(t, "c1", "n1")
 	if c.Bundle.SealKey.IsZero() || c.Save(dir) != nil {
 		t.Fatal("no seal key, or not saved")
 	}

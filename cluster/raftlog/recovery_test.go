@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/test/damage"
 )
 
 // entries is the length of a test log. It spans several segments.
@@ -100,16 +102,7 @@ var damages = map[string]func(name string) error{
 
 // flipBit returns a function that flips one bit of a file, ignoring the preallocated zeros.
 func flipBit(where func(size int) int) func(string) error {
-	return func(name string) error {
-		b, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		if size := len(bytes.TrimRight(b, "\x00")); size > 0 {
-			b[where(size)] ^= 0x10
-		}
-		return os.WriteFile(name, b, 0o600)
-	}
+	return func(name string) error { return damage.FlipBit(name, where) }
 }
 
 // TestDamagedLog applies every kind of damage to every file of a log. The remaining entries must be

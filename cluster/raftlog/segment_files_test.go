@@ -8,9 +8,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/test/poll"
 )
 
 // fullDisk makes the creation of segments fail with cause until makeRoom is called.
@@ -31,16 +32,6 @@ func fullDisk(o testLog, cause error) (makeRoom func()) {
 	return func() { room.Store(true) }
 }
 
-// awaitBlocked waits until the log reports that cause blocks its writes.
-func awaitBlocked(t *testing.T, o testLog, cause error) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !errors.Is(o.Blocked(), cause); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("writes are not blocked by the disk error: %v", o.Blocked())
-		}
-	}
-}
-
 // TestFullDisk checks that writes block while the next segment cannot be created, and resume when
 // there is space again, with or without a restart.
 func TestFullDisk(t *testing.T) {
@@ -53,7 +44,7 @@ func TestFullDisk(t *testing.T) {
 				o := openTestLog(t, dir, 0)
 				makeRoom := fullDisk(o, cause)
 				o.append(t, 1, 8) // fills the first file
-				awaitBlocked(t, o, cause)
+				poll.Until(t, "the disk error blocks writes", func() bool { return errors.Is(o.Blocked(), cause) })
 				if restart {
 					if err := o.close(); err != nil {
 						t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/test/poll"
 )
 
 // TestHeartbeatsAndTheLog reproduces hashicorp/raft #695. A leader is about to write a
@@ -53,11 +56,11 @@ func configurationAfterElection(t *testing.T, nodes []*libraryNode, overtaken bo
 	}
 	at = old.raft.LastIndex() + 1
 	for _, n := range nodes {
-		waitForCondition(t, "the log is everywhere", func() bool { return n.raft.LastIndex() == at-1 || !stillLeads() })
+		poll.Until(t, "the log is everywhere", func() bool { return n.raft.LastIndex() == at-1 || !stillLeads() })
 	}
 	old.gate.armed.Store(true)
 	old.raft.AddNonvoter("guest", "127.0.0.1:1", 0, 0)
-	waitForCondition(t, "the main thread stands before the write", func() bool { return old.gate.reached.Load() || !stillLeads() })
+	poll.Until(t, "the main thread stands before the write", func() bool { return old.gate.reached.Load() || !stillLeads() })
 	if !stillLeads() {
 		return at, got, want, false
 	}
@@ -69,11 +72,11 @@ func configurationAfterElection(t *testing.T, nodes []*libraryNode, overtaken bo
 	}
 	old.cut.Store(false)
 	heard := next.sent.Load()
-	waitForCondition(t, "heartbeats reach the old leader", func() bool {
+	poll.Until(t, "heartbeats reach the old leader", func() bool {
 		return next.sent.Load() > heard+1 && (!overtaken || old.raft.CurrentTerm() == next.raft.CurrentTerm()) || !stillLeads()
 	})
 	old.gate.open <- struct{}{}
-	waitForCondition(t, "the old leader follows", func() bool {
+	poll.Until(t, "the old leader follows", func() bool {
 		addr, _ := old.raft.LeaderWithID()
 		return string(addr) == next.addr && old.raft.LastIndex() >= next.raft.LastIndex() || !stillLeads()
 	})
@@ -179,16 +182,12 @@ func openLibraryNodes(t *testing.T, n int, wrap func(*raft.NetworkTransport) raf
 	var all raft.Configuration
 	peers, end := map[string]*libraryNode{}, make(chan struct{})
 	for i := range n {
-		nt, err := raft.NewTCPTransport("127.0.0.1:0", nil, 3, time.Second, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
+		nt := openTCP(t, time.Second)
 		b := &libraryNode{Transport: wrap(nt), addr: string(nt.LocalAddr()), end: end, log: raft.NewInmemStore(), peer: peers}
 		b.gate.open = make(chan struct{})
 		peers[b.addr] = b
 		nodes = append(nodes, b)
 		all.Servers = append(all.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint(i)), Address: nt.LocalAddr()})
-		t.Cleanup(func() { nt.Close() })
 	}
 	for i, b := range nodes {
 		log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Output: io.Discard, Level: hclog.Debug})
@@ -211,19 +210,14 @@ func openLibraryNodes(t *testing.T, n int, wrap func(*raft.NetworkTransport) raf
 	return nodes
 }
 
-func allExcept(nodes []*libraryNode, one *libraryNode) (rest []*libraryNode) {
-	for _, n := range nodes {
-		if n != one {
-			rest = append(rest, n)
-		}
-	}
-	return rest
+func allExcept(nodes []*libraryNode, one *libraryNode) []*libraryNode {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *libraryNode) bool { return n == one })
 }
 
 // waitForLibraryLeader waits for a leader.
 func waitForLibraryLeader(t *testing.T, nodes []*libraryNode) (l *libraryNode) {
 	t.Helper()
-	waitForCondition(t, "a leader", func() bool {
+	poll.Until(t, "a leader", func() bool {
 		for _, n := range nodes {
 			if n.raft.State() == raft.Leader {
 				l = n
@@ -232,17 +226,6 @@ func waitForLibraryLeader(t *testing.T, nodes []*libraryNode) (l *libraryNode) {
 		return l != nil
 	})
 	return l
-}
-
-func waitForCondition(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(2 * time.Minute); !ok(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within two minutes: %s", what)
-		}
-	}
 }
 
 // TestFailedTransfers reproduces hashicorp/raft #696: after two failed transfers to an unresponsive
@@ -261,15 +244,10 @@ func TestFailedTransfers(t *testing.T) {
 		if leader.raft.Apply([]byte("x"), time.Minute).Error() != nil {
 			return false
 		}
-		id := raft.ServerID("")
-		for _, s := range leader.raft.GetConfiguration().Configuration().Servers {
-			if string(s.Address) == silent.addr {
-				id = s.ID
-			}
-		}
-		waitForCondition(t, "the leader waits for an answer", func() bool { return leader.stuck.Load() > 0 || !stillLeads() })
+		id := raft.ServerID(fmt.Sprint(slices.Index(nodes, silent)))
+		poll.Until(t, "the leader waits for an answer", func() bool { return leader.stuck.Load() > 0 || !stillLeads() })
 		for range 2 {
-			waitForCondition(t, "the leader takes entries", func() bool { return leader.raft.Apply([]byte("y"), time.Minute).Error() == nil || !stillLeads() })
+			poll.Until(t, "the leader takes entries", func() bool { return leader.raft.Apply([]byte("y"), time.Minute).Error() == nil || !stillLeads() })
 			err := leader.raft.LeadershipTransferToServer(id, raft.ServerAddress(silent.addr)).Error()
 			if silent.raft.State() == raft.Leader {
 				t.Fatal("the silent follower took over")

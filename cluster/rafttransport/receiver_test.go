@@ -17,15 +17,7 @@ import (
 // of the current term and refuses others.
 func TestHeartbeatsWhileInstalling(t *testing.T) {
 	t.Parallel()
-	stream := func(timeout time.Duration) *raft.NetworkTransport {
-		n, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, timeout, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { n.Close() })
-		return n
-	}
-	leader, hasty, follower := stream(time.Minute), stream(300*time.Millisecond), stream(time.Minute)
+	leader, hasty, follower := openTCP(t, time.Minute), openTCP(t, 300*time.Millisecond), openTCP(t, time.Minute)
 	busy := &raftReceiver{
 		transport: follower, toRaft: make(chan raft.RPC), replica: replica.New(replica.Config{Logger: hclog.NewNullLogger()}), firstIndex: func() (uint64, error) { return 0, nil },
 		currentTerm: func() uint64 { return 7 }, lastIndex: func() uint64 { return 9 }, commitIndex: func() uint64 { return 5 },

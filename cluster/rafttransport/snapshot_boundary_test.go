@@ -171,21 +171,12 @@ func (r *baseReplica) Base() *raftlog.Position { return r.base.Load() }
 type testFollower struct {
 	*testing.T
 	disk   *faultyLog
-	store  *raftlog.Store
 	state  *recordingFSM
 	leader *raft.NetworkTransport
 	at     raft.ServerAddress
 }
 
 func newTestFollower(t *testing.T, withBoundary bool, hooks raftlog.Hooks) *testFollower {
-	open := func() *raft.NetworkTransport {
-		n, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, time.Minute, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { n.Close() })
-		return n
-	}
 	disk, store := openFaultyStore(t)
 	store.SetHooks(hooks)
 	t.Cleanup(func() { store.Close() })
@@ -193,8 +184,8 @@ func newTestFollower(t *testing.T, withBoundary bool, hooks raftlog.Hooks) *test
 	if err != nil {
 		t.Fatal(err)
 	}
-	net, log := open(), raftlog.NewBoundaryLog(store, hclog.NewNullLogger())
-	f := &testFollower{T: t, disk: disk, store: store, state: &recordingFSM{}, leader: open(), at: net.LocalAddr()}
+	net, log := openTCP(t, time.Minute), raftlog.NewBoundaryLog(store, hclog.NewNullLogger())
+	f := &testFollower{T: t, disk: disk, state: &recordingFSM{}, leader: openTCP(t, time.Minute), at: net.LocalAddr()}
 	rep := &baseReplica{Replica: replica.New(replica.Config{Logger: hclog.NewNullLogger()})}
 	state, logs := boundaryFSM{f.state, func(end raftlog.Position) error { rep.base.Store(&end); return log.SetBoundary(end) }}, raft.LogStore(log)
 	if !withBoundary {

@@ -16,15 +16,13 @@ import (
 // still send and close.
 func TestPipelineAfterRejection(t *testing.T) {
 	t.Parallel()
-	leader, follower := Transport{NetworkTransport: openTCP(t)}, openTCP(t)
-	end := make(chan struct{})
-	defer close(end)
+	leader, follower := Transport{NetworkTransport: openTCP(t, time.Minute)}, openTCP(t, time.Minute)
 	go func() {
 		for {
 			select {
 			case rpc := <-follower.Consumer():
 				rpc.Respond(&raft.AppendEntriesResponse{Term: 2}, nil)
-			case <-end:
+			case <-t.Context().Done():
 				return
 			}
 		}
@@ -73,7 +71,7 @@ func TestCommitIndexOfAnAppend(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			got := make(chan uint64, 1)
-			leader, follower := Transport{NetworkTransport: openTCP(t)}, openTCP(t)
+			leader, follower := Transport{NetworkTransport: openTCP(t, time.Minute)}, openTCP(t, time.Minute)
 			go func() {
 				rpc := <-follower.Consumer()
 				got <- rpc.Command.(*raft.AppendEntriesRequest).LeaderCommitIndex
@@ -117,9 +115,9 @@ func TestEntriesOfAFormerLeader(t *testing.T) {
 }
 
 // openTCP opens a transport of the library.
-func openTCP(t *testing.T) *raft.NetworkTransport {
+func openTCP(t *testing.T, timeout time.Duration) *raft.NetworkTransport {
 	t.Helper()
-	n, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, time.Minute, io.Discard)
+	n, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, timeout, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,22 +143,14 @@ func TestIneligibleNodeRequestsNoVotes(t *testing.T) {
 func TestSnapshotTimeout(t *testing.T) {
 	t.Parallel()
 	const short = time.Second
-	open := func() *raft.NetworkTransport {
-		n, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, short, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		n.TimeoutScale = snapshotTimeoutScale
-		t.Cleanup(func() { n.Close() })
-		return n
-	}
 	for name, c := range map[string]struct {
 		size int64
 		ok   bool
 	}{"small": {1, false}, "large": {400 * snapshotTimeoutScale, true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			leader, follower := open(), open()
+			leader, follower := openTCP(t, short), openTCP(t, short)
+			leader.TimeoutScale = snapshotTimeoutScale
 			gaveUp := make(chan struct{})
 			defer close(gaveUp)
 			go func() {
@@ -185,14 +175,5 @@ func TestSnapshotTimeout(t *testing.T) {
 	}
 }
 
-func TestHeartbeatsTakeTheMainPath(t *testing.T) {
-	t.Parallel()
-	called := false
-	tr := Transport{}
-	tr.SetHeartbeatHandler(func(raft.RPC) { called = true })
-	if called {
-		t.Error("the handler was kept")
-	}
-	var _ raft.WithPreVote = tr
-	var _ raft.WithClose = tr
-}
+// Raft finds these optional interfaces by type assertions.
+var _, _ = raft.WithPreVote(Transport{}), raft.WithClose(Transport{})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/test/poll"
 )
 
 // TestPausedPeer: concurrent calls to a peer that accepts connections but never answers share one
@@ -46,12 +47,7 @@ func TestPausedPeer(t *testing.T) {
 			}
 		})
 	}
-	deadline := time.Now().Add(30 * time.Second)
-	for tick := time.NewTicker(time.Millisecond); dials.Load() == 0; <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatal("nobody dials")
-		}
-	}
+	poll.Until(t, "a dial", func() bool { return dials.Load() > 0 })
 	cancel()
 	calls.Wait()
 	if most.Load() > 1 {

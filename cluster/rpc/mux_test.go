@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/tokengrove/grove/test/poll"
 )
 
 func spawnGoroutine(f func()) bool { go f(); return true }
@@ -168,9 +170,7 @@ func TestFrameWriterBlocksWhenFull(t *testing.T) {
 	}
 	close(done)
 	r.Close()
-	for f.send(3, 1, nil) { // until writeLoop has ended
-		time.Sleep(time.Millisecond)
-	}
+	poll.Until(t, "writeLoop has ended", func() bool { return !f.send(3, 1, nil) })
 }
 
 func TestReadMuxFrame(t *testing.T) {
@@ -260,13 +260,8 @@ func TestFrameWriterWritesDirectly(t *testing.T) {
 		t.Errorf("%d of %d frames arrived whole", len(seen), calls)
 	}
 	r.Close()
-	deadline := time.Now().Add(time.Minute)
-	for f.send(1, CallTerm, nil) { // the first may have been sent, or wait for the next write
-		if time.Now().After(deadline) {
-			t.Fatal("frames are taken after the stream has failed")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	// The first frame may have been sent, or wait for the next write.
+	poll.Until(t, "the failed stream refuses frames", func() bool { return !f.send(1, CallTerm, nil) })
 }
 
 func TestFrames(t *testing.T) {

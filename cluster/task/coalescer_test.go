@@ -3,12 +3,14 @@ package task
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // TestCoalescer: a caller that arrives during a request gets the result of the next one.
-func TestCoalescer(t *testing.T) {
-	t.Parallel()
+func TestCoalescer(t *testing.T) { synctest.Test(t, testCoalescer) }
+
+func testCoalescer(t *testing.T) {
 	began, finish := make(chan time.Time), make(chan uint64)
 	q := &Coalescer{
 		request: func(start time.Time) (uint64, error) { began <- start; return <-finish, nil },
@@ -28,10 +30,9 @@ func TestCoalescer(t *testing.T) {
 	}
 	first := get()
 	<-began
-	before := time.Now()
-	second := get()
-	waitForNextRequest(t, q)
-	third := get()
+	before := <-time.After(time.Second)
+	second, third := get(), get()
+	synctest.Wait()
 	finish <- 1
 	if i := <-first; i != 1 {
 		t.Errorf("first got %d", i)
@@ -40,38 +41,8 @@ func TestCoalescer(t *testing.T) {
 		t.Error("the second round is less patient than the first who asked for it")
 	}
 	finish <- 2
-	if i := <-second; i != 2 {
-		t.Errorf("one who asked during round 1 got %d, want 2", i)
-	}
-	select {
-	case i := <-third:
-		if i != 2 {
-			t.Errorf("third got %d", i)
-		}
-	case <-began: // it came after the second round had begun
-		finish <- 3
-		if i := <-third; i != 3 {
-			t.Errorf("third got %d, want 3", i)
-		}
-	}
-}
-
-// waitForNextRequest waits until a caller has queued the next request.
-func waitForNextRequest(t *testing.T, q *Coalescer) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(10 * time.Second); ; {
-		q.mu.Lock()
-		asked := q.next != nil
-		q.mu.Unlock()
-		if asked {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("nobody asked")
-		}
-		<-tick.C
+	if a, b := <-second, <-third; a != 2 || b != 2 {
+		t.Errorf("the callers during round 1 got %d and %d, want 2", a, b)
 	}
 }
 

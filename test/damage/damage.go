@@ -12,8 +12,14 @@ import (
 	"path/filepath"
 )
 
-// written returns the length of b without trailing zeros, with which log segments are preallocated.
-func written(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
+// Written returns the length of b without trailing zeros, with which log segments are preallocated.
+func Written(b []byte) int {
+	// Comparing blocks is much faster than comparing bytes, above all with the race detector.
+	for zeros := make([]byte, 4096); bytes.HasSuffix(b, zeros); {
+		b = b[:len(b)-len(zeros)]
+	}
+	return len(bytes.TrimRight(b, "\x00"))
+}
 
 // FlipBit flips one bit of a file. at receives the length without trailing zeros and returns the
 // offset of the byte to change. An empty file is left unchanged.
@@ -22,7 +28,7 @@ func FlipBit(file string, at func(written int) int) error {
 	if err != nil {
 		return err
 	}
-	n := written(b)
+	n := Written(b)
 	if n == 0 {
 		return nil
 	}
@@ -44,7 +50,7 @@ func Halve(file string) error {
 	if err != nil {
 		return err
 	}
-	return os.Truncate(file, int64(written(b)/2))
+	return os.Truncate(file, int64(Written(b)/2))
 }
 
 // Files lists the files below a directory, in lexical order.

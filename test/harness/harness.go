@@ -3,6 +3,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -16,11 +17,8 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/test/poll"
 )
-
-// Patience is the timeout for an expected event. It is long because an election can need several
-// attempts on a busy machine. Only a failing test waits that long.
-const Patience = 2 * time.Minute
 
 // Key is the cluster key of the nodes.
 const Key = "the cluster key of the test harness"
@@ -40,6 +38,8 @@ type Options struct {
 	// Handler builds the API of a node at every start. The API must serve GET /v1/sys/grove/cluster
 	// for joining nodes. If Handler is nil, only that response is served.
 	Handler func(n *cluster.Node) http.Handler
+	// Init, if set, replaces cluster.Node.Init.
+	Init func(*cluster.Node, context.Context, fsm.Initialize) error
 	// Duty is the optional cluster.Config.LeaderTask.
 	Duty func(ctx context.Context, n *cluster.Node)
 }
@@ -57,8 +57,9 @@ type Cluster struct {
 // Start brings up a cluster and waits until every node has a vote.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
-	if o.Multiplier == 0 {
-		o.Multiplier = 3
+	o.Multiplier = cmp.Or(o.Multiplier, 3)
+	if o.Init == nil {
+		o.Init = (*cluster.Node).Init
 	}
 	c := &Cluster{T: t, opts: o, Root: root, net: newNetwork(), elections: elections{t: t, won: map[uint64]string{}}}
 	for i := range o.Nodes {
@@ -109,7 +110,7 @@ func (c *Cluster) initialize(n *Node) {
 	c.T.Helper()
 	var id [4]byte
 	rand.Read(id[:])
-	if err := n.Init(context.Background(), Genesis(fmt.Sprintf("test-%x", id))); err != nil {
+	if err := c.opts.Init(n.Node, context.Background(), Genesis(fmt.Sprintf("test-%x", id))); err != nil {
 		c.T.Fatalf("init: %v", err)
 	}
 }
@@ -129,15 +130,7 @@ func Genesis(cluster string) fsm.Initialize {
 // Await polls until ok, or fails the test.
 func Await(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(Patience)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %s: %s", Patience, what)
-		}
-		<-tick.C
-	}
+	poll.Until(t, what, ok)
 }
 
 // AwaitVoters waits until every running node sees n voters and a leader.

@@ -1,16 +1,12 @@
 package harness
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/damage"
 )
 
 // Node is one node, running or not.
@@ -135,8 +132,10 @@ func (n *Node) open() (*cluster.Node, error) {
 		// A long timeout costs nothing: dialing a stopped or partitioned node fails immediately.
 		cfg.Tune.ProbeTimeout = 10 * time.Second
 	}
-	if first := n.c.Nodes[0]; first != n {
-		cfg.Join.Addresses = []string{first.api.URL}
+	for _, other := range n.c.Nodes {
+		if other != n {
+			cfg.Join.Addresses = append(cfg.Join.Addresses, other.api.URL)
+		}
 	}
 	if cfg.Join.Token = n.joinToken; !n.c.opts.NoKey {
 		cfg.Join.Key = Key
@@ -160,23 +159,7 @@ func (s logSink) Accept(_ string, _ hclog.Level, message string, args ...any) {
 
 // Image copies the node's data directory to dir, as a crash would leave it. The caller must prevent
 // writes during the copy.
-func (n *Node) Image(dir string) error {
-	return filepath.WalkDir(n.dir, func(path string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		to := filepath.Join(dir, strings.TrimPrefix(path, n.dir))
-		if e.IsDir() {
-			return os.MkdirAll(to, 0o700)
-		}
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		// Log segments are mostly zeros, so a sparse copy is much faster.
-		return errors.Join(os.WriteFile(to, bytes.TrimRight(b, "\x00"), 0o600), os.Truncate(to, int64(len(b))))
-	})
-}
+func (n *Node) Image(dir string) error { return damage.Copy(dir, n.dir) }
 
 // Crash stops the node, moves a copy made by Image into its data directory, and restarts it.
 func (n *Node) Crash(image string) {
