@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 )
@@ -40,35 +39,24 @@ func deaths(t *testing.T, file string) (dead, requests map[string]int) {
 // is missing, at most one batch is repeated, and restarts repeat nothing.
 func TestEveryDeathIsOnRecord(t *testing.T) {
 	t.Parallel()
-	const children, clients, batch = 20_000, 16, 1024
+	const children, batch = 20_000, 1024
 	cl := start(t, 3)
 	parent := cl.create(cl.Nodes[0], cl.Root, map[string]any{"policies": "root", "ttl": "1h"})
 	accessors := make([]string, children)
-	var wg sync.WaitGroup
-	for w := range clients {
-		wg.Go(func() {
-			for i := w; i < children; i += clients {
-				a, err := call(cl.Nodes[i%3], "POST", "auth/token/create", parent, map[string]any{"policies": "default", "ttl": "1h"})
-				if accessors[i] = a.Text("auth", "accessor"); accessors[i] == "" {
-					t.Errorf("create: %v %d %s", err, a.Status, a.Raw)
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
+	inParallel(children, func(i int) {
+		a, err := call(cl.Nodes[i%3], "POST", "auth/token/create", parent, map[string]any{"policies": "default", "ttl": "1h"})
+		if accessors[i] = a.Text("auth", "accessor"); accessors[i] == "" && !t.Failed() {
+			t.Errorf("create: %v %d %s", err, a.Status, a.Raw)
+		}
+	})
 	file := filepath.Join(t.TempDir(), "audit.log")
-	if a, err := call(cl.Nodes[0], "PUT", "sys/audit/f", cl.Root, map[string]any{"type": "file", "options": map[string]any{"file_path": file, "hmac_accessor": "false"}}); err != nil || a.Status != 204 {
-		t.Fatalf("enable: %v %d %s", err, a.Status, a.Raw)
-	}
+	cl.expect(204, cl.Nodes[0], "PUT", "sys/audit/f", cl.Root, map[string]any{"type": "file", "options": map[string]any{"file_path": file, "hmac_accessor": "false"}})
 	if t.Failed() {
 		t.FailNow()
 	}
 	leader := cl.awaitLeader()
 	begin := time.Now()
-	if a, err := call(leader, "POST", "auth/token/revoke", cl.Root, map[string]any{"token": parent}); err != nil || a.Status != 204 {
-		t.Fatalf("revoke: %v %d %s", err, a.Status, a.Raw)
-	}
+	cl.expect(204, leader, "POST", "auth/token/revoke", cl.Root, map[string]any{"token": parent})
 	t.Logf("a tree of %d was revoked in %s", children, time.Since(begin))
 	cl.await("the first deaths", func() bool { dead, _ := deaths(t, file); return len(dead) > 0 })
 	leader.Kill()
@@ -87,19 +75,11 @@ func TestEveryDeathIsOnRecord(t *testing.T) {
 	if twice > batch || len(requests) != 1 || requests[""] > 0 {
 		t.Errorf("%d deaths are there twice, want %d at most; the requests are %v, want one", twice, batch, requests)
 	}
-	for _, nd := range cl.Nodes {
-		nd.Kill()
-	}
-	for _, nd := range cl.Nodes {
-		if err := nd.Start(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	cl.Kill()
+	cl.restart(cl.Nodes...)
 	cl.awaitVoters(3)
 	last := cl.create(cl.Nodes[1], cl.Root, map[string]any{"ttl": "1h"})
-	if a, err := call(cl.Nodes[1], "POST", "auth/token/revoke-self", last, nil); err != nil || a.Status != 204 {
-		t.Fatalf("revoke-self: %v %d %s", err, a.Status, a.Raw)
-	}
+	cl.expect(204, cl.Nodes[1], "POST", "auth/token/revoke-self", last, nil)
 	cl.await("a death after the restart", func() bool { dead, _ := deaths(t, file); return len(dead) > children+1 })
 	again, _ := deaths(t, file)
 	for a, n := range dead {

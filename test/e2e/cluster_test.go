@@ -2,9 +2,11 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,9 +41,7 @@ func TestMain(m *testing.M) {
 func start(t *testing.T, n int, options ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, n, options...)
-	for _, nd := range c.Nodes {
-		c.restart(nd)
-	}
+	c.restart(c.Nodes...)
 	c.initialize()
 	return c
 }
@@ -88,10 +88,12 @@ func call(nd *grovetest.Node, method, path, token string, body any) (grovetest.R
 	return nd.Call(ctx, method, path, token, body)
 }
 
-func (c *cluster) restart(nd *grovetest.Node) {
+func (c *cluster) restart(nodes ...*grovetest.Node) {
 	c.t.Helper()
-	if err := nd.Start(); err != nil {
-		c.t.Fatal(err)
+	for _, nd := range nodes {
+		if err := nd.Start(); err != nil {
+			c.t.Fatal(err)
+		}
 	}
 }
 
@@ -128,11 +130,7 @@ func (c *cluster) awaitLeader() (l *grovetest.Node) {
 // create makes a token through nd and returns it.
 func (c *cluster) create(nd *grovetest.Node, as string, body map[string]any) string {
 	c.t.Helper()
-	a, err := call(nd, "POST", "auth/token/create", as, body)
-	if err != nil || a.Status != 200 {
-		c.t.Fatalf("create: %v %d %s", err, a.Status, a.Raw)
-	}
-	return a.Text("auth", "client_token")
+	return c.expect(200, nd, "POST", "auth/token/create", as, body).Text("auth", "client_token")
 }
 
 // write sends a POST with the root token, which must succeed.
@@ -143,4 +141,34 @@ func (c *cluster) write(path string, body map[string]any) grovetest.Response {
 		c.t.Fatalf("%s: %v %d %s", path, err, a.Status, a.Raw)
 	}
 	return a
+}
+
+// expect sends a request that must be answered with the status.
+func (c *cluster) expect(status int, nd *grovetest.Node, method, path, token string, body any) grovetest.Response {
+	c.t.Helper()
+	a, err := call(nd, method, path, token, body)
+	if err != nil || a.Status != status {
+		c.t.Fatalf("%s %s at %s: %v %d %s, want %d", method, path, nd.Name, err, a.Status, a.Raw, status)
+	}
+	return a
+}
+
+// awaitStatus repeats a request until it is answered with the status.
+func (c *cluster) awaitStatus(status int, nd *grovetest.Node, method, path, token string, body any) (a grovetest.Response) {
+	c.t.Helper()
+	c.await(fmt.Sprintf("%s answers %s with %d", nd.Name, path, status), func() bool {
+		a, _ = call(nd, method, path, token, body) // the status is 0 after an error
+		return a.Status == status
+	})
+	return a
+}
+
+// killLeaders kills and restarts the leader at even steps of the clients' progress towards total.
+func (c *cluster) killLeaders(kills int, done *atomic.Int64, total int) {
+	for k := range kills {
+		c.await("the clients get on", func() bool { return int(done.Load()) >= total*(k+1)/(kills+2) || c.t.Failed() })
+		l := c.awaitLeader()
+		l.Kill()
+		c.restart(l)
+	}
 }

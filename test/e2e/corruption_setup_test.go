@@ -54,9 +54,7 @@ func prepareCluster(t *testing.T) *preparedCluster {
 	p.await("two of three nodes serve", func() bool { return p.serves(p.ahead) && p.serves(p.damaged) })
 	p.createTokens(20)
 	for _, token := range p.alive[:10] {
-		if a, err := call(p.ahead, "POST", "auth/token/revoke", p.Root, map[string]any{"token": token}); err != nil || a.Status != 204 {
-			t.Fatalf("revoke: %v %d %s", err, a.Status, a.Raw)
-		}
+		p.expect(204, p.ahead, "POST", "auth/token/revoke", p.Root, map[string]any{"token": token})
 	}
 	p.alive, p.revoked = p.alive[10:], p.alive[:10:10]
 	p.alive = p.alive[len(p.alive)-30:] // the latest ones are enough
@@ -89,9 +87,7 @@ func (p *preparedCluster) fillSegment() {
 	for range 17 {
 		rand.Read(value)
 		body := map[string]any{"value": base64.StdEncoding.EncodeToString(value)}
-		if a, err := call(p.ahead, "POST", "cubbyhole/x", p.Root, body); err != nil || a.Status != 204 {
-			p.t.Fatalf("writing a cubbyhole: %v %d %s", err, a.Status, a.Raw)
-		}
+		p.expect(204, p.ahead, "POST", "cubbyhole/x", p.Root, body)
 	}
 }
 

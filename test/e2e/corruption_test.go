@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,10 +130,7 @@ func findFile(dir, name string) (string, error) {
 		return "", fmt.Errorf("no %s in %s: %w", pattern, dir, err)
 	}
 	slices.SortFunc(found, func(a, b string) int {
-		if d := len(a) - len(b); d != 0 {
-			return d
-		}
-		return strings.Compare(a, b)
+		return cmp.Or(len(a)-len(b), strings.Compare(a, b))
 	})
 	if place == "first" {
 		return found[0], nil
@@ -145,7 +143,7 @@ func (p *preparedCluster) survives(name string, do func(file string) error) erro
 	if err := p.restore(); err != nil {
 		return err
 	}
-	defer p.killAll()
+	defer p.Kill()
 	file, err := findFile(p.damaged.Data(), name)
 	if err == nil {
 		err = do(file)
@@ -182,7 +180,7 @@ func (p *preparedCluster) survivesOlderCopy() error {
 	if err := p.restore(); err != nil {
 		return err
 	}
-	defer p.killAll()
+	defer p.Kill()
 	dir := p.damaged.Data()
 	if err := errors.Join(os.RemoveAll(dir), damage.Copy(dir, p.old), p.ahead.Start(), p.behind.Start()); err != nil {
 		return err
@@ -201,12 +199,6 @@ func (p *preparedCluster) survivesOlderCopy() error {
 	}
 	p.ahead.Kill()
 	return p.verify(p.damaged, p.behind)
-}
-
-func (p *preparedCluster) killAll() {
-	for _, nd := range p.Nodes {
-		nd.Kill()
-	}
 }
 
 // awaitVerdict waits until the two nodes serve, or the damaged one has said that it cannot.

@@ -13,8 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tokengrove/grove/test/grovetest"
 	"golang.org/x/sys/unix"
+
+	"github.com/tokengrove/grove/test/grovetest"
 )
 
 // TestFullDisk fills the disk of one node, or of all, until the log needs its next segment, kills
@@ -33,9 +34,7 @@ func TestFullDisk(t *testing.T) {
 			for _, nd := range full {
 				mountSmall(t, nd)
 			}
-			for _, nd := range c.Nodes {
-				c.restart(nd)
-			}
+			c.restart(c.Nodes...)
 			c.initialize()
 			token := c.create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
 			for _, nd := range full {

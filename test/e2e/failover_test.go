@@ -1,12 +1,10 @@
 package e2e
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -104,8 +102,8 @@ type load struct {
 	failed, wrong atomic.Int64
 
 	mu   sync.Mutex
-	kept []string // tokens that were acknowledged
-	ends []time.Time
+	kept []string    // tokens that were acknowledged
+	ends []time.Time // in ascending order
 }
 
 // failover runs one failover under load, and waits until all nodes vote again.
@@ -118,7 +116,7 @@ func (c *cluster) failover(kind string, measure bool) failoverResult {
 			entries = append(entries, nd)
 		}
 	}
-	before := c.tokens(entries[0])
+	before := c.countTokens()
 	l := &load{c: c}
 	for w := range writers {
 		l.wg.Go(func() { l.run(entries[w%len(entries)]) })
@@ -127,13 +125,7 @@ func (c *cluster) failover(kind string, measure bool) failoverResult {
 	at := time.Now()
 	if kind == "step-down" {
 		// On a busy machine the transfer can time out.
-		c.await("leadership moves", func() bool {
-			a, err := call(entries[1], "PUT", "sys/step-down", c.Root, nil)
-			if err != nil || a.Status != 204 {
-				c.t.Logf("step-down: %v %d %s", err, a.Status, a.Raw)
-			}
-			return err == nil && a.Status == 204
-		})
+		c.awaitStatus(204, entries[1], "PUT", "sys/step-down", c.Root, nil)
 	} else {
 		victim.Kill()
 	}
@@ -145,16 +137,14 @@ func (c *cluster) failover(kind string, measure bool) failoverResult {
 	l.stop.Store(true)
 	l.wg.Wait()
 	if kind != "step-down" {
-		if err := victim.Start(); err != nil {
-			c.t.Fatal(err)
-		}
+		c.restart(victim)
 	}
 	c.awaitVoters(3)
 	usual, gap := l.gaps(at)
 	f := failoverResult{gap: gap, usual: usual}
 	f.writes, f.failed, f.wrong = int64(len(l.ends)), l.failed.Load(), l.wrong.Load()
 	f.lost = l.lost()
-	f.doubled = c.tokens(entries[0]) - before - int64(len(l.kept))
+	f.doubled = c.countTokens() - before - int64(len(l.kept))
 	return f
 }
 
@@ -208,7 +198,6 @@ func (l *load) count() int {
 
 // gaps are the longest pauses between two acknowledged writes, before at and from then on.
 func (l *load) gaps(at time.Time) (before, after time.Duration) {
-	slices.SortFunc(l.ends, func(a, b time.Time) int { return cmp.Compare(a.UnixNano(), b.UnixNano()) })
 	for i := 1; i < len(l.ends); i++ {
 		if d := l.ends[i].Sub(l.ends[i-1]); l.ends[i].After(at) {
 			after = max(after, d)
@@ -234,19 +223,4 @@ func (l *load) lost() int64 {
 	}
 	wg.Wait()
 	return lost.Load()
-}
-
-// tokens returns the number of live tokens.
-func (c *cluster) tokens(nd *grovetest.Node) int64 {
-	c.t.Helper()
-	a, err := call(nd, "GET", "sys/internal/counters/tokens", c.Root, nil)
-	if err != nil || a.Status != 200 {
-		c.t.Fatalf("counting tokens: %v %d %s", err, a.Status, a.Raw)
-	}
-	_, n, _ := strings.Cut(a.Raw, `"total":`)
-	total, err := strconv.ParseInt(strings.TrimRight(n[:strings.IndexByte(n, '}')], " \n"), 10, 64)
-	if err != nil {
-		c.t.Fatalf("counting tokens: %s", a.Raw)
-	}
-	return total
 }

@@ -29,9 +29,7 @@ func (c *cluster) generateRoot(nd *grovetest.Node, more ...string) (token, error
 func TestGenerateRoot(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	if a, err := call(c.Nodes[0], "POST", "auth/token/revoke-self", c.Root, nil); err != nil || a.Status != 204 {
-		t.Fatalf("revoking the root token: %v %d %s", err, a.Status, a.Raw)
-	}
+	c.expect(204, c.Nodes[0], "POST", "auth/token/revoke-self", c.Root, nil)
 	for _, nd := range c.Nodes {
 		token, errors := c.generateRoot(nd)
 		for _, other := range c.Nodes {

@@ -31,7 +31,5 @@ func TestReaderOfTheLogEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	io.Copy(io.Discard, conn) // ends after the node has logged that it refuses the connection
-	if a, err := call(nd, "GET", "auth/token/lookup-self", c.Root, nil); err != nil || a.Status != 200 {
-		t.Errorf("after a message that nobody reads: %v %d %s", err, a.Status, a.Raw)
-	}
+	c.expect(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 }

@@ -59,12 +59,8 @@ func startWithLogins(t *testing.T, ttl, maxTTL string) *loginCluster {
 // login logs in at a node by a method, with a public client of its own.
 func (r *loginCluster) login(nd *grovetest.Node, method string) (*api.Client, *api.Secret) {
 	r.t.Helper()
-	cfg := api.DefaultConfig()
-	cfg.Address = nd.URL
-	cl, err := api.NewClient(cfg)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	cl := apiClient(r.t, nd.URL, "")
+	cl.SetMaxRetries(2) // the default
 	s, err := cl.Auth().Login(context.Background(), r.methods[method])
 	if err != nil {
 		r.t.Fatalf("login by %s at %s: %v", method, nd.Name, err)
@@ -145,10 +141,7 @@ func TestLifetimeWatcher(t *testing.T) {
 	}
 	for _, x := range all {
 		for _, nd := range r.Nodes {
-			r.await("the token is dead", func() bool {
-				a, err := call(nd, "GET", "auth/token/lookup-self", x.cl.Token(), nil)
-				return err == nil && a.Status == 403
-			})
+			r.awaitStatus(403, nd, "GET", "auth/token/lookup-self", x.cl.Token(), nil)
 			if age := time.Since(x.from); age < maxTTL-time.Second {
 				t.Errorf("%s at %s: the token was dead after %s", x.method, nd.Name, age)
 			}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,8 +16,7 @@ import (
 // is ended. Every request must succeed.
 type steady struct {
 	c       *cluster
-	end     chan struct{}
-	once    sync.Once
+	ended   atomic.Bool
 	wg      sync.WaitGroup
 	mu      sync.Mutex
 	made    []string
@@ -24,7 +24,7 @@ type steady struct {
 }
 
 func (c *cluster) steady() *steady {
-	l := &steady{c: c, end: make(chan struct{})}
+	l := &steady{c: c}
 	for w := range 4 {
 		l.wg.Go(func() { l.run(c.Nodes[w%2], c.Nodes[(w+1)%2]) })
 	}
@@ -34,12 +34,7 @@ func (c *cluster) steady() *steady {
 func (l *steady) run(a, b *grovetest.Node) {
 	pace := time.NewTicker(20 * time.Millisecond)
 	defer pace.Stop()
-	for {
-		select {
-		case <-l.end:
-			return
-		case <-pace.C:
-		}
+	for ; !l.ended.Load(); <-pace.C {
 		begin := time.Now()
 		r, err := call(a, "POST", "auth/token/create", l.c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
 		if err != nil || r.Status != 200 {
@@ -59,7 +54,7 @@ func (l *steady) run(a, b *grovetest.Node) {
 
 // halt ends the load.
 func (l *steady) halt() {
-	l.once.Do(func() { close(l.end) })
+	l.ended.Store(true)
 	l.wg.Wait()
 }
 
@@ -67,9 +62,7 @@ func (l *steady) halt() {
 func (l *steady) stop(nd *grovetest.Node) {
 	l.halt()
 	for _, token := range l.made {
-		if r, err := call(nd, "GET", "auth/token/lookup-self", token, nil); err != nil || r.Status != 200 {
-			l.c.t.Fatalf("an acknowledged token on %s: %v %d %s", nd.Name, err, r.Status, r.Raw)
-		}
+		l.c.expect(200, nd, "GET", "auth/token/lookup-self", token, nil)
 	}
 	l.c.t.Logf("%d tokens, none lost; the slowest create and lookup took %s", len(l.made), l.longest.Round(time.Millisecond))
 }
@@ -80,9 +73,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
 	const path = "sys/storage/raft/autopilot/configuration"
-	if a, err := call(c.Nodes[0], "POST", path, c.Root, map[string]any{"cleanup_dead_servers": true, "min_quorum": 3, "dead_server_last_contact_threshold": "1m"}); err != nil || a.Status != 204 {
-		t.Fatalf("configuring the autopilot: %v %d %s", err, a.Status, a.Raw)
-	}
+	c.expect(204, c.Nodes[0], "POST", path, c.Root, map[string]any{"cleanup_dead_servers": true, "min_quorum": 3, "server_stabilization_time": "1s", "dead_server_last_contact_threshold": "1m"})
 	l := c.steady()
 	t.Cleanup(l.halt) // before the nodes are killed
 	victim := c.Nodes[2]

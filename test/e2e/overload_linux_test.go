@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -78,7 +79,7 @@ func TestFlood(t *testing.T) {
 	request := "GET /v1/auth/token/lookup-self HTTP/1.1\r\nHost: x\r\nX-Vault-Token: " + token + "\r\n\r\n"
 	var served, refused, wrong atomic.Int64
 	var flood sync.WaitGroup
-	end := make(chan struct{})
+	var ended atomic.Bool
 	for range 1000 {
 		flood.Go(func() {
 			conn, err := net.DialTimeout("tcp", strings.TrimPrefix(nd.URL, "http://"), 30*time.Second)
@@ -88,12 +89,7 @@ func TestFlood(t *testing.T) {
 			}
 			defer conn.Close()
 			in := bufio.NewReaderSize(conn, 2048)
-			for {
-				select {
-				case <-end:
-					return
-				default:
-				}
+			for !ended.Load() {
 				conn.SetDeadline(time.Now().Add(time.Minute))
 				io.WriteString(conn, request)
 				rs, err := http.ReadResponse(in, nil)
@@ -107,6 +103,8 @@ func TestFlood(t *testing.T) {
 					served.Add(1)
 				case rs.StatusCode == 503 && rs.Header.Get("Retry-After") != "":
 					refused.Add(1)
+					// The admitted connections keep the queue full. Faster retries only cost CPU.
+					<-time.After(time.Second)
 				default:
 					wrong.Add(1)
 				}
@@ -121,7 +119,7 @@ func TestFlood(t *testing.T) {
 			break
 		}
 	}
-	close(end)
+	ended.Store(true)
 	flood.Wait()
 	if wrong.Load() > 0 || served.Load() == 0 {
 		t.Errorf("the flood: %d served, %d refused, %d got something else", served.Load(), refused.Load(), wrong.Load())
@@ -178,49 +176,28 @@ func TestSlowClients(t *testing.T) {
 func TestStoppedFollower(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	leader := c.awaitLeader()
-	var stopped *grovetest.Node
-	var others []*grovetest.Node
-	for _, nd := range c.Nodes {
-		if nd != leader && stopped == nil {
-			stopped = nd
-			continue
-		}
-		others = append(others, nd)
-	}
+	leader := slices.Index(c.Nodes, c.awaitLeader())
+	stopped, others := c.Nodes[(leader+1)%3], []*grovetest.Node{c.Nodes[leader], c.Nodes[(leader+2)%3]}
 	memory, files := map[*grovetest.Node]int{}, map[*grovetest.Node]int{}
-	load := func(requests int) (last string) {
-		var wg sync.WaitGroup
-		var mu sync.Mutex
-		var next atomic.Int64
-		for w := range 32 {
-			wg.Go(func() {
-				for next.Add(1) <= int64(requests) {
-					nd := others[w%len(others)]
-					a, err := call(nd, "POST", "auth/token/create", c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
-					if err != nil || a.Status != 200 {
-						t.Errorf("%s: %v %d %s", nd.Name, err, a.Status, a.Raw)
-						return
-					}
-					if a, err := call(nd, "GET", "auth/token/lookup-self", a.Text("auth", "client_token"), nil); err != nil || a.Status != 200 {
-						t.Errorf("%s: %v %d %s", nd.Name, err, a.Status, a.Raw)
-						return
-					}
-					mu.Lock()
-					last = a.Text("auth", "client_token")
-					mu.Unlock()
-				}
-			})
-		}
-		wg.Wait()
-		return last
+	load := func(requests int) {
+		inParallel(requests, func(i int) {
+			nd := others[i%len(others)]
+			a, err := call(nd, "POST", "auth/token/create", c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
+			if err == nil && a.Status == 200 {
+				a, err = call(nd, "GET", "auth/token/lookup-self", a.Text("auth", "client_token"), nil)
+			}
+			if (err != nil || a.Status != 200) && !t.Failed() {
+				t.Errorf("%s: %v %d %s", nd.Name, err, a.Status, a.Raw)
+			}
+		})
 	}
 	load(1000)
 	for _, nd := range others {
 		memory[nd], files[nd] = resident(t, nd), openFiles(t, nd)
 	}
 	stopped.Signal(syscall.SIGSTOP)
-	last := load(5000)
+	load(5000)
+	last := c.create(others[0], c.Root, nil)
 	for _, nd := range others {
 		if mb := resident(t, nd); mb > 2*memory[nd]+128 {
 			t.Errorf("%s: memory grew from %d to %d MB while a follower was stopped", nd.Name, memory[nd], mb)
@@ -230,8 +207,5 @@ func TestStoppedFollower(t *testing.T) {
 		}
 	}
 	stopped.Signal(syscall.SIGCONT)
-	c.await("the follower goes on", func() bool {
-		a, err := call(stopped, "GET", "auth/token/lookup-self", last, nil)
-		return err == nil && a.Status == 200
-	})
+	c.awaitStatus(200, stopped, "GET", "auth/token/lookup-self", last, nil)
 }

@@ -26,8 +26,7 @@ const againClients = 6
 
 // keyedResponse is the response to a request with an Idempotency-Key.
 type keyedResponse struct {
-	Status   int
-	Raw      string
+	grovetest.Response
 	replayed bool
 }
 
@@ -55,7 +54,9 @@ func sendWithKey(nd *grovetest.Node, token, method, path, body, key string, cutA
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
-	return keyedResponse{resp.StatusCode, string(b), resp.Header.Get("Idempotency-Replayed") == "true"}, err
+	a := grovetest.Response{Status: resp.StatusCode, Raw: string(b)}
+	json.Unmarshal(b, &a.Body) // an empty body is not JSON
+	return keyedResponse{a, resp.Header.Get("Idempotency-Replayed") == "true"}, err
 }
 
 // sendAndReplay sends a request on a connection that is cut at random, and retries on other nodes
@@ -86,23 +87,16 @@ func (c *cluster) retryUntilAnswered(at int, token, method, path, body, key stri
 }
 
 // runRetryingClient creates tokens, revokes some of them, and uses a limited token.
-func (c *cluster) runRetryingClient(n int, done *atomic.Int64) (made, revoked int, err error) {
-	parent := c.create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "policies": []string{"root"}})
-	limited := c.create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "num_uses": *againRequests + 1, "policies": []string{"default"}})
+func (c *cluster) runRetryingClient(n int, parent, limited string, done *atomic.Int64) (made, revoked int, err error) {
 	for i := range *againRequests {
 		key := fmt.Sprintf("%d-%d", n, i)
 		at := rand.IntN(3)
 		a := c.sendAndReplay(at, parent, "POST", "auth/token/create", `{"ttl":"1h","policies":["default","missing"]}`, key)
-		var body struct {
-			Auth struct {
-				ClientToken string `json:"client_token"`
-			}
-		}
-		if e := json.Unmarshal([]byte(a.Raw), &body); e != nil || a.Status != 200 {
+		child := a.Text("auth", "client_token")
+		if child == "" || a.Status != 200 {
 			return made, revoked, fmt.Errorf("create: %d %s", a.Status, a.Raw)
 		}
 		made++
-		child := body.Auth.ClientToken
 		if i%3 == 0 {
 			if a := c.sendAndReplay(at, child, "POST", "auth/token/renew-self", `{"increment":"30m"}`, key); a.Status != 200 {
 				return made, revoked, fmt.Errorf("renew: %d %s", a.Status, a.Raw)
@@ -134,8 +128,11 @@ func TestEveryRequestAgain(t *testing.T) {
 	var living, made atomic.Int64
 	var wg sync.WaitGroup
 	for n := range againClients {
+		// These requests have no key, so they must end before the first kill.
+		parent := c.create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "policies": []string{"root"}})
+		limited := c.create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "num_uses": *againRequests + 1, "policies": []string{"default"}})
 		wg.Go(func() {
-			m, r, err := c.runRetryingClient(n, &done)
+			m, r, err := c.runRetryingClient(n, parent, limited, &done)
 			if err != nil {
 				t.Error(err)
 			}
@@ -143,35 +140,18 @@ func TestEveryRequestAgain(t *testing.T) {
 			living.Add(int64(2 + m - r))
 		})
 	}
-	total := int64(againClients * *againRequests)
-	for k := range *againKills {
-		c.await("the clients get on", func() bool { return done.Load() >= total*int64(k+1)/int64(*againKills+2) || t.Failed() })
-		if l := c.Leader(context.Background()); l != nil {
-			l.Kill()
-			if err := l.Start(); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
+	c.killLeaders(*againKills, &done, againClients**againRequests)
 	wg.Wait()
-	if got := c.countTokens() - before; int64(got) != living.Load() {
+	if got := c.countTokens() - before; got != living.Load() {
 		t.Errorf("%d tokens came to live, want %d: a request happened twice or not at all", got, living.Load())
 	}
 	t.Logf("%d tokens made, %d live, %d leaders killed", made.Load(), living.Load(), *againKills)
 }
 
 // countTokens counts the living tokens.
-func (c *cluster) countTokens() int {
+func (c *cluster) countTokens() int64 {
 	c.t.Helper()
-	n := -1
-	c.await("the tokens are listed", func() bool {
-		a, err := call(c.Nodes[0], "LIST", "auth/token/accessors", c.Root, nil)
-		if err == nil && a.Status == 200 {
-			data, _ := a.Body["data"].(map[string]any)
-			keys, _ := data["keys"].([]any)
-			n = len(keys)
-		}
-		return n >= 0
-	})
-	return n
+	data, _ := c.awaitStatus(200, c.Nodes[0], "LIST", "auth/token/accessors", c.Root, nil).Body["data"].(map[string]any)
+	keys, _ := data["keys"].([]any)
+	return int64(len(keys))
 }

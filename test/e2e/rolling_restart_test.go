@@ -18,16 +18,14 @@ func TestRollingRestart(t *testing.T) {
 
 	var logins sync.WaitGroup
 	var done, unavailable atomic.Int64
-	stop := make(chan struct{})
+	var stopped atomic.Bool
+	stop := func() { stopped.Store(true); logins.Wait() }
+	defer stop() // also after a failure
 	logins.Go(func() {
 		tick := time.NewTicker(5 * time.Millisecond)
 		defer tick.Stop()
-		for i := 0; ; i++ {
-			select {
-			case <-tick.C:
-			case <-stop:
-				return
-			}
+		for i := 0; !stopped.Load(); i++ {
+			<-tick.C
 			nd := c.Nodes[i%len(c.Nodes)]
 			logins.Go(func() {
 				a, err := call(nd, "POST", "auth/approle/login", "", map[string]any{"role_id": "ci", "secret_id": secret})
@@ -48,13 +46,9 @@ func TestRollingRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.restart(nd)
-		c.await(nd.Name+" serves again", func() bool {
-			a, err := call(nd, "GET", "sys/health?standbyok=true", "", nil)
-			return err == nil && a.Status == 200
-		})
+		c.awaitStatus(200, nd, "GET", "sys/health?standbyok=true", "", nil)
 	}
-	close(stop)
-	logins.Wait()
+	stop()
 	t.Logf("%d logins, %d times a node was not available", done.Load(), unavailable.Load())
 	if done.Load() == 0 {
 		t.Error("no login succeeded")

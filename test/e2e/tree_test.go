@@ -77,24 +77,11 @@ func TestNoQuorum(t *testing.T) {
 	survivor := cl.Nodes[0]
 	cl.Nodes[1].Kill()
 	cl.Nodes[2].Kill()
-	cl.await("a refusal with 503", func() bool {
-		a, err := call(survivor, "POST", "auth/token/create", cl.Root, map[string]any{"ttl": "1h"})
-		return err == nil && a.Status == 503
-	})
+	cl.awaitStatus(503, survivor, "POST", "auth/token/create", cl.Root, map[string]any{"ttl": "1h"})
 	for _, path := range []string{"sys/leader", "sys/seal-status"} {
-		if a, err := call(survivor, "GET", path, "", nil); err != nil || a.Status != 200 {
-			t.Errorf("%s without quorum: %v %d %s", path, err, a.Status, a.Raw)
-		}
+		cl.expect(200, survivor, "GET", path, "", nil)
 	}
-	cl.await("load balancers leave the node alone", func() bool {
-		a, err := call(survivor, "GET", "sys/health", "", nil)
-		return err == nil && a.Status == 474
-	})
-	if err := cl.Nodes[1].Start(); err != nil {
-		t.Fatal(err)
-	}
-	cl.await("writes go on with two of three", func() bool {
-		a, err := call(survivor, "POST", "auth/token/create", cl.Root, map[string]any{"ttl": "1h"})
-		return err == nil && a.Status == 200
-	})
+	cl.awaitStatus(474, survivor, "GET", "sys/health", "", nil)
+	cl.restart(cl.Nodes[1])
+	cl.awaitStatus(200, survivor, "POST", "auth/token/create", cl.Root, map[string]any{"ttl": "1h"})
 }

@@ -68,9 +68,7 @@ func (c *cluster) race(tokens []string, tallies []tally) {
 	third := make(chan struct{})
 	var once sync.Once
 	for w := range raceClients {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			at := w
 			for _, i := range rand.Perm(len(tokens)) {
 				at = c.useUp(tokens[i], &tallies[i], at, &victim)
@@ -78,7 +76,7 @@ func (c *cluster) race(tokens []string, tallies []tally) {
 					once.Do(func() { close(third) })
 				}
 			}
-		}()
+		})
 	}
 	<-third
 	l := c.awaitLeader()

@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -33,17 +32,7 @@ func (c *cluster) wrap(nd *grovetest.Node, n int) (string, error) {
 	if err != nil || a.Status != 200 {
 		return "", fmt.Errorf("wrapping: %v %d %s", err, a.Status, a.Raw)
 	}
-	return wrappingToken(a.Raw), nil
-}
-
-func wrappingToken(raw string) string {
-	var body struct {
-		Info struct{ Token string } `json:"wrap_info"`
-	}
-	if json.Unmarshal([]byte(raw), &body) != nil {
-		return ""
-	}
-	return body.Info.Token
+	return a.Text("wrap_info", "token"), nil
 }
 
 // TestOneOf32Unwraps lets 32 clients on three nodes unwrap one token after the other at the same
@@ -106,22 +95,14 @@ func TestWrappedThroughKilledLeaders(t *testing.T) {
 			}
 		})
 	}
-	for k := range *wrapKills {
-		c.await("the clients get on", func() bool { return done.Load() >= int64(wrapPairs**wrapKept*(k+1)/(*wrapKills+2)) })
-		if l := c.Leader(context.Background()); l != nil {
-			l.Kill()
-			if err := l.Start(); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
+	c.killLeaders(*wrapKills, &done, wrapPairs**wrapKept)
 	wg.Wait()
 	t.Logf("%d answers, %d leaders killed", done.Load(), *wrapKills)
 }
 
 // contend wraps an answer, and has two clients unwrap it.
 func (c *cluster) contend(name string) error {
-	w := wrappingToken(c.sendAndReplay(rand.IntN(3), c.Root, "POST", "sys/wrapping/wrap", fmt.Sprintf(`{"name":%q}`, name), name, "X-Vault-Wrap-TTL", "10m").Raw)
+	w := c.sendAndReplay(rand.IntN(3), c.Root, "POST", "sys/wrapping/wrap", fmt.Sprintf(`{"name":%q}`, name), name, "X-Vault-Wrap-TTL", "10m").Text("wrap_info", "token")
 	if w == "" {
 		return fmt.Errorf("%s: not wrapped", name)
 	}
@@ -155,16 +136,7 @@ func (c *cluster) contend(name string) error {
 func TestPublicClientUnwraps(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	at := func(n int, token string) *api.Client {
-		cfg := api.DefaultConfig()
-		cfg.Address = c.Nodes[n].URL
-		cl, err := api.NewClient(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		cl.SetToken(token)
-		return cl
-	}
+	at := func(n int, token string) *api.Client { return apiClient(t, c.Nodes[n].URL, token) }
 	giver := at(0, c.Root)
 	giver.SetWrappingLookupFunc(func(_, path string) string {
 		if path == "auth/token/create" {

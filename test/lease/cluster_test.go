@@ -91,13 +91,7 @@ func (w *testCluster) call(id, method, path string, body any) (int, *response, e
 	if err != nil {
 		return 0, nil, err
 	}
-	var n *harness.Node
-	for _, n = range w.Nodes {
-		if n.Up() {
-			break
-		}
-	}
-	rq, err := http.NewRequest(method, n.API()+"/v1/"+path, bytes.NewReader(b))
+	rq, err := http.NewRequest(method, w.Any().API()+"/v1/"+path, bytes.NewReader(b))
 	if err != nil {
 		return 0, nil, err
 	}

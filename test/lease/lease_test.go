@@ -81,7 +81,7 @@ func TestRestart(t *testing.T) {
 	n := w.Nodes[0]
 	n.Kill()
 	n.Start()
-	w.Leader()
+	harness.Await(t, "the log is applied", func() bool { return n.Barrier(t.Context()) == nil })
 	if left := w.queueLength(n); left != 5 {
 		t.Errorf("%d revocations queued after the restart, want 5", left)
 	}
