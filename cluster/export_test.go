@@ -245,14 +245,9 @@ func (n *Node) Diverge() (gone token.Hash, err error) {
 // Running reports whether Raft runs.
 func (n *Node) Running() bool { return n.raft.Get() != nil }
 
-// Vote stores a vote as Raft would, in the term of the last vote.
-func (n *Node) Vote() error {
-	term, err := n.raft.Store().GetUint64([]byte("LastVoteTerm"))
-	if err != nil {
-		term = 0 // it has not voted yet
-	}
-	return n.raft.Store().SetUint64([]byte("LastVoteTerm"), term)
-}
+// Vote returns the error with which the store would withhold a vote. It stores none, because that
+// would race with a vote of Raft.
+func (n *Node) Vote() error { return privateField[raftlog.Hooks](n.raft.Store(), "hooks").CheckVote() }
 
 // VoteAt returns nil if a node with the join index admitted may campaign or vote.
 func (n *Node) VoteAt(admitted uint64) error {

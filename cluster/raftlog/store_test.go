@@ -185,3 +185,13 @@ func TestNoWriteAfterLostEntries(t *testing.T) {
 		}
 	})
 }
+
+func TestVoteIsWithheld(t *testing.T) {
+	t.Parallel()
+	_, s := newStallingStore(time.Minute)
+	why := errors.New("the log is lost")
+	s.hooks.CheckVote = func() error { return why }
+	if err := s.SetUint64([]byte(keyVoteTerm), 1); !errors.Is(err, why) {
+		t.Errorf("storing a vote: %v, want %v", err, why)
+	}
+}
