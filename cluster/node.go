@@ -121,6 +121,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	}
 	index, err := n.reads.readIndex(ctx)
 	if err == nil {
+		n.replica.NoteCommitted(index)
 		err = n.WaitIndex(ctx, index)
 	}
 	if err != nil && !isFSMError(err) {

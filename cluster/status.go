@@ -33,7 +33,7 @@ func (n *Node) Status() fsm.ClusterStatus {
 	if !st.IsLeader {
 		st.LastContact = r.LastContact()
 	}
-	st.Applied = n.replica.Applied()
+	st.Applied, st.Lagging = n.replica.Applied(), n.replica.Lagging()
 	st.Committed = max(r.CommitIndex(), st.Applied)
 	st.Leader = n.leaderMember(id, addr)
 	f := r.GetConfiguration()

@@ -19,6 +19,7 @@ type ClusterStatus struct {
 	LastContact time.Time // with the leader; zero on the leader itself and before the first contact
 	Applied     uint64    // last log index that the local machine applied
 	Committed   uint64    // last log index known to be committed
+	Lagging     bool      // a read has found this node far behind the leader
 	ConfigIndex uint64    // log index of the Raft configuration
 	Servers     []Server  // in the order of the Raft configuration
 }

@@ -152,6 +152,9 @@ func TestHealth(t *testing.T) {
 	// A follower is active, too; a node that was removed says so.
 	s.cluster.status.IsLeader = false
 	s.get("", "sys/health?standbycode=500").want(200).is("standby", false)
+	s.cluster.status.Lagging = true
+	s.get("", "sys/health").want(474)
+	s.cluster.status.Lagging = false
 	s.cluster.status.Servers = []fsm.Server{{ID: "n2"}}
 	s.get("", "sys/health").want(530).is("removed_from_cluster", true)
 	s.get("", "sys/health?removedcode=299").want(299)

@@ -16,6 +16,8 @@ type waiter struct {
 type appliedIndex struct {
 	index  atomic.Uint64
 	signal chan struct{} // see Replica.AppliedSignal
+	// catchUp is a committed index that was more than maxLag ahead when it became known.
+	catchUp atomic.Uint64
 
 	mu      sync.Mutex
 	waiters []waiter
@@ -81,6 +83,21 @@ func (a *appliedIndex) removeWaiter(done chan struct{}) {
 
 // Applied returns the last index that is visible to reads.
 func (r *Replica) Applied() uint64 { return r.applied.index.Load() }
+
+// maxLag is the number of committed entries that a healthy replica may lack. It equals the default
+// of the autopilot's max_trailing_logs.
+const maxLag = 1000
+
+// NoteCommitted tells the replica the leader's commit index. Raft itself tells a follower only the
+// part that the follower has received.
+func (r *Replica) NoteCommitted(index uint64) {
+	if index > r.Applied()+maxLag {
+		r.applied.catchUp.Store(index)
+	}
+}
+
+// Lagging reports whether the replica was found far behind the leader and has not caught up.
+func (r *Replica) Lagging() bool { return r.Applied() < r.applied.catchUp.Load() }
 
 // AppliedSignal returns a channel that wakes one receiver after entries were applied.
 func (r *Replica) AppliedSignal() <-chan struct{} { return r.applied.signal }

@@ -52,7 +52,7 @@ func healthCondition(st fsm.ClusterStatus) string {
 		return "uninitcode"
 	case isRemoved(st):
 		return "removedcode"
-	case st.Leader.ID == "" && time.Since(st.LeaderSince) > maxLeaderlessTime:
+	case st.Leader.ID == "" && time.Since(st.LeaderSince) > maxLeaderlessTime, st.Lagging:
 		return "haunhealthycode"
 	}
 	return "activecode"
