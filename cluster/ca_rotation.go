@@ -50,8 +50,10 @@ type caService struct {
 }
 
 const (
-	// rotationPollInterval is how often a node compares its CAs with the replicated ones.
-	rotationPollInterval = 400 * time.Millisecond
+	// rotationPollInterval is how often a node compares its CAs with the replicated ones during a
+	// rotation, and rotationIdleInterval how often at other times.
+	rotationPollInterval = 250 * time.Millisecond
+	rotationIdleInterval = time.Second
 	// authorityMargin is how long before its expiry a CA is rotated automatically.
 	authorityMargin = 365 * 24 * time.Hour
 )
@@ -183,8 +185,12 @@ func (ca *caService) followRotation() {
 			last = err.Error()
 			ca.cfg.Logger.Warn("failed to apply a CA rotation step", "error", err)
 		}
+		interval := rotationIdleInterval
+		if len(ca.agreedTrust().Authorities) > 1 {
+			interval = rotationPollInterval
+		}
 		select {
-		case <-task.Tick(rotationPollInterval):
+		case <-task.Tick(interval):
 		case <-ca.tasks.Done():
 			return
 		}

@@ -302,3 +302,8 @@ func (n *Node) SkipTimeout() error {
 	longer.ElectionTimeout++
 	return errors.Join(r.ReloadConfig(longer), r.ReloadConfig(usual))
 }
+
+// ElectionTimeout returns Raft's current election timeout.
+func (n *Node) ElectionTimeout() time.Duration {
+	return n.raft.Get().ReloadableConfig().ElectionTimeout
+}

@@ -48,7 +48,7 @@ func (ri *readIndexer) confirmLeadership(time.Time) (uint64, error) {
 	if !ok || !t.Local || !ri.raft.LeadsInTerm(t.Term) {
 		return 0, rpc.ErrNotLeader
 	}
-	index := ri.raft.Get().CommitIndex()
+	index := ri.raft.ReadIndex()
 	others, need := ri.raft.OtherVoters()
 	if need > 0 {
 		ctx, cancel := context.WithTimeout(leaderCtx, rpc.RequestTimeout)
@@ -159,7 +159,7 @@ func (ri *readIndexer) readIndexForVoter(caller string, arg []byte) (uint64, boo
 	if need > 1 || !slices.ContainsFunc(others, func(s raft.Server) bool { return string(s.ID) == caller }) {
 		return 0, false
 	}
-	index := ri.raft.Get().CommitIndex()
+	index := ri.raft.ReadIndex()
 	return index, ri.raft.LeadsInTerm(t.Term) && !ri.replica.ReadsBlocked()
 }
 

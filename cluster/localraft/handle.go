@@ -40,6 +40,9 @@ type Handle struct {
 	cfg   Config
 	store *raftlog.Store // written before raft
 	raft  atomic.Pointer[raft.Raft]
+
+	quiesceAllowed atomic.Bool
+	servedRead     atomic.Bool // since the last call of MayQuiesce
 }
 
 // New returns a Handle without a Raft instance.
@@ -69,6 +72,46 @@ func (h *Handle) Addr() string { return h.cfg.Self.ClusterAddr }
 // Scale applies the performance multiplier to a timeout.
 func (h *Handle) Scale(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * h.cfg.Multiplier)
+}
+
+// AllowQuiescing sets whether this node, as leader, may send fewer heartbeats without requests.
+func (h *Handle) AllowQuiescing(allowed bool) { h.quiesceAllowed.Store(allowed) }
+
+// ReadIndex returns the commit index for a read, and keeps the cluster from quiescing.
+func (h *Handle) ReadIndex() uint64 {
+	if !h.servedRead.Load() {
+		h.servedRead.Store(true)
+	}
+	return h.CommitIndex()
+}
+
+// MayQuiesce reports whether quiescing is allowed and no read was served since the last call.
+func (h *Handle) MayQuiesce() bool { return !h.servedRead.Swap(false) && h.quiesceAllowed.Load() }
+
+// SuspendElections raises Raft's timeouts by a minute, or restores them.
+func (h *Handle) SuspendElections(suspend bool) {
+	if suspend {
+		h.extendTimeouts(time.Minute)
+	} else {
+		h.extendTimeouts(0)
+	}
+}
+
+// TriggerHeartbeats makes a leader send its next heartbeats without a pause. The library does that
+// whenever its heartbeat timeout decreases.
+func (h *Handle) TriggerHeartbeats() {
+	h.extendTimeouts(time.Nanosecond)
+	h.extendTimeouts(0)
+}
+
+func (h *Handle) extendTimeouts(extra time.Duration) {
+	r := h.Get()
+	if r == nil {
+		return
+	}
+	c := r.ReloadableConfig()
+	c.HeartbeatTimeout, c.ElectionTimeout = h.Scale(HeartbeatTimeout)+extra, h.Scale(ElectionTimeout)+extra
+	r.ReloadConfig(c) // cannot fail: Raft has accepted the shorter timeouts at its start
 }
 
 // NoClusterError returns the error for requests to a node that is not in a cluster yet.

@@ -15,7 +15,7 @@ import (
 )
 
 // autopilotInterval is how often the autopilot evaluates the members and acts.
-const autopilotInterval = 500 * time.Millisecond
+const autopilotInterval = time.Second
 
 // nodeNonVoter is the type of a server without a vote.
 const nodeNonVoter autopilot.NodeType = "non-voter"

@@ -14,9 +14,9 @@ import (
 
 const (
 	// memberPollInterval is how often the leader polls the members.
-	memberPollInterval = 400 * time.Millisecond
+	memberPollInterval = 500 * time.Millisecond
 	// idlePollInterval replaces memberPollInterval while the members have nothing new to report.
-	idlePollInterval = 3 * time.Second
+	idlePollInterval = 5 * time.Second
 )
 
 // Monitor polls the members and keeps the replicated member list current until ctx ends. It calls
@@ -50,8 +50,11 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 	var rotating bool
 	svc.cfg.Replica.View(func(m *fsm.Machine) {
 		a, rotating = m.Membership().Autopilot(), len(m.Membership().Trust().Authorities) > 1
+		// Followers of the first release cannot quiesce, and a strict autopilot would take quiesced
+		// ones for unhealthy.
+		svc.cfg.Raft.AllowQuiescing(m.ClusterVersion() >= 1 && a.LastContactThreshold >= idlePollInterval)
 	})
-	end := time.Now().Add(min(idlePollInterval, a.LastContactThreshold/3, a.DeadServerLastContactThreshold/3))
+	end := time.Now().Add(min(idlePollInterval, a.LastContactThreshold/2, a.DeadServerLastContactThreshold/3))
 	behind := func(s raft.Server) bool {
 		in, ok := reported[s.ID]
 		return !ok || in.MayNotVote || in.LastIndex != r.LastIndex() || s.Suffrage != raft.Voter && !in.NonVoter

@@ -107,6 +107,11 @@ func newAppendPipeline(p raft.AppendPipeline, a *parallelSender) *appendPipeline
 // would log it with the follower's address, which is a data race with address changes. A failure is
 // delivered as a rejection instead, which makes Raft abandon the pipeline.
 func (p *appendPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.isRedundant(args) {
+		// Without the pause, the library would wake up to repeat the append every CommitTimeout.
+		p.pacer.waitForActivity()
+		return &pendingAppend{time.Now(), args, resp}, nil // Raft does not wait for a response
+	}
 	f, err := p.appendEntries(args, resp)
 	if err == nil {
 		return f, nil
@@ -133,9 +138,6 @@ func (p *appendPipeline) appendEntries(args *raft.AppendEntriesRequest, resp *ra
 	if args.LeaderCommitIndex > end.Index+maxPipelineBacklog {
 		return nil, raft.ErrPipelineShutdown
 	}
-	if p.isRedundant(args) {
-		return &pendingAppend{time.Now(), args, resp}, nil // Raft does not wait for a response
-	}
 	p.sent.lastAppend = time.Now()
 	if p.sent.term == 0 || end.Index > p.sent.last.Index {
 		p.sent.last = end
@@ -145,8 +147,10 @@ func (p *appendPipeline) appendEntries(args *raft.AppendEntriesRequest, resp *ra
 }
 
 // isRedundant reports whether an idle leader can skip an append, because it only repeats the commit
-// index. The caller holds p.sent.mu.
+// index.
 func (p *appendPipeline) isRedundant(args *raft.AppendEntriesRequest) bool {
+	p.sent.mu.Lock()
+	defer p.sent.mu.Unlock()
 	return len(args.Entries) == 0 && args.LeaderCommitIndex <= p.sent.lastCommitIndex &&
 		time.Since(p.sent.lastAppend) < idleAppendInterval && p.pacer.idle() && !p.inflight.rejected()
 }

@@ -21,7 +21,7 @@ func TestHeartbeatPace(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := newIdlePacer(200 * ms)
+				p := newIdlePacer(200*ms, func() {})
 				<-time.After(idleAfter)
 				p.delayHeartbeat("a")
 				previous := time.Now()
@@ -55,7 +55,7 @@ func TestIdleLeaderSkipsRepeatedAppends(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, follower, p := newTestPipeline(t)
-				p.pacer = newIdlePacer(time.Second)
+				p.pacer = newIdlePacer(time.Second, func() {})
 				<-time.After(c.silence)
 				args := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 10, PrevLogTerm: 2, Entries: c.entries, LeaderCommitIndex: c.commit}
 				_, err := p.AppendEntries(args, new(raft.AppendEntriesResponse))
@@ -65,4 +65,18 @@ func TestIdleLeaderSkipsRepeatedAppends(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNewEntriesEndTheIdlePause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sender, _, p := newTestPipeline(t)
+		p.pacer = newIdlePacer(time.Second, func() {})
+		<-time.After(idleAfter)
+		start := time.Now()
+		time.AfterFunc(time.Second, func() { Transport{sender: sender, pacer: p.pacer}.BeforeAppend(commandLogs(3, 11)) })
+		p.AppendEntries(&raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 10, PrevLogTerm: 2}, new(raft.AppendEntriesResponse))
+		if got := time.Since(start); got != time.Second {
+			t.Errorf("the repeated append paused for %s, want 1s", got)
+		}
+	})
 }

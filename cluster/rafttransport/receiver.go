@@ -44,6 +44,7 @@ type raftReceiver struct {
 	commitIndex func() uint64
 	// compared is Config.Compared.
 	compared <-chan struct{}
+	quiesced quiescedTimer
 }
 
 // errBaseMismatch tells a leader that its log contradicts the follower's base. Nodes compare the
@@ -55,6 +56,7 @@ var errInstalling = errors.New("a snapshot of another term is being installed")
 
 // forwardRequests passes requests to Raft until ctx ends.
 func (r *raftReceiver) forwardRequests(ctx context.Context) {
+	defer r.quiesced.stop()
 	if r.compared != nil {
 		select {
 		case <-r.compared:
@@ -93,6 +95,7 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 		return
 	}
 	r.forwardToRaft(ctx, rpc)
+	r.quiesced.observe(rpc.Command, r.currentTerm())
 }
 
 func (r *raftReceiver) forwardToRaft(ctx context.Context, rpc raft.RPC) {

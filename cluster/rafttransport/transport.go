@@ -1,7 +1,7 @@
 // Package rafttransport wraps the network transport of hashicorp/raft. The wrapper:
 //   - sends entries to the followers while the leader writes them (parallel_send.go);
 //   - checks incoming requests against rules that the library lacks (receiver.go);
-//   - sends fewer messages while the leader is idle (idle.go);
+//   - sends fewer messages while the leader is idle (idle.go, quiesce.go);
 //   - disables the unsafe heartbeat fast path;
 //   - holds back vote requests while the node must not lead.
 package rafttransport
@@ -49,6 +49,7 @@ type Transport struct {
 	sender         *parallelSender // nil disables parallel sends
 	receiver       *raftReceiver   // nil passes requests to Raft unchecked
 	pacer          *idlePacer
+	quiescer       *quiescer // nil if pacer is
 	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
 }
@@ -63,16 +64,27 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		transport: t, toRaft: make(chan raft.RPC), replica: cfg.Replica, dataDir: cfg.DataDir,
 		firstIndex: cfg.FirstIndex, currentTerm: cfg.Raft.CurrentTerm, lastIndex: cfg.Raft.LastIndex,
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared,
+		quiesced: quiescedTimer{timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections},
 	}
-	pacer := newIdlePacer(min(localraft.LeaderLeaseTimeout, cfg.Raft.Scale(localraft.LeaderLeaseTimeout)) / 2)
-	return Transport{t, cfg.CandidacyError, newParallelSender(cfg.Raft.CommitIndex), in, pacer, cfg.Raft.TakeSnapshot}
+	pacer := newIdlePacer(min(idleHeartbeatInterval, cfg.Raft.Scale(idleHeartbeatInterval)), cfg.Raft.TriggerHeartbeats)
+	return Transport{t, cfg.CandidacyError, newParallelSender(cfg.Raft.CommitIndex), in, pacer, newQuiescer(cfg.Raft.MayQuiesce), cfg.Raft.TakeSnapshot}
 }
 
 // Run passes incoming requests to Raft until ctx ends.
 func (t Transport) Run(ctx context.Context) { t.receiver.forwardRequests(ctx) }
 
 // BeforeAppend sends entries to the followers before they are written locally. It never blocks.
-func (t Transport) BeforeAppend(logs []*raft.Log) { t.sender.sendParallel(logs) }
+func (t Transport) BeforeAppend(logs []*raft.Log) {
+	t.pacer.markActive()
+	t.sender.sendParallel(logs)
+}
+
+// Close implements raft.WithClose. It ends the pauses of an idle leader, because Raft's shutdown
+// waits for the replication.
+func (t Transport) Close() error {
+	t.pacer.markActive()
+	return t.NetworkTransport.Close()
+}
 
 // OnApplied schedules sending the new commit index to the followers.
 func (t Transport) OnApplied() {
@@ -97,11 +109,15 @@ func (t Transport) Consumer() <-chan raft.RPC {
 // snapshot that reaches at least the index in the follower's response.
 func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	limitCommitIndex(args)
-	if isHeartbeat(args) {
+	if isHeartbeat(args) && t.pacer != nil {
 		t.pacer.delayHeartbeat(id)
+		if !t.quiescer.prepareHeartbeat(id, args, t.pacer.lastActivity()) {
+			*resp = raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: args.Term, Success: true}
+			return nil
+		}
 	}
 	err := t.NetworkTransport.AppendEntries(id, to, args, resp)
-	if err != nil {
+	if err != nil || !resp.Success {
 		t.pacer.markActive() // a follower that has restarted needs the commit index again
 	}
 	if err == nil || err.Error() != errBaseMismatch.Error() || t.snapshot == nil {
