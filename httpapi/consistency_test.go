@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/test/harness"
+	"github.com/tokengrove/grove/test/poll"
 )
 
 type httpResponse struct {
@@ -28,7 +29,7 @@ type httpResponse struct {
 // send makes a request to a node; headers come in pairs.
 func send(t *testing.T, n *harness.Node, method, path, id, body string, headers ...string) httpResponse {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Patience)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, n.API()+"/v1/"+path, strings.NewReader(body))
 	if err != nil {

@@ -118,8 +118,10 @@ func (s *historyBuilder) refusedChild(t, by history.Token, from, to int) *histor
 func promisesOf(s *historyBuilder) []string {
 	r := Run(&s.h, FromEvents(s.h.Events, len(s.h.Header.Nodes)), budget)
 	var all []string
-	for _, v := range r.FirstOf() {
-		all = append(all, v.Promise)
+	for _, v := range r.Violations {
+		if !slices.Contains(all, v.Promise) {
+			all = append(all, v.Promise)
+		}
 	}
 	slices.Sort(all)
 	return all

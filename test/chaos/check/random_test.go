@@ -133,7 +133,7 @@ func TestRandom(t *testing.T) {
 	for seed := range uint64(10) {
 		h := randomHistory(seed, 4000, 5+int(seed)*10)
 		r := Run(h, FromEvents(h.Events, 3), budget)
-		for _, v := range r.FirstOf() {
+		for _, v := range r.Violations {
 			t.Errorf("seed %d: %s", seed, v)
 		}
 		if r.Trees < 50 {
@@ -150,7 +150,7 @@ func TestManyOperations(t *testing.T) {
 	t.Parallel()
 	h := randomHistory(99, 500_000, 50)
 	r := Run(h, FromEvents(h.Events, 3), 0)
-	for _, v := range r.FirstOf() {
+	for _, v := range r.Violations {
 		t.Error(v)
 	}
 }
