@@ -245,12 +245,15 @@ func TestDamageWhileRunning(t *testing.T) {
 	leader, followers := c.Lineup()
 	behind := followers[0]
 	behind.Kill()
-	missed := create(c, leader, 0)
+	for range 128 { // the leader may hold the first batch of 64 in a request while it dials
+		logToken(t, c, leader)
+	}
+	create(c, leader, 0)
 	begin := damage.Written([]byte(readFile(t, leader.Dir(), firstSegment)))
 	for range 600 { // the latest 512 entries are in memory
 		logToken(t, c, leader)
 	}
-	create(c, leader, 0)
+	missed := create(c, leader, 0)
 	overwriteLog(t, leader, begin, 3000)
 	behind.Start()
 	awaitTokens(t, behind, missed)
