@@ -22,7 +22,7 @@ func (m *Machine) Check() error {
 // Checks returns the parts of Check. They only read, and may run concurrently. Each invariant holds
 // after every log entry.
 func (m *Machine) Checks() []func() error {
-	checks := []func() error{m.checkRest}
+	checks := []func() error{func() error { return checkRest(m) }}
 	for _, check := range m.tokens.forest.Checks() {
 		checks = append(checks, func() error {
 			if err := check(); err != nil {
@@ -35,7 +35,7 @@ func (m *Machine) Checks() []func() error {
 }
 
 // checkRest verifies everything except the forest.
-func (m *Machine) checkRest() error {
+func checkRest(m *Machine) error {
 	if !m.Initialized() && (m.tokens.forest.Len() > 0 || len(m.rules.policies) > 0 || len(m.rules.roles) > 0) {
 		return fmt.Errorf("state before the cluster was initialized")
 	}

@@ -264,6 +264,7 @@ func appendTokenRow(dst []byte, row *forest.TokenRow) ([]byte, error) {
 	w.Uint(4, row.QueuePosition)
 	w.Uint(5, row.PathQueuePosition)
 	w.Hash(6, &row.FormerParent)
+	w.Uint(7, uint64(row.LastUsed))
 	if b, ok := w.Finish(); ok {
 		return b, nil
 	}
@@ -311,6 +312,8 @@ func readTokenRow(r *cbor.Reader, row *forest.TokenRow) {
 			row.PathQueuePosition = r.Uint(math.MaxUint64)
 		case 6:
 			r.Hash(&row.FormerParent)
+		case 7:
+			row.LastUsed = forest.UnixSeconds(r.Uint(math.MaxUint32))
 		default:
 			r.Fail()
 		}

@@ -205,7 +205,7 @@ func (d *Deduplication) freezeSessions() []SessionRow {
 
 // sessionRows yields the sessions. At cluster version 0, each row includes the results.
 func (f *Frozen) sessionRows(yield func(RowKind, any) error) error {
-	for _, s := range f.sessions {
+	for _, s := range f.dedup.sessions {
 		if f.header.Version >= 1 {
 			s.Results = nil
 		}
@@ -221,7 +221,7 @@ func (f *Frozen) sessionResults(yield func(RowKind, any) error) error {
 	if f.header.Version < 1 {
 		return nil
 	}
-	for _, s := range f.sessions {
+	for _, s := range f.dedup.sessions {
 		for _, r := range s.Results {
 			if err := yield(RowSessionResult, SessionResultRow{Session: s.Session, Seq: r.Seq, Result: r.Result}); err != nil {
 				return err
@@ -456,6 +456,24 @@ func (d *Deduplication) checkAnswers() error {
 		ref := d.tokens.forest.Find(r.Caller)
 		if r.AfterDeath == nil && (ref == 0 || d.tokens.forest.Record(ref).Accessor != r.Accessor) {
 			return fmt.Errorf("a remembered answer of token %s, which is gone", r.Caller)
+		}
+	}
+	return nil
+}
+
+// frozenDeduplication is an immutable copy of Deduplication.
+type frozenDeduplication struct {
+	sessions []SessionRow
+	answers  []*idempotency.Record
+}
+
+func (d *frozenDeduplication) answerRows(yield func(RowKind, any) error) error {
+	for _, r := range d.answers {
+		if r == nil {
+			continue // a removed record
+		}
+		if err := yield(RowAnswer, *r); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/forest"
-	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
@@ -58,6 +57,8 @@ const (
 
 	RowSessionResult        RowKind = 120
 	RowPathPrefixRevocation RowKind = 121 // revoked source paths that are not marked yet
+
+	RowUseTracking RowKind = 152 // time from which the uses of tokens are recorded
 )
 
 // HeaderRow is the first row. It holds the identity, time and counters.
@@ -107,8 +108,8 @@ type Frozen struct {
 	mounts      frozenMounts
 	cubbyholes  storage.PerToken
 	leases      frozenLeases
-	sessions    []SessionRow
-	answers     []*idempotency.Record
+	tokens      frozenTokens
+	dedup       frozenDeduplication
 	membership  memberRows
 	maintenance maintenanceRows
 	keys        keyState
@@ -132,9 +133,9 @@ func (m *Machine) Freeze() *Frozen {
 		forest:      m.tokens.forest.Freeze(),
 		maintenance: m.maintenance.freeze(),
 		audit:       m.audit,
-		answers:     m.dedup.answers.Freeze(),
+		tokens:      m.tokens.freeze(),
 		keys:        m.keys,
-		sessions:    m.dedup.freezeSessions(),
+		dedup:       frozenDeduplication{m.dedup.freezeSessions(), m.dedup.answers.Freeze()},
 	}
 	f.header.Forest = f.forest.Header()
 	return f
@@ -230,13 +231,8 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := cubbyholeRows(f.cubbyholes, yield); err != nil {
 		return err
 	}
-	for _, r := range f.answers {
-		if r == nil {
-			continue // a removed record
-		}
-		if err := yield(RowAnswer, *r); err != nil {
-			return err
-		}
+	if err := f.dedup.answerRows(yield); err != nil {
+		return err
 	}
 	if err := f.keys.rows(yield); err != nil {
 		return err
@@ -247,7 +243,10 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.sessionResults(yield); err != nil {
 		return err
 	}
-	return yieldRows(RowPathPrefixRevocation, f.forest.PrefixRevocations(), yield)
+	if err := yieldRows(RowPathPrefixRevocation, f.forest.PrefixRevocations(), yield); err != nil {
+		return err
+	}
+	return f.tokens.rows(yield)
 }
 
 // unversioned removes the versions of storage entries, which are indexes of one cluster's log.
@@ -388,6 +387,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return m.leases.restore(kind, body)
 	case RowPathPrefixRevocation:
 		return decodeRow(body, r.forest.AddPrefixRevocation)
+	case RowUseTracking:
+		return decMode.Unmarshal(body, &m.tokens.trackedSince)
 	case RowSessionResult:
 		return decodeRow(body, m.dedup.restoreSessionResult)
 	}

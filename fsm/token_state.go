@@ -13,9 +13,31 @@ import (
 // forest, which stores them.
 type Tokens struct {
 	forest *forest.Forest
+	// trackedSince is the time from which uses are recorded, 0 before the first record.
+	trackedSince token.Instant
 
 	meta  *metadata
 	audit *auditState // decides when dead tokens may be removed
+}
+
+// frozenTokens is an immutable copy of the state that Tokens holds besides the forest.
+type frozenTokens struct {
+	trackedSince token.Instant
+}
+
+func (ts *Tokens) freeze() frozenTokens {
+	return frozenTokens{
+		trackedSince: ts.trackedSince,
+	}
+}
+
+func (ft *frozenTokens) rows(yield func(RowKind, any) error) error {
+	if ft.trackedSince != 0 {
+		if err := yield(RowUseTracking, ft.trackedSince); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // lookup implements Machine.Lookup.

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/searchapi"
 )
 
 // TestUploadsAreNotCounted: a streamed upload does not count against the body memory. Only POST and
@@ -21,7 +22,7 @@ import (
 func TestUploadsAreNotCounted(t *testing.T) {
 	t.Parallel()
 	a := &router{node: &request.Node{Log: hclog.NewNullLogger()}, limits: newLimits(Limits{BodyBytes: 1})}
-	a.register(routeTable(&clusterapi.API{}, nil), metric.New(func(func(metric.Metric)) {}))
+	a.register(routeTable(&clusterapi.API{}, &searchapi.API{}, nil), metric.New(func(func(metric.Metric)) {}))
 	h := a.limitBodyMemory(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := field.ReadBody(w, r); err != nil {
 			a.writeError(w, apierror.From(err))

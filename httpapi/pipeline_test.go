@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/searchapi"
 )
 
 func TestAuthentication(t *testing.T) {
@@ -397,7 +398,7 @@ func TestConfig(t *testing.T) {
 // Every route satisfies the assumptions of the pipeline.
 func TestRouteTable(t *testing.T) {
 	t.Parallel()
-	for _, rt := range routeTable(&clusterapi.API{}, nil) {
+	for _, rt := range routeTable(&clusterapi.API{}, &searchapi.API{}, nil) {
 		if len(rt.Ops) == 0 {
 			t.Errorf("%s serves nothing", rt.Path)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/searchapi"
 )
 
 // access is a request with the expected status for three callers: no token, the default policy, and
@@ -236,7 +237,7 @@ func TestAccessIsComplete(t *testing.T) {
 	methods := map[acl.Operation]string{acl.Read: "GET", acl.Update: "POST", acl.Delete: "DELETE", acl.List: "LIST", acl.Patch: "PATCH", request.Head: "HEAD"}
 	router := mux.NewRouter().SkipClean(true)
 	missing := map[string]bool{}
-	for _, rt := range routeTable(&clusterapi.API{}, nil) {
+	for _, rt := range routeTable(&clusterapi.API{}, &searchapi.API{}, nil) {
 		router.Handle("/"+rt.Path, http.NotFoundHandler())
 		for op := range rt.Ops {
 			missing[methods[op]+" /"+rt.Path] = true

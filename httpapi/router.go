@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/sysapi"
 	"github.com/tokengrove/grove/httpapi/tokenapi"
 )
@@ -59,15 +60,16 @@ func New(cfg Config) (http.Handler, error) {
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots
 	node.Engines.Lockouts, node.Engines.LockoutWarned = cfg.Engines.Lockouts, new(sync.Map)
 
-	routes := routeTable(cluster, ro.limits.requestSlots)
+	search := &searchapi.API{}
+	routes := routeTable(cluster, search, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
 	ro.register(routes, cluster.Metrics)
 	return ro.limitBodyMemory(ro), nil
 }
 
 // routeTable returns all routes except those of mounted engines, in matching order.
-func routeTable(cluster *clusterapi.API, slots *limit.Concurrency) []request.Route {
-	return slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes())
+func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
+	return slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes())
 }
 
 func (ro *router) register(routes []request.Route, metrics *metric.Registry) {

@@ -29,6 +29,7 @@ type Forest struct {
 	index      tokenIndex
 	deadlines  deadlines
 	queue      reclaimQueue
+	lastUses   lastUseTable
 	nextSeq    uint64
 	onRemove   func(token.Hash) // may be nil
 }
@@ -112,6 +113,7 @@ func (f *Forest) remove(r Ref) {
 	}
 	f.index.remove(r)
 	f.properties.release(n.properties)
+	f.lastUses.set(r, 0)
 	f.nodes.free(uint32(r))
 }
 

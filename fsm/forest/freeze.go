@@ -27,6 +27,8 @@ type TokenRow struct {
 	PathQueuePosition uint64 `cbor:"5,keyasint,omitempty"`
 	// FormerParent is set for an orphan that is still linked to its revoked parent.
 	FormerParent token.Hash `cbor:"6,keyasint,omitzero"`
+	// LastUsed is 0 if no use was recorded.
+	LastUsed UnixSeconds `cbor:"7,keyasint,omitempty"`
 }
 
 // Frozen is an immutable copy of a forest. Any goroutine may read it while the forest changes.
@@ -34,6 +36,7 @@ type Frozen struct {
 	nodes             frozenArena[node]
 	properties        frozenArena[properties]
 	paths             frozenArena[path]
+	lastUses          frozenArena[UnixSeconds]
 	first             queueItem
 	requests          map[queueItem]string
 	prefixRevocations []PrefixRevocation
@@ -47,6 +50,7 @@ func (f *Forest) Freeze() *Frozen {
 		nodes:             f.nodes.freeze(),
 		properties:        f.properties.freeze(),
 		paths:             f.paths.freeze(),
+		lastUses:          f.lastUses.freeze(),
 		first:             f.queue.first,
 		requests:          f.queue.requests.freeze(),
 		prefixRevocations: f.paths.revocations,
@@ -120,7 +124,7 @@ func (z *rowBuilder) row(ref uint32) TokenRow {
 		z.properties, z.common = n.properties, token.Record{}
 		z.Frozen.properties.at(n.properties).copyTo(&z.common)
 	}
-	row := TokenRow{Seq: n.seq, State: n.state, Record: z.common}
+	row := TokenRow{Seq: n.seq, State: n.state, Record: z.common, LastUsed: lastUse(z.lastUses.pages, Ref(ref))}
 	if len(z.positions) > 0 {
 		row.PathQueuePosition = z.positions[pathItem(n.source.path)]
 	}

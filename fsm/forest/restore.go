@@ -72,6 +72,7 @@ func (b *Builder) add(row *TokenRow) error {
 	if parent != 0 {
 		b.forest.nodes.linkChild(parent, r)
 	}
+	b.forest.lastUses.set(r, row.LastUsed)
 	b.last = row.Seq
 	if b.forest.Len() == reserveAfter {
 		b.forest.index.reserve(min(b.header.Tokens, reserveMost))

@@ -1,0 +1,28 @@
+// Package searchapi serves the routes below sys/grove that select tokens by a filter: lists, bulk
+// revocation, locks, expiry notices and events.
+//
+// Contract: every route requires the sudo capability. No response contains a token ID.
+package searchapi
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// API holds the dependencies of the routes.
+type API struct{}
+
+// Routes returns the routes of this package.
+func (a *API) Routes() []request.Route {
+	return slices.Concat[[]request.Route]()
+}
+
+// requireFilterVersion refuses a write that a server of an earlier release could not apply.
+func requireFilterVersion(rq *request.Context, feature string) error {
+	if rq.Node.SupportsVersion(fsm.FilterVersion) {
+		return nil
+	}
+	return fsm.Errorf(fsm.Invalid, "%s needs cluster version %d: finish the upgrade of all servers first", feature, fsm.FilterVersion)
+}
