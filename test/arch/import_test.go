@@ -22,11 +22,14 @@ var layers = map[string][]string{
 	"test":     {"cmd", "httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*"},
 }
 
-// tokenTypes is the one leaf that the other leaves may import, for its ID types.
+// tokenTypes is a leaf that the other leaves may import, for its ID types.
 const tokenTypes = "fsm/token"
 
 // orderedMap is a container that all leaves may use.
 const orderedMap = "fsm/ordered"
+
+// tokenFilter is the filter language, which the leaves that hold or select tokens evaluate.
+const tokenFilter = "fsm/filter"
 
 // libraries lists the folders that may import a library, by the longest prefix of its path.
 // A new library needs an entry with its reason.
@@ -61,6 +64,8 @@ var libraries = map[string][]string{
 	"github.com/fxamacker/cbor": {"fsm", "snapshot", "cluster"},
 	// Persistent ordered maps.
 	"github.com/hashicorp/go-immutable-radix": {"fsm/storage", "fsm/lease"},
+	// The filter syntax of Consul and Nomad.
+	"github.com/hashicorp/go-bexpr": {"fsm/filter"},
 	// Zstd without cgo.
 	"github.com/klauspost/compress": {"snapshot"},
 	// Metrics and their text format.
@@ -175,7 +180,7 @@ func mayImport(from, to string) bool {
 	a, b := layer(from), layer(to)
 	switch {
 	case a == "fsm/*":
-		return to == tokenTypes || to == orderedMap
+		return to == tokenTypes || to == orderedMap || to == tokenFilter
 	case a == b:
 		_, known := layers[a]
 		return known

@@ -1,0 +1,98 @@
+package filter
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Field is a property of a token that a condition reads. The numbers are never stored.
+type Field uint8
+
+// The fields. A condition on "ttl" reads Expires.
+const (
+	Accessor Field = iota
+	DisplayName
+	Path
+	Policies
+	Role
+	MetaValue
+	MetaKeys
+	Type
+	BoundCIDRs
+	Entity
+	Renewable
+	Orphan
+	Parent
+	Ancestor
+	Created
+	Expires
+	NumUses
+	LastUsed
+	Locked
+)
+
+// The operators of a Condition, besides the comparisons of order. Negations are not part of it.
+const (
+	Equal    = "=="
+	Contains = "contains"
+	Matches  = "matches"
+	IsEmpty  = "is empty"
+)
+
+// FieldInfo describes a field for help texts and completion.
+type FieldInfo struct {
+	Name    string   `json:"name"`
+	Aliases []string `json:"aliases,omitempty"`
+	// Type is text, list, accessor, boolean, time, duration or number.
+	Type string `json:"type"`
+	// Operators omits the forms with "not", and `VALUE in FIELD`, which means "contains".
+	Operators []string `json:"operators"`
+	Help      string   `json:"help"`
+
+	field Field
+}
+
+// Fields returns all fields of the language.
+func Fields() []FieldInfo {
+	equal := []string{Equal, "!="}
+	text := []string{Equal, "!=", Contains, Matches, IsEmpty}
+	list := []string{Contains, Matches, IsEmpty}
+	order := []string{Equal, "!=", "<", "<=", ">", ">="}
+	optional := slices.Concat(order, []string{IsEmpty})
+	return []FieldInfo{
+		{"accessor", nil, "accessor", []string{Equal, "!=", Contains}, "the token's accessor", Accessor},
+		{"display_name", nil, "text", text, "display name", DisplayName},
+		{"path", nil, "text", text, "source path, such as auth/ci/login", Path},
+		{"policies", []string{"token_policies"}, "list", list, `policy names: "prod" in policies`, Policies},
+		{"role", nil, "text", text, "token role", Role},
+		{"meta.KEY", []string{"metadata.KEY"}, "text", text, "metadata value; empty if the key is missing", MetaValue},
+		{"meta", []string{"metadata"}, "list", list, `metadata keys: "owner" in meta`, MetaKeys},
+		{"type", []string{"token_type"}, "text", equal, "service or batch; batch tokens are never listed", Type},
+		{"orphan", nil, "boolean", equal, "the token has no parent", Orphan},
+		{"parent", nil, "accessor", []string{Equal, "!=", IsEmpty}, "accessor of the parent", Parent},
+		{"ancestor", []string{"ancestors"}, "accessor", []string{Equal, "!=", Contains, IsEmpty}, "accessor of any ancestor", Ancestor},
+		{"created", []string{"creation_time", "issue_time"}, "time", order, `creation time or age: created < "1h" is younger than an hour`, Created},
+		{"expires", []string{"expire_time"}, "time", optional, `expiry: expires < "24h" is within a day; empty if never`, Expires},
+		{"ttl", nil, "duration", optional, "remaining lifetime; empty if unlimited", Expires},
+		{"num_uses", nil, "number", optional, "remaining uses; unlimited tokens match only == 0 and is empty", NumUses},
+		{"last_used", nil, "time", optional, `last use or its age: last_used > "30d" is unused for 30 days; empty if never`, LastUsed},
+		{"bound_cidrs", nil, "list", list, "bound CIDRs, as a lookup shows them", BoundCIDRs},
+		{"entity_id", nil, "text", text, "the user who logged in", Entity},
+		{"renewable", nil, "boolean", equal, "the token can be renewed", Renewable},
+		{"locked", nil, "boolean", equal, "a lock suspends the token", Locked},
+	}
+}
+
+// findField returns the field that a selector names.
+func findField(selector []string) (FieldInfo, error) {
+	name := selector[0] + strings.Repeat(".KEY", len(selector)-1)
+	var names []string
+	for _, info := range Fields() {
+		if info.Name == name || slices.Contains(info.Aliases, name) {
+			return info, nil
+		}
+		names = append(names, info.Name)
+	}
+	return FieldInfo{}, fmt.Errorf("unknown field %q; the fields are %s", strings.Join(selector, "."), strings.Join(names, ", "))
+}

@@ -1,0 +1,125 @@
+package forest
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Environment holds the inputs of a filter that are not stored with the tokens.
+type Environment struct {
+	Now          token.Instant
+	TrackedSince token.Instant    // see filter.IdleSince
+	Locks        []*filter.Filter // of the locks that are in force
+}
+
+// withoutLocks returns the environment in which the filter of a lock is evaluated.
+func (e Environment) withoutLocks() Environment {
+	e.Locks = nil
+	return e
+}
+
+// Matches reports whether the token, dead or alive, matches the filter. It does not allocate.
+func (t Token) Matches(f *filter.Filter, env Environment) bool {
+	return f.Holds(func(c *filter.Condition) bool { return t.satisfies(c, env) })
+}
+
+func (t Token) satisfies(c *filter.Condition, env Environment) bool {
+	f := t.forest
+	switch n := f.nodes.get(t.ref); c.Field {
+	case filter.Accessor:
+		return n.matchesAccessor(c, f.properties.at(n.properties))
+	case filter.Path:
+		return c.MatchText(f.paths.at(n.source.path).name)
+	case filter.Orphan:
+		return f.Parent(t.ref) == 0
+	case filter.Parent, filter.Ancestor:
+		want, r := f.FindAccessor(token.Accessor(c.Value)), f.Parent(t.ref)
+		for c.Field == filter.Ancestor && want != 0 && r != 0 && r != want {
+			r = f.Parent(r)
+		}
+		return want != 0 && r == want
+	case filter.Created:
+		return c.Range(env.Now).Contains(int64(n.terms.created))
+	case filter.Expires:
+		return c.Range(env.Now).Contains(filter.Expiry(n.terms.deadline))
+	case filter.NumUses:
+		return c.Range(env.Now).Contains(int64(n.usesLeft))
+	case filter.LastUsed:
+		if c.Operator == filter.IsEmpty {
+			return t.LastUsed() == 0
+		}
+		return c.Range(env.Now).Contains(filter.IdleSince(t.LastUsed(), n.terms.created, env.TrackedSince, env.Now))
+	case filter.Locked:
+		return slices.ContainsFunc(env.Locks, func(lock *filter.Filter) bool { return t.Matches(lock, env.withoutLocks()) })
+	default:
+		return f.properties.at(n.properties).satisfies(c, c.MatchText)
+	}
+}
+
+// matchesAccessor tests the accessor of a node with the properties p. It avoids MatchText for short
+// accessors, whose conversion to a string would allocate.
+func (n *node) matchesAccessor(c *filter.Condition, p *properties) bool {
+	switch {
+	case n.accessLen == longAccessor:
+		return c.MatchText(p.longAccessor())
+	case c.Operator == filter.Contains:
+		return strings.Contains(string(n.accessor[:n.accessLen]), c.Value)
+	}
+	return string(n.accessor[:n.accessLen]) == c.Value
+}
+
+// satisfies decodes the properties up to the field of c, and tests its texts with match.
+func (p *properties) satisfies(c *filter.Condition, match func(string) bool) bool {
+	switch c.Field {
+	case filter.Renewable:
+		return p.text[0] == 1
+	case filter.Type:
+		return match(token.Type(p.text[1]).String())
+	case filter.Policies:
+		return p.anyPolicy(match)
+	}
+	d := p.afterPolicies()
+	switch name, role := d.text(), d.text(); c.Field {
+	case filter.DisplayName:
+		return match(name)
+	case filter.Role:
+		return match(role)
+	}
+	for range d.uvarint() {
+		switch key, value := d.text(), d.text(); {
+		case c.Field == filter.MetaValue && key == c.Key:
+			return match(value)
+		case c.Field == filter.MetaKeys && match(key):
+			return true
+		}
+	}
+	for range d.uvarint() {
+		if cidr := d.text(); c.Field == filter.BoundCIDRs && match(cidr) {
+			return true
+		}
+	}
+	if c.Field != filter.Entity {
+		return c.Field == filter.MetaValue && match("")
+	}
+	for range 4 { // TTL, explicit max, period, uses
+		d.uvarint()
+	}
+	if d.rest == "" {
+		return match("")
+	}
+	d.text() // mount
+	return match(d.text())
+}
+
+// afterPolicies returns a decoder whose next text is the display name.
+func (p *properties) afterPolicies() decoder {
+	d := decoder{p.text[2:]}
+	d.text()
+	for range d.uvarint() {
+		d.text()
+	}
+	return d
+}
