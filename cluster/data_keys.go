@@ -79,6 +79,7 @@ func (kr *dataKeyRotator) addDataKey(ctx context.Context) error {
 // monitorSealKey logs an error when the keyring changes and this node cannot decrypt all of its
 // keys. It runs until the node closes.
 func (kr *dataKeyRotator) monitorSealKey() {
+	kr.warnOfUnusedSealKey()
 	var seen *keyring.Ring
 	for {
 		if r := kr.dataKeys(); r != seen {
@@ -92,5 +93,14 @@ func (kr *dataKeyRotator) monitorSealKey() {
 		case <-kr.tasks.Done():
 			return
 		}
+	}
+}
+
+// warnOfUnusedSealKey logs a warning if the configured seal key is not the cluster's. An operator
+// who keeps only that key cannot decrypt the backups.
+func (kr *dataKeyRotator) warnOfUnusedSealKey() {
+	if given := kr.cfg.SealKey; !given.IsZero() && given != kr.peers.tls.SealKey() {
+		kr.cfg.Logger.Warn("seal_key_file has no effect: the cluster was initialized with another seal key, and its snapshots need that key. " +
+			"Save the key that `grove operator seal-key` prints, or initialize a new cluster with this file")
 	}
 }
