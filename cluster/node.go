@@ -92,6 +92,18 @@ func (n *Node) Failed() <-chan error { return n.replica.Failed() }
 // View runs f with a consistent view of the local state machine. f must not block or retain m.
 func (n *Node) View(f func(m *fsm.Machine)) { n.replica.View(f) }
 
+// SetEventSink sends the events of all further log entries to sink.
+func (n *Node) SetEventSink(sink replica.EventSink) {
+	n.replica.SetEventSink(sink, func(term uint64) string {
+		if r := n.raft.Get(); r != nil {
+			if _, id := r.LeaderWithID(); r.CurrentTerm() == term {
+				return string(id)
+			}
+		}
+		return ""
+	})
+}
+
 // Freeze returns an immutable image of the state in O(pages). Long reads use it because a long View
 // would block other requests. The error is an *fsm.Error with code Unavailable.
 func (n *Node) Freeze() (*fsm.Frozen, error) {

@@ -69,6 +69,7 @@ func (c *PutPolicy) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, "cannot update %q policy", policy.Root)
 	}
 	m.rules.policies[c.Policy.Name] = c.Policy
+	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Policy.Name}})
 	return m.rules.bumpEpoch(policyKey(c.Policy.Name))
 }
 
@@ -93,6 +94,7 @@ func (c *DeletePolicy) apply(m *Machine, _ *applyContext) Result {
 		return Result{}
 	}
 	delete(m.rules.policies, c.Name)
+	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Name}})
 	return m.rules.bumpEpoch(policyKey(c.Name))
 }
 

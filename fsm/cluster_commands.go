@@ -73,12 +73,12 @@ type ExpireTokens struct {
 
 func (*ExpireTokens) Kind() Kind { return KindExpireTokens }
 
-func (c *ExpireTokens) apply(m *Machine, x *applyContext) Result {
+func (c *ExpireTokens) apply(m *Machine, _ *applyContext) Result {
 	limit := int(c.Limit)
 	if m.meta.version >= 1 {
 		limit = min(limit, reclaimStep)
 	}
-	return Result{Count: uint64(m.tokens.forest.Expire(x.at, limit))}
+	return Result{Count: m.tokens.expire(limit)}
 }
 
 // ClusterVersion is the newest cluster version that this build supports.

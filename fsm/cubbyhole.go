@@ -340,6 +340,7 @@ func (c *Wrap) createToken(m *Machine, x *applyContext) Result {
 func (c *Wrap) removeToken(m *Machine) {
 	if ref := m.tokens.forest.Find(c.Hash); ref != 0 {
 		m.tokens.forest.UndoInsert(ref)
+		m.meta.events.dropCreation(c.Accessor)
 	}
 }
 
@@ -386,7 +387,7 @@ func (c *Unwrap) apply(m *Machine, x *applyContext) Result {
 	m.cubbyholes.removeToken(c.Token) // the dead token itself may stay until its death is audited
 	if ref != x.caller {
 		m.tokens.forest.Token(ref).Charge() // recorded as the cause of its death
-		m.tokens.forest.Revoke(ref)
+		m.tokens.endTree(ref, EventTokenUsedUp, "")
 	}
 	return Result{Count: 1}
 }

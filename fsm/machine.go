@@ -147,6 +147,7 @@ type metadata struct {
 	at       token.Instant // the latest time of an entry
 	// version is the cluster version. The behaviour of apply may depend on it; see ClusterVersion.
 	version uint32
+	events  entryEvents // of the last entry; not part of the state
 }
 
 // now implements Machine.Now.
@@ -160,6 +161,7 @@ func New() *Machine {
 	m.mounts = newMountTable(meta, &m.rules)
 	m.cubbyholes = CubbyholeStore{wrapped: map[token.Hash]int{}, meta: meta, tokens: tokens}
 	m.leases = Leases{meta: meta, tokens: tokens, mounts: &m.mounts}
+	m.leases.table.OnChange = m.leases.addEvent
 	m.dedup = Deduplication{sessions: map[SessionID]*session{}, answers: idempotency.New(), meta: meta, tokens: tokens}
 	m.membership = newMembership(meta)
 	m.setForest(forest.New())
@@ -201,6 +203,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("entry %d: %w", index, err)
 	}
+	m.meta.events.reset()
 	m.meta.index, m.meta.at = index, max(m.meta.at, e.At)
 	m.dedup.answers.DropExpired(m.meta.at, sweepStep)
 	results := make([]Result, 0, len(commands))
@@ -278,7 +281,7 @@ func (m *Machine) revokeIfUsedUp(ref forest.Ref, charged *token.Record) {
 	if m.dedup.answers.Len() > 0 && m.tokens.forest.Alive(ref, m.meta.at) {
 		m.dedup.answers.KeepAfterDeath(charged.Hash, m.dedup.afterDeathOf(ref, charged))
 	}
-	m.tokens.forest.Revoke(ref)
+	m.tokens.endTree(ref, EventTokenUsedUp, "")
 }
 
 // authorizeCaller checks the caller of c and charges it if it has limited uses. It returns the

@@ -71,7 +71,8 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	}
 	rec.Created, rec.UsesLeft, rec.LeaseTTL, rec.Renewed, rec.Deadline = x.at, rec.NumUses, rec.TTL, 0, deadlineOf(&rec, x.at)
 	m.tokens.releaseDeadHash(rec.Hash, rec.Accessor)
-	switch _, err := m.tokens.forest.Insert(&rec, parent); {
+	ref, err := m.tokens.forest.Insert(&rec, parent)
+	switch {
 	case errors.Is(err, forest.ErrDuplicateHash):
 		return refuse(Invalid, "cannot create a token with a duplicate ID")
 	case err != nil:
@@ -80,6 +81,7 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	if m.dedup.answers.Len() > 0 {
 		m.dedup.answers.Drop(rec.Hash) // records of an earlier token with this hash
 	}
+	m.meta.events.addToken(EventTokenCreated, "", m.tokens.forest.Token(ref))
 	return Result{Token: &rec}
 }
 
@@ -189,7 +191,7 @@ func (ts *Tokens) releaseDeadHash(h token.Hash, a token.Accessor) {
 		if ref == 0 || ts.forest.Alive(ref, ts.meta.at) {
 			continue
 		}
-		ts.forest.Expire(ts.meta.at, ts.forest.Len())
+		ts.expire(ts.forest.Len())
 		ts.forest.Reclaim(ts.forest.Len())
 		return
 	}
@@ -268,6 +270,7 @@ func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *applyC
 		return refuse(Invalid, "past the max TTL, cannot renew")
 	}
 	ts.forest.Renew(ref, g.Until, x.at, g.TTL)
+	ts.meta.events.addToken(EventTokenRenewed, "", ts.forest.Token(ref))
 	*rec = ts.forest.Record(ref)
 	return Result{Token: rec, Granted: g.TTL, Asked: g.Asked, Max: g.Max}
 }

@@ -25,7 +25,7 @@ func (c *RevokeToken) apply(m *Machine, _ *applyContext) Result {
 		m.dedup.answers.DropDeadCaller(c.Target.Token, c.Target.Accessor)
 		return Result{}
 	}
-	m.tokens.forest.Revoke(ref)
+	m.tokens.endTree(ref, EventTokenRevoked, causeRequest)
 	return Result{Count: 1}
 }
 
@@ -43,6 +43,7 @@ func (c *RevokeOrphan) apply(m *Machine, _ *applyContext) Result {
 	if ref == 0 {
 		return refuse(NotFound, "token to revoke not found")
 	}
+	m.meta.events.addToken(EventTokenRevoked, causeOrphan, m.tokens.forest.Token(ref))
 	m.tokens.forest.RevokeOrphan(ref)
 	return Result{Count: 1}
 }
@@ -89,13 +90,16 @@ func (c *RevokeForce) apply(m *Machine, _ *applyContext) Result {
 
 // revokeTokensBelow revokes the tokens, with their descendants, and the batch tokens that were
 // issued at path or below it. It also makes the idempotency records of used-up tokens inaccessible.
-func (m *Machine) revokeTokensBelow(path string) uint64 {
+func (m *Machine) revokeTokensBelow(path string) (count uint64) {
 	m.dedup.answers.DropDeadCallersBelow(path)
 	m.keys.revokeBatchTokens(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.meta.at}, m.meta.version)
 	if m.meta.version >= 1 {
-		return m.tokens.forest.RevokeBelowWithin(path, reclaimStep)
+		count = m.tokens.forest.RevokeBelowWithin(path, reclaimStep)
+	} else {
+		count = m.tokens.forest.RevokeBelow(path)
 	}
-	return m.tokens.forest.RevokeBelow(path)
+	m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causePrefix, More: true, Detail: &EventDetail{Prefix: path, Count: count}})
+	return count
 }
 
 // RevokesOtherTokens reports whether c may revoke tokens other than its caller.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -48,6 +49,7 @@ type Operations struct {
 	Snapshots Snapshots
 	Keys      Keys
 	Audit     *audit.Broker // nil disables auditing
+	Events    *event.Buffer // must be the event sink of the Store
 	// RootKeyFile receives the one-time key for root token generation. It must be protected like
 	// the node's data directory.
 	RootKeyFile string

@@ -34,6 +34,7 @@ type Replica struct {
 
 	mu      sync.RWMutex
 	machine *fsm.Machine
+	events  eventSource
 
 	applied appliedIndex
 	restore restoreState
@@ -94,6 +95,9 @@ func (r *Replica) apply(l *raft.Log) ApplyResult {
 		return ApplyResult{Err: fmt.Errorf("the replica has stopped: %w", err)}
 	}
 	if l.Type != raft.LogCommand {
+		if l.Index > r.machine.Index() {
+			r.events.publish(l, r.machine.Now(0), nil)
+		}
 		r.machine.Advance(l.Index)
 		return ApplyResult{}
 	}
@@ -109,6 +113,7 @@ func (r *Replica) apply(l *raft.Log) ApplyResult {
 		r.Fail(err)
 	} else {
 		r.hasher.onApplied(r.machine)
+		r.events.publish(l, r.machine.Now(0), r.machine.Events())
 	}
 	return ApplyResult{Results: rs, Err: err}
 }

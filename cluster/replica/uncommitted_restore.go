@@ -71,7 +71,10 @@ func (r *Replica) replaceMachine(m *fsm.Machine, end raftlog.Position) (committe
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	committed = !r.restore.uncommitted.Has(end.Index)
-	if !committed {
+	r.events.term = end.Term
+	if committed {
+		r.events.reset(max(end.Index, m.Index()))
+	} else {
 		r.restore.pendingEnd.Store(end.Index)
 		// A starting node has no previous state to show.
 		if r.restore.pinned == nil && r.machine.Index() > 0 {
@@ -119,6 +122,7 @@ func (r *Replica) CommitRestore() {
 	r.restore.pinned = nil
 	r.restore.blocked.Store(false)
 	index := r.machine.Index()
+	r.events.reset(max(end, index))
 	r.mu.Unlock()
 	if err := r.restore.uncommitted.Remove(end); err != nil {
 		r.Stop(fmt.Errorf("recording that a snapshot is committed: %w", err))

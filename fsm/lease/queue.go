@@ -81,6 +81,7 @@ func (t *Table) RetryNow(l *Lease, at token.Instant, forced bool) {
 // requeue replaces the row old with the revocation l, or deletes it if l is nil. The mount's queue
 // holds only the first revocation of each resource.
 func (t *Table) requeue(old, l *Lease) {
+	t.OnChange.notify(old, l)
 	resource := old.resourceKey()
 	before := t.queueHead(resource)
 	if old.State == Revoking && (resource == "" || before == old) {

@@ -20,6 +20,18 @@ var (
 type Table struct {
 	indexes
 	usage usage
+	// OnChange, if set, observes new rows and changes of their state, deadline and revocation.
+	OnChange Observer
+}
+
+// Observer receives a row before and after a change. old is nil for a new row, and l is nil for a
+// deleted one. It must not use the Table.
+type Observer func(old, l *Lease)
+
+func (o Observer) notify(old, l *Lease) {
+	if o != nil {
+		o(old, l)
+	}
 }
 
 // indexes is the part of a Table that a Frozen shares. Copying it takes an immutable snapshot.
@@ -106,6 +118,7 @@ func (t *Table) Add(l Lease) error {
 	t.next.Seq++
 	l.Seq, l.Number = t.next.Seq, n
 	t.insertRow(&l)
+	t.OnChange.notify(nil, &l)
 	return nil
 }
 
@@ -156,6 +169,7 @@ func (t *Table) removeRow(l *Lease) {
 
 // replace substitutes l for the row old, which has the same ID and owner.
 func (t *Table) replace(old *Lease, l Lease) *Lease {
+	t.OnChange.notify(old, &l)
 	if old.owned() && l.owned() {
 		t.rows.put(l.ID, &l)
 		t.usage.bytes += l.bytes() - old.bytes()

@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/engine/periodic"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/revoker"
@@ -44,6 +45,7 @@ type instance struct {
 	node                      *cluster.Node
 	log                       hclog.Logger
 	auditBroker               *audit.Broker
+	events                    *event.Buffer
 	servers                   []*http.Server
 	tlsListeners              []*listenerTLS
 	addrs                     []string // bound API addresses
@@ -92,7 +94,9 @@ func startNode(c nodeConfig) (*instance, error) {
 func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEngine) (http.Handler, error) {
 	c.api.Now = in.node.Now
 	in.auditBroker = in.newAuditBroker(c)
-	c.api.Audit = in.auditBroker
+	in.events = event.NewBuffer(event.DefaultCapacity)
+	in.node.SetEventSink(in.events)
+	c.api.Audit, c.api.Events = in.auditBroker, in.events
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
 	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
@@ -183,6 +187,7 @@ func (in *instance) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	close(in.done)
+	in.events.Close() // streams would delay the drain
 	var err error
 	for _, s := range in.servers {
 		if e := s.Shutdown(ctx); e != nil { // timed out: drop the remaining connections

@@ -1,0 +1,90 @@
+package event
+
+import (
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Message is an event that all readers share. They must not change it or its methods' results.
+type Message struct {
+	Event    fsm.Event
+	Position Position
+	At       token.Instant
+
+	decode, encode sync.Once
+	record         *token.Record
+	parent         token.Accessor
+	id             string
+	data           []byte
+}
+
+// Token returns the event's token and the accessor of its parent, or nil if there is no token.
+func (m *Message) Token() (*token.Record, token.Accessor) {
+	m.decode.Do(func() {
+		if t := &m.Event.Token; !t.IsZero() {
+			rec := t.Record()
+			m.record, m.parent = &rec, t.Parent()
+		}
+	})
+	return m.record, m.parent
+}
+
+// body is the JSON form of an event.
+type body struct {
+	ID    string        `json:"id"`
+	Index uint64        `json:"index"`
+	Time  time.Time     `json:"time"`
+	Type  fsm.EventType `json:"type"`
+	Cause string        `json:"cause,omitempty"`
+	More  bool          `json:"more,omitempty"`
+	*fsm.EventDetail
+	Token *Token `json:"token,omitempty"`
+}
+
+// Encoded returns the event's ID, and the event as one line of JSON.
+func (m *Message) Encoded() (id string, data []byte) {
+	m.encode.Do(func() {
+		e := &m.Event
+		m.id = m.Position.String()
+		b := body{ID: m.id, Index: m.Position.Index, Time: m.At.Time(), Type: e.Type, Cause: e.Cause, More: e.More, EventDetail: e.Detail}
+		if rec, parent := m.Token(); rec != nil {
+			b.Token = NewToken(rec, parent)
+		}
+		m.data, _ = json.Marshal(b) // texts, numbers and the time of an Instant cannot fail
+	})
+	return m.id, m.data
+}
+
+// Token describes a token in events and notices, with the field names of a lookup.
+type Token struct {
+	Accessor     token.Accessor    `json:"accessor"`
+	DisplayName  string            `json:"display_name"`
+	Path         string            `json:"path"`
+	Policies     []string          `json:"policies"`
+	Meta         map[string]string `json:"meta"`
+	Role         string            `json:"role,omitempty"`
+	Type         string            `json:"type"`
+	Orphan       bool              `json:"orphan"`
+	Parent       token.Accessor    `json:"parent,omitempty"`
+	NumUses      uint32            `json:"num_uses"`
+	CreationTime int64             `json:"creation_time"`
+	ExpireTime   *time.Time        `json:"expire_time"`
+}
+
+// NewToken describes a token. parent is "" for an orphan.
+func NewToken(rec *token.Record, parent token.Accessor) *Token {
+	t := &Token{
+		Accessor: rec.Accessor, DisplayName: rec.DisplayName, Path: rec.Path, Policies: engine.OrEmpty(rec.Policies), Meta: rec.Meta, Role: rec.Role,
+		Type: rec.Type.String(), Orphan: parent == "", Parent: parent, NumUses: rec.UsesLeft, CreationTime: rec.Created.Time().Unix(),
+	}
+	if rec.Deadline != 0 {
+		expires := rec.Deadline.Time()
+		t.ExpireTime = &expires
+	}
+	return t
+}
