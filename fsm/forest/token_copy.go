@@ -58,11 +58,15 @@ func (c *TokenCopy) Accessor() token.Accessor { return c.accessor.accessor() }
 // Parent returns the accessor of the token's parent, "" for an orphan.
 func (c *TokenCopy) Parent() token.Accessor { return c.parent.accessor() }
 
-// Record decodes the token. The hashes of the token and its parent are zero.
+// Record decodes the token. The copy has no hashes: Hash is zero, and Parent only tells whether
+// there is a parent.
 func (c *TokenCopy) Record() (rec token.Record) {
 	(&properties{text: c.properties}).copyTo(&rec)
 	(&node{terms: c.terms, usesLeft: c.usesLeft}).copyTo(&rec, &path{name: c.path})
 	rec.Accessor = c.Accessor()
+	if c.parent.length != 0 {
+		rec.Parent = token.Hash{1}
+	}
 	return rec
 }
 

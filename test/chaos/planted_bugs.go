@@ -52,7 +52,7 @@ var bugs = []bug{
 	p.inflight <- inflightEntry{batch, `},
 	}},
 	{"revoke-alone", "a revocation leaves the descendants alive", []string{"P3", "P4"}, []edit{
-		{"fsm/token_revoke.go", "m.tokens.forest.Revoke(ref)", "m.tokens.forest.RevokeOrphan(ref)"},
+		{"fsm/token_revoke.go", "m.tokens.endTree(ref, EventTokenRevoked, causeRequest)", "m.tokens.forest.RevokeOrphan(ref)"},
 	}},
 	{"prefix-below", "revoke-prefix misses the tokens at the prefix itself", []string{"P3", "P4"}, []edit{
 		{"fsm/token_revoke.go", "\tm.leases.revokeBelow(path, false)\n\treturn Result{Count: m.revokeTokensBelow(path)}", "\treturn Result{Count: m.tokens.forest.RevokePrefix(path + \"/\")}"},
