@@ -145,6 +145,7 @@ var accesses = []access{
 	{"POST sys/storage/raft/snapshot-auto/config/x", `{}`, 403, 403, 403},
 	{"DELETE sys/storage/raft/snapshot-auto/config/x", ``, 403, 403, 403},
 	{"GET sys/storage/raft/snapshot-auto/status/x", ``, 403, 403, 403},
+	{"GET sys/grove/events", ``, 403, 403, 403},
 	{"GET sys/grove/check", ``, 403, 403, 403},
 	{"POST sys/grove/check", ``, 403, 403, 403},
 	{"GET sys/grove/forest", ``, 403, 403, 403},

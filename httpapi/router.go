@@ -60,7 +60,7 @@ func New(cfg Config) (http.Handler, error) {
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots
 	node.Engines.Lockouts, node.Engines.LockoutWarned = cfg.Engines.Lockouts, new(sync.Map)
 
-	search := &searchapi.API{}
+	search := &searchapi.API{Events: cfg.Events}
 	routes := routeTable(cluster, search, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
 	ro.register(routes, cluster.Metrics)

@@ -7,16 +7,21 @@ package searchapi
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // API holds the dependencies of the routes.
-type API struct{}
+type API struct {
+	Events *event.Buffer // nil disables the route of events
+}
 
 // Routes returns the routes of this package.
 func (a *API) Routes() []request.Route {
-	return slices.Concat[[]request.Route]()
+	return slices.Concat(
+		a.eventRoutes(),
+	)
 }
 
 // requireFilterVersion refuses a write that a server of an earlier release could not apply.
