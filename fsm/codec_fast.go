@@ -216,6 +216,7 @@ func (s *Result) appendFields(b []byte) ([]byte, bool) {
 	w.Int(9, int64(s.Max))
 	w.Uint(10, s.Count)
 	w.RequiredInt(11, int64(s.At))
+	w.Text(12, s.Report)
 	return w.Finish()
 }
 
@@ -246,6 +247,8 @@ func (s *Result) readFields(r *cbor.Reader) {
 			s.Count = r.Uint(math.MaxUint64)
 		case 11:
 			s.At = r.Instant()
+		case 12:
+			s.Report = r.Text()
 		default:
 			r.Fail()
 		}

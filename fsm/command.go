@@ -67,11 +67,13 @@ type Result struct {
 	Count uint64 `cbor:"10,keyasint,omitempty"`
 	// At is the machine's time when the command was applied.
 	At token.Instant `cbor:"11,keyasint"`
+	// Report is the encoded outcome of RevokeByFilter; see RevocationReport.
+	Report string `cbor:"12,keyasint,omitempty"`
 }
 
 // size returns the total length of the texts of the result.
 func (r *Result) size() int {
-	n := len(r.Message)
+	n := len(r.Message) + len(r.Report)
 	if r.Caller != nil {
 		n += r.Caller.Size()
 	}
@@ -116,6 +118,8 @@ const (
 	Replayed  Code = 7
 	KeyReused Code = 8 // the idempotency key was used for another request
 	TooMany   Code = 9 // the caller has too many idempotency keys; nothing was applied
+	// Conflict: the state differs from what the client expected. Nothing was changed.
+	Conflict Code = 11
 )
 
 // Error is a refusal that is safe to show to a client. Match it with errors.As.
@@ -203,6 +207,8 @@ const (
 	KindUnwrap Kind = 131
 
 	KindSetClusterVersion Kind = 140
+
+	KindRevokeByFilter Kind = 150
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -274,4 +280,6 @@ var commandTypes = map[Kind]func() Command{
 	KindUnwrap: func() Command { return new(Unwrap) },
 
 	KindSetClusterVersion: func() Command { return new(SetClusterVersion) },
+
+	KindRevokeByFilter: func() Command { return new(RevokeByFilter) },
 }

@@ -174,6 +174,9 @@ var workCases = []workCase{
 	{KindRevokeOrphan, func(c *largeState) Command {
 		return &RevokeOrphan{Caller: c.as(c.root), Target: Target{Token: nthHash(3)}}
 	}},
+	{KindRevokeByFilter, func(c *largeState) Command {
+		return &RevokeByFilter{Caller: c.as(c.root), Filter: `path contains "777" and "default" in policies`}
+	}},
 	// Deleting a role deletes all storage entries below a prefix.
 	{KindTransact, func(c *largeState) Command {
 		return c.transaction(c.auth, Write{Kind: WriteDeletePrefix, Key: "users/"})

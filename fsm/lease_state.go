@@ -214,6 +214,18 @@ func (ls *Leases) Get(id string, now token.Instant) (lease.Lease, bool) {
 	return *l, true
 }
 
+// OwnedBy returns at most limit live leases of a live token, oldest first, starting behind the
+// lease whose Seq is after.
+func (ls *Leases) OwnedBy(owner token.Hash, after uint64, limit int, now token.Instant) (rows []lease.Lease) {
+	ls.table.WalkOwned(owner, after, func(l *lease.Lease) bool {
+		if ls.table.Holds(l, ls.meta.now(now)) {
+			rows = append(rows, *l)
+		}
+		return len(rows) < limit
+	})
+	return rows
+}
+
 // IssuedBefore searches for an unrevoked lease, dead or alive, that a mount issued before the
 // given time. It inspects at most limit leases, in the order of their IDs, starting behind after.
 // If more is true, the search continues behind next.
@@ -333,7 +345,8 @@ func (ls *Leases) Unrevoked(prefix string, now token.Instant) (n int, failed str
 func (ls *Leases) CountRevocations(now token.Instant) lease.RevocationCounts {
 	now = ls.meta.now(now)
 	t := ls.table.RevocationCounts()
-	if due := ls.table.NextDeadline(); ls.tokens.forest.Pending() || ls.table.Pending() || isPast(due, now) || isPast(ls.tokens.forest.NextDeadline(), now) {
+	if due := ls.table.NextDeadline(); ls.tokens.forest.Pending() || ls.tokens.forest.SetRevocations().Pending() ||
+		ls.table.Pending() || isPast(due, now) || isPast(ls.tokens.forest.NextDeadline(), now) {
 		ls.table.Walk("", "", func(l *lease.Lease) bool {
 			if l.State == lease.Active && !ls.alive(l, now) {
 				t.Pending++

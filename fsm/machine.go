@@ -40,7 +40,8 @@
 //
 // Every command has a bound on its work, for any size of the state, because no request is served
 // while an entry is applied. Larger work continues in later entries, and the leader creates entries
-// while any is pending; to readers it is complete from the first entry on.
+// while any is pending; to readers it is complete from the first entry on. The exception is
+// RevokeByFilter, which reads every token once; its writes are bounded like all others.
 //
 // # Reclaiming
 //
@@ -212,6 +213,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 		commands = commands[len(g.Items):]
 	}
 	m.tokens.forest.ApplyPrefixRevocations(reclaimStep)
+	m.tokens.forest.SetRevocations().Apply(reclaimStep)
 	if !m.audit.defersPurge() {
 		m.tokens.forest.Reclaim(reclaimStep)
 	}
@@ -402,7 +404,8 @@ func (m *Machine) Maintenance() *Maintenance { return &m.maintenance }
 // their idempotency records. Tokens whose deaths are not audited wait for PurgeDead and do not
 // count.
 func (m *Machine) ReclaimPending() bool {
-	return m.tokens.forest.Pending() && !m.audit.defersPurge() || m.tokens.forest.PrefixRevocationPending() || m.leases.table.Pending() || m.dedup.answers.Pending()
+	return m.tokens.forest.Pending() && !m.audit.defersPurge() || m.tokens.forest.PrefixRevocationPending() ||
+		m.tokens.forest.SetRevocations().Pending() || m.leases.table.Pending() || m.dedup.answers.Pending()
 }
 
 // Metrics are figures for monitoring.

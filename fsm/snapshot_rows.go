@@ -57,6 +57,7 @@ const (
 
 	RowSessionResult        RowKind = 120
 	RowPathPrefixRevocation RowKind = 121 // revoked source paths that are not marked yet
+	RowRevokedToken         RowKind = 150 // token that was revoked by a filter and is not marked yet
 
 	RowUseTracking RowKind = 152 // time from which the uses of tokens are recorded
 )
@@ -243,10 +244,18 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.sessionResults(yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowPathPrefixRevocation, f.forest.PrefixRevocations(), yield); err != nil {
+	if err := unmarkedRows(f.forest, yield); err != nil {
 		return err
 	}
 	return f.tokens.rows(yield)
+}
+
+// unmarkedRows yields the revocations whose paths or tokens are not marked yet.
+func unmarkedRows(z *forest.Frozen, yield func(RowKind, any) error) error {
+	if err := yieldRows(RowPathPrefixRevocation, z.PrefixRevocations(), yield); err != nil {
+		return err
+	}
+	return yieldRows(RowRevokedToken, slices.Collect(z.RevokedTokens), yield)
 }
 
 // unversioned removes the versions of storage entries, which are indexes of one cluster's log.
@@ -385,6 +394,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decodeRow(body, m.keys.revokedPaths.RestoreLostRange)
 	case RowLeases, RowLease, RowRemovedOwner, RowLeasePrefixRevocation, RowDisabledMount:
 		return m.leases.restore(kind, body)
+	case RowRevokedToken:
+		return decodeRow(body, r.forest.AddRevokedToken)
 	case RowPathPrefixRevocation:
 		return decodeRow(body, r.forest.AddPrefixRevocation)
 	case RowUseTracking:

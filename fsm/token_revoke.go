@@ -105,7 +105,7 @@ func (m *Machine) revokeTokensBelow(path string) (count uint64) {
 // RevokesOtherTokens reports whether c may revoke tokens other than its caller.
 func RevokesOtherTokens(c Command) bool {
 	switch c.(type) {
-	case *RevokeToken, *RevokeOrphan, *RevokePrefix, *RevokeForce, *DisableMount, *MoveMount, *Unwrap:
+	case *RevokeToken, *RevokeOrphan, *RevokePrefix, *RevokeForce, *RevokeByFilter, *DisableMount, *MoveMount, *Unwrap:
 		return true
 	}
 	return false

@@ -1,6 +1,10 @@
 package forest
 
-import "github.com/tokengrove/grove/fsm/token"
+import (
+	"math/bits"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 // Alive reports whether the token is valid at now: neither it nor an ancestor is revoked, expired
 // or issued at a revoked path.
@@ -16,7 +20,7 @@ func (f *Forest) Alive(r Ref, now token.Instant) bool {
 	if n.state != Active || n.expired(now) {
 		return false
 	}
-	if f.queue.first == 0 && len(f.paths.revocations) == 0 && !f.deadlines.anyDue(now) {
+	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 && !f.deadlines.anyDue(now) {
 		return true
 	}
 	return f.ancestorsAlive(r, now)
@@ -25,13 +29,14 @@ func (f *Forest) Alive(r Ref, now token.Instant) bool {
 // ancestorsAlive checks every token from r up to its root. If now is 0, it ignores deadlines.
 func (f *Forest) ancestorsAlive(r Ref, now token.Instant) bool {
 	for n := f.nodes.get(r); ; {
-		if n.state != Active || n.expired(now) || f.paths.isDead(n.source.path) {
+		if n.state != Active || n.expired(now) || f.paths.isDead(n.source.path) || f.revoked.has(r) {
 			return false
 		}
 		if n.links.parent == 0 {
 			return true
 		}
-		n = f.nodes.get(n.links.parent)
+		r = n.links.parent
+		n = f.nodes.get(r)
 		if n.state == Orphaning {
 			return true
 		}
@@ -61,7 +66,7 @@ func (f *Forest) WalkAlive(now token.Instant, yield func(Ref) bool) {
 
 // deadTokens returns the set of dead tokens and its size. It stops when the size exceeds most.
 func deadTokens(f *Forest, now token.Instant, most int) (refSet, int) {
-	if f.queue.first == 0 && len(f.paths.revocations) == 0 && !f.deadlines.anyDue(now) {
+	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 && !f.deadlines.anyDue(now) {
 		return nil, 0
 	}
 	set := make(refSet, f.nodes.size()/64)
@@ -85,6 +90,10 @@ func deadTokens(f *Forest, now token.Instant, most int) (refSet, int) {
 			return n <= most
 		})
 	}
+	f.revoked.members.all(func(r Ref) bool {
+		n += set.addTree(&f.nodes, r, most-n)
+		return n <= most
+	})
 	f.deadlines.due(now, func(r Ref) bool {
 		n += set.addTree(&f.nodes, r, most-n)
 		return n <= most
@@ -95,9 +104,28 @@ func deadTokens(f *Forest, now token.Instant, most int) (refSet, int) {
 // refSet is a bitmap over the Refs of a forest.
 type refSet []uint64
 
+func newRefSet(pages int) refSet { return make(refSet, pages*pageSize/64) }
+
 func (s refSet) has(r Ref) bool { return s[r/64]&(1<<(r%64)) != 0 }
 
 func (s refSet) add(r Ref) { s[r/64] |= 1 << (r % 64) }
+
+func (s refSet) count() (n int) {
+	for _, word := range s {
+		n += bits.OnesCount64(word)
+	}
+	return n
+}
+
+func (s refSet) all(yield func(Ref) bool) {
+	for i, word := range s {
+		for ; word != 0; word &= word - 1 {
+			if !yield(Ref(i*64 + bits.TrailingZeros64(word))) {
+				return
+			}
+		}
+	}
+}
 
 // addTree adds the tree of root to s and returns the number of new members. It skips subtrees
 // whose root is in the set, because they are complete. It stops when the number exceeds most.

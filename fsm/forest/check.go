@@ -32,6 +32,7 @@ func (f *Forest) Checks() []func() error {
 		{"properties", func() error { return checkProperties(f) }},
 		{"order of paths", f.paths.checkOrder},
 		{"reclaim queue", f.queue.check},
+		{"revoked sets", f.SetRevocations().check},
 		{"requests", f.queue.checkRequests},
 		{"memory", func() error { return checkMemory(f) }},
 	} {

@@ -15,10 +15,15 @@
 // queue: O(1), and visible at once. If a prefix covers too many paths for one step, a
 // PrefixRevocation stands in for the marks until they are set. Reclaim unlinks the trees in bounded
 // steps, which readers cannot observe. For auditing, PreviewReclaim returns the tokens that the
-// next steps will remove.
+// next steps will remove. SetRevocations stands in for the marks of the tokens of a Selection.
 //
 // While no token, path or prefix waits to be reclaimed and no deadline has passed, the forest has
 // no dead token, and Alive reads one node. Otherwise it walks up to the root.
+//
+// # Search
+//
+// Filters need no index. A LiveView scans the nodes once, 64 at a time, and evaluates a condition
+// on shared properties or a source path only for the first token that has them.
 //
 // # Memory
 //

@@ -29,6 +29,7 @@ type Forest struct {
 	index      tokenIndex
 	deadlines  deadlines
 	queue      reclaimQueue
+	revoked    revokedSets
 	lastUses   lastUseTable
 	nextSeq    uint64
 	onRemove   func(token.Hash) // may be nil
@@ -52,7 +53,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	if parent != 0 && !f.Alive(parent, rec.Created) {
 		return 0, ErrDeadParent
 	}
-	if err := f.checkInsert(rec); err != nil {
+	if err := checkInsert(f, rec); err != nil {
 		return 0, err
 	}
 	f.queue.revokePathIfCovered(rec.Path)
@@ -65,7 +66,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 }
 
 // checkInsert returns an error if rec cannot be added.
-func (f *Forest) checkInsert(rec *token.Record) error {
+func checkInsert(f *Forest, rec *token.Record) error {
 	switch {
 	case rec.Hash.IsZero() || rec.Accessor == "":
 		return ErrNameless
@@ -112,6 +113,7 @@ func (f *Forest) remove(r Ref) {
 		f.paths.release(path)
 	}
 	f.index.remove(r)
+	f.revoked.remove(r)
 	f.properties.release(n.properties)
 	f.lastUses.set(r, 0)
 	f.nodes.free(uint32(r))

@@ -40,6 +40,7 @@ type Frozen struct {
 	first             queueItem
 	requests          map[queueItem]string
 	prefixRevocations []PrefixRevocation
+	revoked           revokedSets
 	header            Header
 }
 
@@ -54,6 +55,7 @@ func (f *Forest) Freeze() *Frozen {
 		first:             f.queue.first,
 		requests:          f.queue.requests.freeze(),
 		prefixRevocations: f.paths.revocations,
+		revoked:           f.revoked.freeze(),
 		header:            Header{NextSeq: f.nextSeq, Tokens: uint64(f.Len())},
 	}
 }
@@ -101,6 +103,8 @@ type numbered struct {
 	ref uint32
 }
 
+func compareNumbers(a, b numbered) int { return cmp.Compare(a.seq, b.seq) }
+
 // oldestFirst sorts the tokens by creation. They are sorted already unless slots were reused.
 func (z *Frozen) oldestFirst() []numbered {
 	all := make([]numbered, 0, z.header.Tokens)
@@ -114,7 +118,7 @@ func (z *Frozen) oldestFirst() []numbered {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b numbered) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(all, compareNumbers)
 	return all
 }
 

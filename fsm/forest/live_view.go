@@ -11,15 +11,24 @@ import (
 // the amortised cost per token does not depend on the depth. It is not safe for concurrent use.
 type LiveView struct {
 	*Frozen
-	now    token.Instant
-	known  refSet // tokens with a cached result
-	living refSet // subset of known that is alive
+	now      token.Instant
+	known    refSet   // tokens with a cached result
+	living   refSet   // subset of known that is alive
+	children counters // live children of each token; nil before the first scan
 }
 
 // LiveView returns a view of the tokens that are alive at now.
 func (z *Frozen) LiveView(now token.Instant) *LiveView {
 	words := len(z.nodes.pages) * pageSize / 64
 	return &LiveView{Frozen: z, now: now, known: make(refSet, words), living: make(refSet, words)}
+}
+
+// NewLiveView returns a view of f without freezing it. The view is valid until f changes.
+func NewLiveView(f *Forest, now token.Instant) *LiveView {
+	z := &Frozen{first: f.queue.first, prefixRevocations: f.paths.revocations, revoked: f.revoked}
+	z.nodes.pages, z.properties.pages = f.nodes.pages, f.properties.pages
+	z.paths.pages, z.lastUses.pages = f.paths.pages, f.lastUses.pages
+	return z.LiveView(now)
 }
 
 // Alive is Forest.Alive for a token of the frozen copy.
@@ -46,7 +55,7 @@ func (c *LiveView) Alive(r Ref) bool {
 // aliveItself reports whether the token is alive, ignoring its ancestors.
 func (c *LiveView) aliveItself(r Ref) bool {
 	n := c.nodes.at(uint32(r))
-	return n.state == Active && !n.expired(c.now) && !c.isDead(c.paths.at(n.source.path))
+	return n.state == Active && !n.expired(c.now) && !c.revoked.has(r) && !c.isDead(c.paths.at(n.source.path))
 }
 
 // isDead reports whether a path was revoked.
@@ -120,4 +129,17 @@ func (z *Frozen) WriteAccessor(b *strings.Builder, r Ref) {
 		return
 	}
 	b.Write(n.accessor[:n.accessLen])
+}
+
+// Accessor returns the token's accessor.
+func (z *Frozen) Accessor(r Ref) token.Accessor {
+	var b strings.Builder
+	z.WriteAccessor(&b, r)
+	return token.Accessor(b.String())
+}
+
+// Record is Forest.Record for a token of the frozen copy.
+func (z *Frozen) Record(r Ref) token.Record {
+	rows := rowBuilder{Frozen: z}
+	return rows.row(uint32(r)).Record
 }

@@ -1,5 +1,12 @@
 package forest
 
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+)
+
 // queueItem is an element of the reclaim queue: a token, or a source path if the highest bit is
 // set. 0 means none.
 type queueItem uint32
@@ -94,4 +101,90 @@ func (q *reclaimQueue) revokePathIfCovered(name string) {
 	if i := q.paths.find(name); i != 0 && q.paths.isDead(i) {
 		q.revokePath(i)
 	}
+}
+
+// requests records the ID of the request that caused each item of the reclaim queue.
+type requests struct {
+	current string               // request being applied; not part of the state
+	of      map[queueItem]string // items without a request have no entry
+}
+
+// AttributeTo sets the request ID for all following revocations, "" for none. A revoked token keeps
+// the ID until it is removed, and its descendants inherit it.
+func (f *Forest) AttributeTo(request string) { f.queue.requests.current = request }
+
+// set records the request of item l.
+func (q *requests) set(l queueItem, request string) {
+	if request == "" {
+		return
+	}
+	if q.of == nil {
+		q.of = map[queueItem]string{}
+	}
+	q.of[l] = request
+}
+
+// forget deletes the request of an item that leaves the queue.
+func (q *requests) forget(l queueItem) {
+	if len(q.of) > 0 {
+		delete(q.of, l)
+	}
+}
+
+// requestOf returns the request that caused the death of r. That is the given request of its
+// parent, unless r was revoked or expired directly.
+func (q *reclaimQueue) requestOf(r Ref, request string) string {
+	if q.nodes.get(r).state != Active {
+		return q.requests.of[tokenItem(r)]
+	}
+	return request
+}
+
+// freeze copies the map. It is small, because auditing keeps up with the deaths.
+func (q *requests) freeze() map[queueItem]string { return maps.Clone(q.of) }
+
+// RequestRow is the request that caused an item of the reclaim queue. The CBOR keys are on disk:
+// never renumber or reuse one.
+type RequestRow struct {
+	QueuePosition uint64 `cbor:"1,keyasint"` // as in TokenRow
+	Request       string `cbor:"2,keyasint"`
+}
+
+// Requests returns the requests of the queued items, in queue order.
+func (z *Frozen) Requests() []RequestRow {
+	if len(z.requests) == 0 {
+		return nil
+	}
+	rows := make([]RequestRow, 0, len(z.requests))
+	for l, position := range z.queuePositions() { // order: sorted below
+		if r := z.requests[l]; r != "" {
+			rows = append(rows, RequestRow{position, r})
+		}
+	}
+	slices.SortFunc(rows, func(a, b RequestRow) int { return cmp.Compare(a.QueuePosition, b.QueuePosition) })
+	return rows
+}
+
+// Request adds a row of Frozen.Requests. It must follow the token rows.
+func (b *Builder) Request(row RequestRow) error {
+	l, ok := b.positions[row.QueuePosition]
+	if !ok || row.Request == "" || b.forest.queue.requests.of[l] != "" {
+		return fmt.Errorf("request %q for place %d of the reclaim queue, which is empty or has a request already", row.Request, row.QueuePosition)
+	}
+	b.forest.queue.requests.set(l, row.Request)
+	return nil
+}
+
+// checkRequests verifies that only queued items have a request.
+func (q *reclaimQueue) checkRequests() error {
+	named := 0
+	for l := q.first; l != 0; l = q.links(l).next {
+		if q.requests.of[l] != "" {
+			named++
+		}
+	}
+	if named != len(q.requests.of) {
+		return fmt.Errorf("%d queued items have a request, but %d requests are stored", named, len(q.requests.of))
+	}
+	return nil
 }

@@ -1,6 +1,11 @@
 package forest
 
-import "github.com/tokengrove/grove/fsm/token"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 // Revoke revokes r and all its descendants by marking one node. It has no effect unless r is
 // active.
@@ -61,4 +66,129 @@ func (f *Forest) Expire(until token.Instant, limit int) int {
 		f.Revoke(f.deadlines.heap.at(0).ref)
 	}
 	return n
+}
+
+// SetRevocations revokes arbitrary sets of tokens. A bitmap makes them dead immediately, and Apply
+// marks their nodes in bounded steps. Marking all at once would copy most pages after a freeze.
+type SetRevocations struct{ forest *Forest }
+
+// SetRevocations returns the forest's revocations of sets.
+func (f *Forest) SetRevocations() SetRevocations { return SetRevocations{f} }
+
+// revokedSets holds the tokens that are revoked but not yet marked.
+type revokedSets struct {
+	members refSet
+	count   int
+	// queue has the order of marking. It may also name tokens that were removed with an ancestor.
+	queue []revokedSet
+}
+
+type revokedSet struct {
+	tokens  []numbered // oldest first; never changed in place
+	request string
+}
+
+func (s *revokedSets) has(r Ref) bool { return int(r/64) < len(s.members) && s.members.has(r) }
+
+func (s *revokedSets) add(r Ref) {
+	for len(s.members) <= int(r/64) {
+		s.members = append(s.members, 0)
+	}
+	s.members.add(r)
+	s.count++
+}
+
+func (s *revokedSets) remove(r Ref) {
+	if !s.has(r) {
+		return
+	}
+	s.members[r/64] &^= 1 << (r % 64)
+	if s.count--; s.count == 0 {
+		*s = revokedSets{}
+	}
+}
+
+func (s *revokedSets) freeze() revokedSets {
+	return revokedSets{slices.Clone(s.members), s.count, slices.Clone(s.queue)}
+}
+
+// Add revokes the tokens of a selection from NewLiveView, and their descendants.
+func (s SetRevocations) Add(selection *Selection) {
+	f := s.forest
+	tokens := make([]numbered, 0, selection.Len())
+	for r := range selection.All {
+		tokens = append(tokens, numbered{f.nodes.get(r).seq, uint32(r)})
+		f.revoked.add(r)
+	}
+	if len(tokens) > 0 {
+		slices.SortFunc(tokens, compareNumbers)
+		f.revoked.queue = append(f.revoked.queue, revokedSet{tokens, f.queue.requests.current})
+	}
+}
+
+// Pending reports whether tokens wait to be marked.
+func (s SetRevocations) Pending() bool { return s.forest.revoked.count > 0 }
+
+// Apply marks at most limit tokens. Removed tokens do not count, because snapshots omit them.
+func (s SetRevocations) Apply(limit int) {
+	f := s.forest
+	defer f.AttributeTo(f.queue.requests.current)
+	for limit > 0 && s.Pending() {
+		set := &f.revoked.queue[0]
+		next := set.tokens[0]
+		f.AttributeTo(set.request)
+		if set.tokens = set.tokens[1:]; len(set.tokens) == 0 {
+			f.revoked.queue = f.revoked.queue[1:]
+		}
+		if r := Ref(next.ref); f.revoked.has(r) && f.nodes.get(r).seq == next.seq {
+			f.revoked.remove(r)
+			f.Revoke(r)
+			limit--
+		}
+	}
+}
+
+// check verifies that the bitmap and the queue name the same tokens.
+func (s SetRevocations) check() error {
+	f, queued := s.forest, 0
+	for range NewLiveView(f, 0).RevokedTokens {
+		queued++
+	}
+	if members := f.revoked.members.count(); queued != members || members != f.revoked.count {
+		return fmt.Errorf("%d tokens are queued, %d in the bitmap, %d counted", queued, members, f.revoked.count)
+	}
+	return nil
+}
+
+// RevokedTokenRow is a token of a revoked set that is not yet marked. The CBOR keys are on disk:
+// never renumber or reuse one.
+type RevokedTokenRow struct {
+	Token   token.Hash `cbor:"1,keyasint"`
+	Request string     `cbor:"2,keyasint,omitempty"` // ID of the revoking request
+}
+
+// RevokedTokens yields the tokens that wait to be marked, in that order.
+func (z *Frozen) RevokedTokens(yield func(RevokedTokenRow) bool) {
+	for _, set := range z.revoked.queue {
+		for _, t := range set.tokens {
+			if r := Ref(t.ref); z.revoked.has(r) && z.nodes.at(t.ref).seq == t.seq && !yield(RevokedTokenRow{z.Hash(r), set.request}) {
+				return
+			}
+		}
+	}
+}
+
+// AddRevokedToken adds a row of Frozen.RevokedTokens. It must follow the token rows.
+func (b *Builder) AddRevokedToken(row RevokedTokenRow) error {
+	r, sets := b.forest.Find(row.Token), &b.forest.revoked
+	if r == 0 || sets.has(r) {
+		return fmt.Errorf("token %s of a revoked set is unknown or listed twice", row.Token)
+	}
+	if n := len(sets.queue); n == 0 || sets.queue[n-1].request != row.Request {
+		sets.queue = append(sets.queue, revokedSet{request: row.Request})
+	}
+	last := &sets.queue[len(sets.queue)-1]
+	last.tokens = append(last.tokens, numbered{b.forest.nodes.get(r).seq, uint32(r)})
+	sets.add(r)
+	return nil
 }

@@ -25,6 +25,11 @@ type TreeStats struct {
 // TreeStats measures the trees of tops, which must be alive and may be nested, and describes at
 // most limit branches. Its cost is linear in their live tokens.
 func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
+	return c.TreeStatsToDepth(tops, limit, limit)
+}
+
+// TreeStatsToDepth is TreeStats for the branches that are at most depth levels below their top.
+func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
 	m := &treeCounter{view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.known))}
 	for _, r := range tops {
 		if m.tokens[r] == 0 {
@@ -42,8 +47,11 @@ func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
 		}
 	}
 	heap.Init(m)
+	levels := map[Ref]int{} // of the described branches; 1 for a top
 	for len(s.Branches) < limit && len(m.open) > 0 {
-		s.Branches = append(s.Branches, m.branch(heap.Pop(m).(Ref)))
+		r := heap.Pop(m).(Ref)
+		levels[r] = levels[c.Parent(r)] + 1
+		s.Branches = append(s.Branches, m.branch(r, levels[r] <= depth))
 	}
 	return s
 }
@@ -93,13 +101,14 @@ func (m *treeCounter) next(r Ref) Ref {
 	return r
 }
 
-// branch describes a token and pushes its children on the heap.
-func (m *treeCounter) branch(r Ref) Branch {
-	rows := rowBuilder{Frozen: m.view.Frozen}
-	b := Branch{Record: rows.row(uint32(r)).Record, Tokens: uint64(m.tokens[r])}
+// branch describes a token. If descend is set, it pushes the children on the heap.
+func (m *treeCounter) branch(r Ref, descend bool) Branch {
+	b := Branch{Record: m.view.Record(r), Tokens: uint64(m.tokens[r])}
 	for child := m.next(m.links(r).child); child != 0; child = m.next(m.links(child).older) {
 		b.Children++
-		heap.Push(m, child)
+		if descend {
+			heap.Push(m, child)
+		}
 	}
 	return b
 }

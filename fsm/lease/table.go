@@ -63,8 +63,18 @@ func (t *Table) Len() int { return t.rows.len() }
 func (t *Table) Row(id string) (*Lease, bool) { return t.rows.get(id) }
 
 // Walk yields the rows whose IDs start with prefix and are greater than after, sorted by ID.
-func (t *Table) Walk(prefix, after string, yield func(*Lease) bool) {
-	t.rows.walk(prefix, after, func(_ string, l *Lease) bool { return yield(l) })
+func (z *indexes) Walk(prefix, after string, yield func(*Lease) bool) {
+	z.rows.walk(prefix, after, func(_ string, l *Lease) bool { return yield(l) })
+}
+
+// WalkOwned yields the rows of a token whose Seq is greater than after, oldest first.
+func (t *Table) WalkOwned(owner token.Hash, after uint64, yield func(*Lease) bool) {
+	if n, ok := t.owners.get(string(owner[:])); ok {
+		t.owned.walk(uintKey(n), uintKey(n)+uintKey(after), func(_, id string) bool {
+			l, _ := t.rows.get(id)
+			return yield(l)
+		})
+	}
 }
 
 // Owners yields the tokens that have rows and are not removed.

@@ -167,6 +167,7 @@ var kindNames = map[fsm.RowKind]string{
 	fsm.RowLeasePrefixRevocation: "lease_prefix_revocations",
 	fsm.RowDisabledMount:         "disabled_mounts",
 	fsm.RowSessionResult:         "session_results",
+	fsm.RowRevokedToken:          "token_filter_revocations",
 	fsm.RowPathPrefixRevocation:  "token_prefix_revocations",
 }
 

@@ -1,0 +1,327 @@
+package forest
+
+import (
+	"errors"
+	"math/bits"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// maxScanCost limits the work of regular expressions in one scan; see filter.Condition.Cost. It
+// suffices for a short pattern on a million distinct names.
+const maxScanCost = 1 << 28
+
+// ErrTooExpensive is the error of a scan that exceeds maxScanCost. The cost depends only on the
+// tokens and not on their order in memory, so all replicas agree. The text must not change.
+var ErrTooExpensive = errors.New("the filter's regular expressions would read too much text: simplify them, or put a narrower condition before them")
+
+// scanStride is the distance of the pages that a scan visits first. This sample gives a sorted list
+// a good cut-off early, even if memory is in the opposite order.
+const scanStride = 64
+
+// block is the 64 nodes that one word of a refSet covers.
+type block struct {
+	nodes *[64]node
+	first Ref
+}
+
+func (c *LiveView) blockOf(r Ref) block {
+	first := r &^ 63
+	return block{(*[64]node)(c.nodes.pages[r/pageSize][first%pageSize:]), first}
+}
+
+// where returns the candidates that satisfy the predicate.
+func (b block) where(candidates uint64, predicate func(Ref, *node) bool) (matches uint64) {
+	for ; candidates != 0; candidates &= candidates - 1 {
+		if i := bits.TrailingZeros64(candidates) & 63; predicate(b.first+Ref(i), &b.nodes[i]) {
+			matches |= 1 << i
+		}
+	}
+	return matches
+}
+
+// scan passes each block with its live tokens to visit. Reading the nodes from memory is most of
+// the cost, so the first scan of a view also counts the children of all tokens.
+func (c *LiveView) scan(visit func(b block, alive uint64)) {
+	first := c.children == nil
+	if first {
+		c.children = make(counters, len(c.nodes.pages))
+	}
+	for _, sample := range []bool{true, false} {
+		for p, page := range c.nodes.pages {
+			if page == nil || (p%scanStride == 0) != sample {
+				continue
+			}
+			for r := Ref(p * pageSize); r < Ref(p+1)*pageSize; r += 64 {
+				b := c.blockOf(r)
+				if first {
+					c.findLiving(b)
+				}
+				visit(b, c.living[r/64])
+			}
+		}
+	}
+}
+
+// findLiving caches which tokens of b are alive, and counts them as children of their parents.
+func (c *LiveView) findLiving(b block) {
+	var alive uint64
+	for i := range b.nodes {
+		if n := &b.nodes[i]; n.state == Active && !n.expired(c.now) {
+			alive |= 1 << i
+		}
+	}
+	if word := int(b.first / 64); word < len(c.revoked.members) {
+		alive &^= c.revoked.members[word]
+	}
+	if c.first != 0 || len(c.prefixRevocations) > 0 {
+		alive &^= b.where(alive, func(_ Ref, n *node) bool { return c.isDead(c.paths.at(n.source.path)) })
+	}
+	for i := range b.nodes {
+		switch parent := b.nodes[i].links.parent; {
+		case parent == 0 || alive&(1<<i) == 0:
+		case c.living.has(parent) || c.Alive(b.first+Ref(i)):
+			c.children.increment(uint32(parent))
+		default:
+			alive &^= 1 << i
+		}
+	}
+	c.known[b.first/64], c.living[b.first/64] = ^uint64(0), alive
+}
+
+// counters holds a number for each item of an arena. Pages of zeros are not allocated.
+type counters []*[pageSize]uint32
+
+func (c counters) increment(i uint32) {
+	if c[i/pageSize] == nil {
+		c[i/pageSize] = new([pageSize]uint32)
+	}
+	c[i/pageSize][i%pageSize]++
+}
+
+func (c counters) get(i uint32) uint64 {
+	if page := c[i/pageSize]; page != nil {
+		return uint64(page[i%pageSize])
+	}
+	return 0
+}
+
+// all yields the counters that are not zero.
+func (c counters) all(yield func(i uint32, n uint64) bool) {
+	for i := range uint32(len(c) * pageSize) {
+		if n := c.get(i); n != 0 && !yield(i, n) {
+			return
+		}
+	}
+}
+
+// resultCache holds the result of one condition for each item of an arena.
+type resultCache struct{ known, holds refSet }
+
+func newResultCache(pages int) resultCache { return resultCache{newRefSet(pages), newRefSet(pages)} }
+
+func (c *resultCache) set(i Ref, holds bool) {
+	c.known.add(i)
+	if holds {
+		c.holds.add(i)
+	}
+}
+
+// blockTest returns the candidates of a block that satisfy a condition or a filter.
+type blockTest func(b block, candidates uint64) uint64
+
+// matcher compiles filters for one view. Its tests evaluate each condition at most once for each
+// set of properties, source path or parent.
+type matcher struct {
+	view   *LiveView
+	cost   int64
+	locked blockTest // nil until a condition needs it
+}
+
+func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
+	var tests []blockTest
+	for _, c := range f.Conditions() {
+		tests = append(tests, m.compileCondition(c, env))
+	}
+	return func(b block, candidates uint64) uint64 {
+		return f.Select(candidates, func(c *filter.Condition, open uint64) uint64 { return tests[c.Index](b, open) })
+	}
+}
+
+// compileCondition is Token.satisfies for blocks. Each case calls where itself, so that the
+// compiler inlines the predicate.
+func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTest {
+	v, bounds := m.view, c.Range(env.Now)
+	switch c.Field {
+	case filter.Accessor:
+		return func(b block, open uint64) uint64 {
+			return b.where(open, func(_ Ref, n *node) bool { return n.matchesAccessor(c, v.properties.at(n.properties)) })
+		}
+	case filter.Orphan:
+		// The parent of a live token is dead only if it has orphaned its children.
+		return func(b block, open uint64) uint64 {
+			return b.where(open, func(_ Ref, n *node) bool { return !v.living.has(n.links.parent) })
+		}
+	case filter.Created:
+		return func(b block, open uint64) uint64 {
+			return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(int64(n.terms.created)) })
+		}
+	case filter.Expires:
+		return func(b block, open uint64) uint64 {
+			return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(filter.Expiry(n.terms.deadline)) })
+		}
+	case filter.NumUses:
+		return func(b block, open uint64) uint64 {
+			return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(int64(n.usesLeft)) })
+		}
+	case filter.LastUsed:
+		return func(b block, open uint64) uint64 {
+			if c.Operator == filter.IsEmpty {
+				return b.where(open, func(r Ref, _ *node) bool { return v.LastUsed(r) == 0 })
+			}
+			return b.where(open, func(r Ref, n *node) bool {
+				return bounds.Contains(filter.IdleSince(v.LastUsed(r), n.terms.created, env.TrackedSince, env.Now))
+			})
+		}
+	case filter.Parent, filter.Ancestor:
+		return m.compileAncestry(c)
+	case filter.Locked:
+		return m.compileLocks(env)
+	}
+	return m.compileInterned(c)
+}
+
+// compileInterned compiles a condition on the source path or the properties.
+func (m *matcher) compileInterned(c *filter.Condition) blockTest {
+	match := func(s string) bool {
+		m.cost += c.Cost(s)
+		return m.cost <= maxScanCost && c.MatchText(s)
+	}
+	if c.Field == filter.Path {
+		cache := newResultCache(len(m.view.paths.pages))
+		return func(b block, open uint64) uint64 {
+			return b.where(open, func(_ Ref, n *node) bool {
+				if i := n.source.path; !cache.known.has(Ref(i)) {
+					cache.set(Ref(i), match(m.view.paths.at(i).name))
+				}
+				return cache.holds.has(Ref(n.source.path))
+			})
+		}
+	}
+	cache := newResultCache(len(m.view.properties.pages))
+	return func(b block, open uint64) uint64 {
+		return b.where(open, func(_ Ref, n *node) bool {
+			if i := n.properties; !cache.known.has(Ref(i)) {
+				cache.set(Ref(i), m.view.properties.at(i).satisfies(c, match))
+			}
+			return cache.holds.has(Ref(n.properties))
+		})
+	}
+}
+
+// compileAncestry compiles a condition on the parent or the ancestors. The cache holds the result
+// for the children of each token.
+func (m *matcher) compileAncestry(c *filter.Condition) blockTest {
+	v := m.view
+	cache := newResultCache(len(v.nodes.pages))
+	cache.set(0, false)
+	resolve := func(r Ref) {
+		top := r
+		for !cache.known.has(top) {
+			n := v.nodes.at(uint32(top))
+			if found := v.hasAccessor(n, c.Value); found || c.Field == filter.Parent || n.state == Orphaning {
+				cache.set(top, found && n.state != Orphaning)
+			} else {
+				top = n.links.parent
+			}
+		}
+		for ; r != top; r = v.nodes.at(uint32(r)).links.parent {
+			cache.set(r, cache.holds.has(top))
+		}
+	}
+	return func(b block, open uint64) uint64 {
+		return b.where(open, func(_ Ref, n *node) bool {
+			if !cache.known.has(n.links.parent) {
+				resolve(n.links.parent)
+			}
+			return cache.holds.has(n.links.parent)
+		})
+	}
+}
+
+// compileLocks compiles the field "locked". All conditions on it share one test and its results.
+func (m *matcher) compileLocks(env Environment) blockTest {
+	if m.locked != nil {
+		return m.locked
+	}
+	var tests []blockTest
+	for _, lock := range env.Locks {
+		tests = append(tests, m.compile(lock, env.withoutLocks()))
+	}
+	cache := newResultCache(len(m.view.nodes.pages))
+	m.locked = func(b block, open uint64) uint64 {
+		known, locked := &cache.known[b.first/64], &cache.holds[b.first/64]
+		for _, test := range tests {
+			*locked |= test(b, open&^*known&^*locked)
+		}
+		*known |= open
+		return *locked & open
+	}
+	return m.locked
+}
+
+func (z *Frozen) hasAccessor(n *node, a string) bool {
+	if n.accessLen == longAccessor {
+		return z.properties.at(n.properties).longAccessor() == a
+	}
+	return string(n.accessor[:n.accessLen]) == a
+}
+
+// scanMatches is scan for the tokens that match a filter.
+func (c *LiveView) scanMatches(f *filter.Filter, env Environment, visit func(b block, matches uint64)) error {
+	m := matcher{view: c}
+	test := m.compile(f, env)
+	c.scan(func(b block, alive uint64) { visit(b, test(b, alive)) })
+	if m.cost > maxScanCost {
+		return ErrTooExpensive
+	}
+	return nil
+}
+
+// Select returns the live tokens that match a filter.
+func (c *LiveView) Select(f *filter.Filter, env Environment) (*Selection, error) {
+	s := c.NewSelection()
+	return s, c.scanMatches(f, env, func(b block, matches uint64) { s.members[b.first/64] = matches })
+}
+
+// Matcher returns a function that reports whether a token is alive and matches the filter.
+func (c *LiveView) Matcher(f *filter.Filter, env Environment) func(Ref) bool {
+	m := matcher{view: c}
+	test := m.compile(f, env)
+	return func(r Ref) bool {
+		m.cost = 0
+		return c.Alive(r) && test(c.blockOf(r), 1<<(r%64)) != 0
+	}
+}
+
+// FindAccessor returns the live token with accessor a, or 0. A view has no index, so this scans.
+func (c *LiveView) FindAccessor(a token.Accessor) (found Ref) {
+	c.scan(func(b block, alive uint64) {
+		if found != 0 {
+			return
+		}
+		if match := b.where(alive, func(_ Ref, n *node) bool { return c.hasAccessor(n, string(a)) }); match != 0 {
+			found = b.first + Ref(bits.TrailingZeros64(match))
+		}
+	})
+	return found
+}
+
+// Children returns the number of live children of the live token r.
+func (c *LiveView) Children(r Ref) uint64 {
+	if c.children == nil {
+		c.scan(func(block, uint64) {})
+	}
+	return c.children.get(uint32(r))
+}

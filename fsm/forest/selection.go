@@ -1,0 +1,205 @@
+package forest
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/filter"
+)
+
+// Selection is a set of live tokens of a view.
+type Selection struct {
+	view    *LiveView
+	members refSet
+}
+
+// NewSelection returns an empty selection.
+func (c *LiveView) NewSelection() *Selection { return &Selection{c, newRefSet(len(c.nodes.pages))} }
+
+// Add adds a live token.
+func (s *Selection) Add(r Ref) { s.members.add(r) }
+
+// Has reports whether r is selected.
+func (s *Selection) Has(r Ref) bool { return s.members.has(r) }
+
+// Len counts the tokens.
+func (s *Selection) Len() int { return s.members.count() }
+
+// All yields the tokens in the order of memory, which differs between replicas.
+func (s *Selection) All(yield func(Ref) bool) { s.members.all(yield) }
+
+// WithDescendants returns the selected tokens and their live descendants.
+func (s *Selection) WithDescendants() *Selection {
+	v := s.view
+	trees := &Selection{v, slices.Clone(s.members)}
+	var parents []Ref
+	for r := range s.All {
+		if v.Children(r) > 0 {
+			parents = append(parents, r)
+		}
+	}
+	for i := 0; i < len(parents); i++ {
+		for r := v.nodes.at(uint32(parents[i])).links.child; r != 0; r = v.nodes.at(uint32(r)).links.older {
+			if v.living.has(r) && !trees.Has(r) {
+				trees.Add(r)
+				if v.Children(r) > 0 {
+					parents = append(parents, r)
+				}
+			}
+		}
+	}
+	return trees
+}
+
+// NameCount is the number of tokens with one source path or policy.
+type NameCount struct {
+	Name   string
+	Tokens uint64
+}
+
+// Summary describes a selection. It is equal on all replicas.
+type Summary struct {
+	Paths, Policies []NameCount // the most frequent ones first
+	Oldest          []Ref
+}
+
+// Summarize returns a summary with at most the given numbers of names of each kind and of tokens.
+func (s *Selection) Summarize(names, tokens int) Summary {
+	v := s.view
+	byPath, byProperties := make(counters, len(v.paths.pages)), make(counters, len(v.properties.pages))
+	oldest := smallest[numbered]{limit: tokens, compare: compareNumbers}
+	for r := range s.All {
+		n := v.nodes.at(uint32(r))
+		byPath.increment(n.source.path)
+		byProperties.increment(n.properties)
+		oldest.add(numbered{n.seq, uint32(r)})
+	}
+	paths := smallest[NameCount]{limit: names, compare: func(a, b NameCount) int {
+		return cmp.Or(cmp.Compare(b.Tokens, a.Tokens), strings.Compare(a.Name, b.Name))
+	}}
+	policies, byPolicy := paths, map[string]uint64{}
+	for i, n := range byPath.all {
+		paths.add(NameCount{v.paths.at(i).name, n})
+	}
+	for i, n := range byProperties.all {
+		v.properties.at(i).anyPolicy(func(name string) bool {
+			byPolicy[name] += n
+			return false
+		})
+	}
+	for name, n := range byPolicy { // order: sorted below
+		policies.add(NameCount{name, n})
+	}
+	summary := Summary{Paths: paths.sorted(), Policies: policies.sorted()}
+	for _, t := range oldest.sorted() {
+		summary.Oldest = append(summary.Oldest, Ref(t.ref))
+	}
+	return summary
+}
+
+// smallest keeps the smallest items of a stream. The limit must be positive.
+type smallest[T any] struct {
+	limit   int
+	compare func(a, b T) int
+	items   []T
+	cutoff  *T // only smaller items can be in the result; nil until enough are known
+}
+
+func (s *smallest[T]) add(item T) {
+	if s.cutoff != nil && s.compare(item, *s.cutoff) >= 0 {
+		return
+	}
+	if s.items = append(s.items, item); len(s.items) == 2*s.limit {
+		s.cutoff = &s.sorted()[s.limit-1]
+	}
+}
+
+func (s *smallest[T]) sorted() []T {
+	slices.SortFunc(s.items, s.compare)
+	s.items = s.items[:min(len(s.items), s.limit)]
+	return s.items
+}
+
+// maxSortText is the length of the prefix by which texts are sorted. It bounds a cursor.
+const maxSortText = 256
+
+// Position is the place of a token in a sorted list. It means the same on all replicas, and remains
+// valid after the token's death.
+type Position struct {
+	Number int64  // a time, or the first bytes of an accessor
+	Text   string // "" in a list that is sorted by a time
+	Seq    uint64 // the creation number, which breaks ties
+}
+
+// Query selects one page of a sorted list.
+type Query struct {
+	Filter *filter.Filter
+	// Sort is Created, Expires, LastUsed, DisplayName, Path or Accessor.
+	Sort       filter.Field
+	Descending bool
+	After      *Position // nil for the first page
+	Limit      int       // 0 only counts
+}
+
+func (q *Query) compare(a, b Position) int {
+	if q.Descending {
+		a, b = b, a
+	}
+	return cmp.Or(cmp.Compare(a.Number, b.Number), strings.Compare(a.Text, b.Text), cmp.Compare(a.Seq, b.Seq))
+}
+
+// precedes reports whether the numbers of two positions suffice to put a before b.
+func (q *Query) precedes(a, b int64) bool { return a != b && a < b != q.Descending }
+
+// ListEntry is a token in a sorted list.
+type ListEntry struct {
+	Ref      Ref
+	Position Position
+}
+
+// List returns a page and the number of matches on all pages, in one scan.
+func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, err error) {
+	best := smallest[ListEntry]{limit: q.Limit, compare: func(a, b ListEntry) int { return q.compare(a.Position, b.Position) }}
+	err = c.scanMatches(q.Filter, env, func(b block, matches uint64) {
+		count += bits.OnesCount64(matches)
+		for ; matches != 0 && q.Limit > 0; matches &= matches - 1 {
+			i := bits.TrailingZeros64(matches)
+			r, n := b.first+Ref(i), &b.nodes[i]
+			number, text := c.sortKey(q.Sort, r, n)
+			if best.cutoff != nil && q.precedes(best.cutoff.Position.Number, number) || q.After != nil && q.precedes(number, q.After.Number) {
+				continue
+			}
+			if q.Sort == filter.Accessor {
+				text = string(c.Accessor(r)) // allocates, so only for the few tokens that remain
+			}
+			if at := (Position{number, text[:min(len(text), maxSortText)], n.seq}); q.After == nil || q.compare(*q.After, at) < 0 {
+				best.add(ListEntry{r, at})
+			}
+		}
+	})
+	return best.sorted(), count, err
+}
+
+// sortKey returns the number and text of a token's position, but not the text of an accessor.
+func (c *LiveView) sortKey(field filter.Field, r Ref, n *node) (int64, string) {
+	switch field {
+	case filter.Expires:
+		return filter.Expiry(n.terms.deadline), ""
+	case filter.LastUsed:
+		return int64(c.LastUsed(r)), ""
+	case filter.DisplayName:
+		d := c.properties.at(n.properties).afterPolicies()
+		return 0, d.text()
+	case filter.Path:
+		return 0, c.paths.at(n.source.path).name
+	case filter.Accessor:
+		a := n.accessor[:3]
+		if n.accessLen == longAccessor {
+			a = []byte(c.Accessor(r)[:3])
+		}
+		return int64(a[0])<<16 | int64(a[1])<<8 | int64(a[2]), ""
+	}
+	return int64(n.terms.created), ""
+}

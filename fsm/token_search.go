@@ -1,0 +1,318 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Search answers queries about the tokens that are alive at one index and time. Each query scans
+// all tokens. A Search is not safe for concurrent use.
+type Search struct {
+	view   *forest.LiveView
+	env    forest.Environment
+	index  uint64
+	leases *lease.Frozen
+	mounts []mount.Mount
+}
+
+// Search returns a search of the tokens that are alive at now.
+func (f *Frozen) Search(now token.Instant) *Search {
+	now = max(f.header.At, now)
+	return &Search{
+		view: f.forest.LiveView(now), index: f.Index(), leases: f.leases.table, mounts: f.mounts.mounts,
+		env: forest.Environment{Now: now, TrackedSince: f.tokens.trackedSince},
+	}
+}
+
+// searchInPlace returns a search that is valid until m changes.
+func searchInPlace(m *Machine) *Search {
+	return &Search{
+		view: forest.NewLiveView(m.tokens.forest, m.meta.at), index: m.meta.index,
+		leases: m.leases.table.Freeze(), mounts: sortedValues(m.mounts.byPath),
+		env: forest.Environment{Now: m.meta.at, TrackedSince: m.tokens.trackedSince},
+	}
+}
+
+// Index returns the log index of the searched state.
+func (s *Search) Index() uint64 { return s.index }
+
+// Select returns the tokens that match a filter.
+func (s *Search) Select(f *filter.Filter) (*forest.Selection, error) {
+	selection, err := s.view.Select(f, s.env)
+	if err != nil {
+		return nil, Errorf(Invalid, "%v", err)
+	}
+	return selection, nil
+}
+
+// ListedToken is a token with its place in the forest. The CBOR keys are on disk: never reuse one.
+type ListedToken struct {
+	Record   token.Record   `cbor:"1,keyasint"`
+	Parent   token.Accessor `cbor:"2,keyasint,omitempty"`
+	Children uint64         `cbor:"3,keyasint,omitempty"`
+	LastUsed token.Instant  `cbor:"4,keyasint,omitempty"`
+	Locks    []string       `cbor:"5,keyasint,omitempty"` // names
+}
+
+func (s *Search) describe(ref forest.Ref) ListedToken {
+	t := ListedToken{Record: s.view.Record(ref), Children: s.view.Children(ref), LastUsed: s.view.LastUsed(ref)}
+	if parent := s.view.Parent(ref); parent != 0 {
+		t.Parent = s.view.Accessor(parent)
+	}
+	return t
+}
+
+// maxPageBytes is the size of the tokens' texts at which a page ends before its limit.
+const maxPageBytes = 4 << 20
+
+// TokenPage is one page of a list.
+type TokenPage struct {
+	Tokens []ListedToken
+	Count  int              // matches on all pages
+	Next   *forest.Position // Query.After of the next page, nil on the last one
+}
+
+// List returns one page of the tokens that match a filter.
+func (s *Search) List(q forest.Query) (TokenPage, error) {
+	limit := q.Limit
+	if limit > 0 {
+		q.Limit++ // shows whether a next page exists
+	}
+	entries, count, err := s.view.List(q, s.env)
+	if err != nil {
+		return TokenPage{}, Errorf(Invalid, "%v", err)
+	}
+	page, size := TokenPage{Count: count}, 0
+	for i, e := range entries {
+		if i == limit || size > maxPageBytes {
+			page.Next = &entries[i-1].Position
+			break
+		}
+		page.Tokens = append(page.Tokens, s.describe(e.Ref))
+		size += page.Tokens[i].Record.Size()
+	}
+	return page, nil
+}
+
+// Lineage returns a token and at most limit of its ancestors, nearest first. The result is empty if
+// the token is not alive.
+func (s *Search) Lineage(a token.Accessor, limit int) (tokens []ListedToken) {
+	size := 0
+	for ref := s.view.FindAccessor(a); ref != 0 && len(tokens) <= limit && size <= maxPageBytes; ref = s.view.Parent(ref) {
+		t := s.describe(ref)
+		if tokens = append(tokens, t); len(tokens) > 1 {
+			size += t.Record.Size()
+		}
+	}
+	return tokens
+}
+
+// Scope names the direct targets of a revocation: the union of what its fields select.
+type Scope struct {
+	Filter   *filter.Filter // nil selects nothing
+	Accessor token.Accessor
+	Prefixes []string // as in RevokePrefix, without trailing slashes
+	Lease    string   // ID
+	// KeepChildren spares the descendants, as RevokeOrphan does.
+	KeepChildren bool
+}
+
+// coversPath reports whether a source path or lease ID is at or below one of the prefixes.
+func (sc *Scope) coversPath(path string) bool {
+	return slices.ContainsFunc(sc.Prefixes, func(prefix string) bool {
+		rest, ok := strings.CutPrefix(path, prefix)
+		return ok && (rest == "" || rest[0] == '/')
+	})
+}
+
+func (s *Search) selectScope(scope *Scope) (targets *forest.Selection, err error) {
+	if scope.Filter == nil {
+		targets = s.view.NewSelection()
+	} else if targets, err = s.Select(scope.Filter); err != nil {
+		return nil, err
+	}
+	if scope.Accessor != "" {
+		if ref := s.view.FindAccessor(scope.Accessor); ref != 0 {
+			targets.Add(ref)
+		}
+	}
+	for _, prefix := range scope.Prefixes {
+		for path, refs := range s.view.Paths(prefix) {
+			if scope.coversPath(path) {
+				for ref := range refs {
+					targets.Add(ref)
+				}
+			}
+		}
+	}
+	return targets, nil
+}
+
+// TreeStats measures the trees of the tokens in scope. It describes at most limit branches, down to
+// depth levels below their tops.
+func (s *Search) TreeStats(scope Scope, limit, depth int) (forest.TreeStats, error) {
+	tops, err := s.selectScope(&scope)
+	if err != nil {
+		return forest.TreeStats{}, err
+	}
+	return s.view.TreeStatsToDepth(slices.Collect(tops.All), limit, depth), nil
+}
+
+// The bounds of a RevocationReport. Reports are replicated results, so a change needs a new
+// ClusterVersion.
+const (
+	maxReportNames  = 100 // paths, and policies
+	maxReportSample = 10
+	maxReportText   = 16 << 10 // bytes of all paths, of all policies, and of the sample
+	// maxReportLeases is the largest number of leases that RevokeByFilter reads for its report.
+	maxReportLeases = 10_000
+)
+
+// RevocationReport describes a revocation. The CBOR keys are on disk: never reuse one.
+type RevocationReport struct {
+	Matched  uint64            `cbor:"1,keyasint"` // tokens that were selected directly
+	Tokens   uint64            `cbor:"2,keyasint"` // including their descendants
+	ByPath   map[string]uint64 `cbor:"3,keyasint"`
+	ByPolicy map[string]uint64 `cbor:"4,keyasint"`
+	// Truncated reports that ByPath or ByPolicy has only the most frequent names.
+	Truncated bool `cbor:"5,keyasint,omitempty"`
+	// Leases counts the leases by the path of their mount.
+	Leases map[string]uint64 `cbor:"6,keyasint"`
+	// LeasesUncounted reports that the cluster has too many leases to count them in apply.
+	LeasesUncounted bool          `cbor:"7,keyasint,omitempty"`
+	Sample          []ListedToken `cbor:"8,keyasint,omitempty"` // oldest first
+	IncludesCaller  bool          `cbor:"9,keyasint,omitempty"`
+}
+
+// Preview returns the effect that revoking the scope would have. caller is the requesting token.
+func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, error) {
+	targets, err := s.selectScope(&scope)
+	if err != nil {
+		return RevocationReport{}, err
+	}
+	revoked := targets
+	if !scope.KeepChildren {
+		revoked = targets.WithDescendants()
+	}
+	report := s.reportTokens(targets, revoked)
+	report.Leases = s.countLeases(revoked, &scope)
+	for ref := range revoked.All {
+		report.IncludesCaller = report.IncludesCaller || s.view.Hash(ref) == caller
+	}
+	return report, nil
+}
+
+func (s *Search) reportTokens(targets, revoked *forest.Selection) RevocationReport {
+	summary := revoked.Summarize(maxReportNames+1, maxReportSample)
+	r := RevocationReport{
+		Matched: uint64(targets.Len()), Tokens: uint64(revoked.Len()),
+		ByPath: boundedCounts(summary.Paths), ByPolicy: boundedCounts(summary.Policies),
+	}
+	r.Truncated = len(r.ByPath) < len(summary.Paths) || len(r.ByPolicy) < len(summary.Policies)
+	size := 0
+	for _, ref := range summary.Oldest {
+		t := s.describe(ref)
+		t.Record.Login.Data = "" // private to the login method
+		if size+t.Record.Size() <= maxReportText {
+			r.Sample, size = append(r.Sample, t), size+t.Record.Size()
+		}
+	}
+	return r
+}
+
+func boundedCounts(names []forest.NameCount) map[string]uint64 {
+	counts, size := map[string]uint64{}, 0
+	for _, c := range names {
+		if len(counts) < maxReportNames && size+len(c.Name) <= maxReportText {
+			counts[c.Name], size = c.Tokens, size+len(c.Name)
+		}
+	}
+	return counts
+}
+
+// countLeases counts the live leases that are in scope or belong to a revoked token.
+func (s *Search) countLeases(revoked *forest.Selection, scope *Scope) map[string]uint64 {
+	counts, paths, byOwner := map[string]uint64{}, map[string]string{}, map[token.Hash][]*lease.Lease{}
+	inScope := func(l *lease.Lease) bool { return l.ID == scope.Lease || scope.coversPath(l.ID) }
+	anyInScope := false
+	s.leases.Walk("", "", func(l *lease.Lease) bool {
+		byOwner[l.Owner], anyInScope = append(byOwner[l.Owner], l), anyInScope || inScope(l)
+		return true
+	})
+	if len(byOwner) == 0 {
+		return counts
+	}
+	for _, mt := range s.mounts {
+		paths[mt.UUID] = mt.Path
+	}
+	candidates := revoked.All
+	if anyInScope {
+		candidates = s.view.Tokens
+	}
+	for ref := range candidates {
+		for _, l := range byOwner[s.view.Hash(ref)] {
+			if (revoked.Has(ref) || inScope(l)) && s.leases.Holds(l, s.env.Now) {
+				counts[paths[l.Mount]]++
+			}
+		}
+	}
+	return counts
+}
+
+// TooManyToReport reports whether RevokeByFilter would leave the leases uncounted.
+func (ls *Leases) TooManyToReport() bool { return ls.table.Len() > maxReportLeases }
+
+// RevokeByFilter revokes all tokens that match Filter, with their descendants. If Expect is set and
+// differs from their total number, the result is Conflict and nothing is revoked.
+type RevokeByFilter struct {
+	Caller Caller  `cbor:"1,keyasint"`
+	Filter string  `cbor:"2,keyasint"`
+	Expect *uint64 `cbor:"3,keyasint"`
+}
+
+func (*RevokeByFilter) Kind() Kind       { return KindRevokeByFilter }
+func (c *RevokeByFilter) caller() Caller { return c.Caller }
+
+func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
+	if m.meta.version < FilterVersion {
+		return refuse(Invalid, "a revocation by filter needs cluster version %d", FilterVersion)
+	}
+	f, err := filter.Parse(c.Filter)
+	if err != nil || f.Empty() {
+		// The proposer reports the details, whose wording must stay out of the state hash.
+		return refuse(Invalid, "the filter is empty or invalid")
+	}
+	s := searchInPlace(m)
+	targets, err := s.Select(f)
+	if err != nil {
+		return refuse(Invalid, "%v", err)
+	}
+	revoked := targets.WithDescendants()
+	if n := uint64(revoked.Len()); c.Expect != nil && *c.Expect != n {
+		return refuse(Conflict, "the filter selects %d tokens with their descendants, but expect is %d: nothing was revoked", n, *c.Expect)
+	}
+	report := s.reportTokens(targets, revoked)
+	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.caller), m.leases.TooManyToReport()
+	if !report.LeasesUncounted {
+		report.Leases = s.countLeases(revoked, &Scope{})
+	}
+	encoded, err := encMode.Marshal(&report)
+	if err != nil {
+		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
+	}
+	m.tokens.forest.SetRevocations().Add(targets)
+	return Result{Count: report.Matched, Report: string(encoded)}
+}
+
+// RevocationReport decodes the report of an applied RevokeByFilter.
+func (r *Result) RevocationReport() (report RevocationReport, err error) {
+	err = decMode.Unmarshal([]byte(r.Report), &report)
+	return report, err
+}
