@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/consistency"
+	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
@@ -17,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // adminServices holds the components behind the operator API. They do most of their work on the
@@ -28,6 +30,7 @@ type adminServices struct {
 	checker  *consistency.Checker
 	ca       *caService
 	keys     *dataKeyRotator
+	uses     *lastuse.Collector
 }
 
 // startLeaderLoops starts the background work of the services. ctx ends with the leadership.
@@ -91,6 +94,13 @@ func (n *Node) Yield(ctx context.Context) {
 	}
 	n.cfg.Logger.Info("leadership was handed over")
 }
+
+// RecordUse collects the use of a token, to be replicated with the next batch. It must not be
+// called inside View.
+func (n *Node) RecordUse(h token.Hash, at token.Instant) { n.admin.uses.Record(h, at) }
+
+// FlushUses replicates the collected uses now. Called before a shutdown, it prevents their loss.
+func (n *Node) FlushUses(ctx context.Context) error { return n.admin.uses.Flush(ctx) }
 
 // Leave asks the leader to remove this node from the configuration. The leader refuses if too few
 // voters would remain. The node needs an empty data directory to join again.

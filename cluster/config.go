@@ -92,6 +92,8 @@ type Tuning struct {
 	// CheckInterval is how often the leader compares the replicas if the state has changed.
 	// Default: 1 minute.
 	CheckInterval time.Duration
+	// UseInterval is how often the leader writes the last use of tokens. Default: 1 minute.
+	UseInterval time.Duration
 	// ClockSkew is how far a leader's clock may be from the voters' median. Default: 10 s.
 	ClockSkew time.Duration
 	// ProbeTimeout is how long a member may take to answer a probe. It can be long if all nodes
@@ -158,6 +160,7 @@ func (t *Tuning) setDefaults() {
 			return net.DialTimeout("tcp", addr, timeout)
 		}
 	}
+	t.UseInterval = cmp.Or(t.UseInterval, time.Minute)
 	t.CheckInterval = cmp.Or(t.CheckInterval, time.Minute)
 	t.AddressTakeoverDelay = cmp.Or(t.AddressTakeoverDelay, time.Minute)
 	t.ClockSkew = cmp.Or(t.ClockSkew, clockskew.DefaultLimit)

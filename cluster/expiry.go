@@ -19,19 +19,20 @@ const expiryPause = 500 * time.Millisecond
 // leads. It sleeps until the next deadline or the next applied entry.
 func (l *leaderLoop) runExpiry(ctx context.Context) {
 	for ctx.Err() == nil {
-		var next, lease token.Instant
+		var next, lease, lock token.Instant
 		var pending bool
 		l.replica.View(func(m *fsm.Machine) {
 			next, lease, pending = m.Tokens().NextDeadline(), m.Leases().NextDeadline(), m.ReclaimPending()
+			lock = m.Tokens().NextLockDeadline()
 		})
 		now := token.InstantOf(l.cfg.Now())
-		wait := min(timeUntil(next, now), timeUntil(lease, now))
+		wait := min(timeUntil(next, now), timeUntil(lease, now), timeUntil(lock, now))
 		var err error
 		switch {
 		case timeUntil(next, now) == 0:
 			_, err = l.proposer.Apply(ctx, &fsm.ExpireTokens{Limit: expireLimit})
 		case wait == 0:
-			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // leases expire when the time advances
+			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // leases and locks expire as time advances
 		case pending:
 			// Reclaiming is not urgent. It runs at half speed to leave CPU time for requests.
 			begin := time.Now()

@@ -51,7 +51,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{cfg: &cfg, tasks: task.NewGroup(), peers: new(peerNetwork)}
-	if err := n.loadCredentials(id); err != nil {
+	if err := loadCredentials(n, id); err != nil {
 		return nil, err
 	}
 	if err := restrictDataDir(&cfg); err != nil {

@@ -62,6 +62,7 @@ func (n *Node) handlers(reporter *infoReporter) rpc.Handlers {
 		rpc.CallCheck:     n.admin.checker.ServeCheck,
 		rpc.CallCheckAll:  n.raft.RequireMember(n.admin.checker.ServeCheckAll),
 		rpc.CallAutopilot: n.raft.RequireMember(n.admin.members.ServeAutopilot),
+		rpc.CallUses:      n.raft.RequireMember(n.admin.uses.ServeReport),
 		rpc.CallLeave:     n.raft.RequireMember(n.admin.members.ServeLeave),
 	}
 	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.admin.backup.ServeRestoreStream}

@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/consistency"
 	"github.com/tokengrove/grove/cluster/gossip"
+	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
@@ -28,7 +29,7 @@ import (
 )
 
 // loadCredentials reads the node's TLS credentials, if it has any.
-func (n *Node) loadCredentials(id identity) (err error) {
+func loadCredentials(n *Node, id identity) (err error) {
 	n.peers.tls, err = peertls.Load(peertls.Config{
 		DataDir: n.cfg.DataDir, Now: n.cfg.Now, Rand: n.cfg.Rand, CertificateLife: n.cfg.Tune.CertificateLife,
 		ClusterKey: n.cfg.Join.Key, SealKey: n.cfg.SealKey,
@@ -59,7 +60,7 @@ func (n *Node) startComponents(id *identityStore, l net.Listener) error {
 
 // startRaftLoops starts the loops that run on every member, once Raft is running. The caller holds
 // the identity lock.
-func (n *Node) startRaftLoops(loop *leaderLoop, r *raft.Raft, notify <-chan bool) {
+func startRaftLoops(n *Node, loop *leaderLoop, r *raft.Raft, notify <-chan bool) {
 	latest := make(chan bool, 1)
 	n.tasks.Go(func() { loop.forwardLatest(notify, latest) })
 	n.tasks.Go(func() { loop.watchLeadership(r, latest) })
@@ -69,6 +70,7 @@ func (n *Node) startRaftLoops(loop *leaderLoop, r *raft.Raft, notify <-chan bool
 	n.tasks.Go(n.runner.verifyClusterID)
 	n.tasks.Go(n.admin.ca.followRotation)
 	n.tasks.Go(n.admin.keys.monitorSealKey)
+	n.tasks.Go(func() { n.admin.uses.Run(n.tasks.Context()) })
 	if !n.cfg.Tune.NoGossip {
 		n.peers.gossip.Start(n.runner.identity.current.ClusterID)
 	}
@@ -145,7 +147,8 @@ func (n *Node) wireAdmin(id *identityStore, proposer *propose.Proposer) {
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
 		proposer: proposer,
 	}
-	n.admin.backup = n.newBackupService(proposer)
+	n.admin.backup = newBackupService(n, proposer)
+	n.admin.uses = newUseCollector(n)
 	n.admin.checker = consistency.New(consistency.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer,
@@ -162,7 +165,18 @@ func (n *Node) wireAdmin(id *identityStore, proposer *propose.Proposer) {
 	}
 }
 
-func (n *Node) newBackupService(proposer *propose.Proposer) *backup.Service {
+func newUseCollector(n *Node) *lastuse.Collector {
+	return lastuse.New(lastuse.Config{
+		Logger: n.cfg.Logger, Interval: n.cfg.Tune.UseInterval, View: n.View, Propose: n.Propose,
+		Leading: func() bool { _, err := n.raft.Leading(); return err == nil },
+		Report: func(ctx context.Context, uses []byte) error {
+			_, err := n.leader.Call(ctx, rpc.CallUses, uses)
+			return err
+		},
+	})
+}
+
+func newBackupService(n *Node, proposer *propose.Proposer) *backup.Service {
 	return backup.New(backup.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer, DataDir: n.cfg.DataDir,
@@ -189,7 +203,7 @@ func (n *Node) wireLifecycle(id *identityStore, proposer *propose.Proposer) {
 	n.runner = &raftRunner{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
 		identity: id, recovery: rc, votes: votes,
-		onStart: func(r *raft.Raft, notify <-chan bool) { n.startRaftLoops(loop, r, notify) },
+		onStart: func(r *raft.Raft, notify <-chan bool) { startRaftLoops(n, loop, r, notify) },
 	}
 	n.joiner = &joiner{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,

@@ -235,7 +235,7 @@ func (c *ByBatch) apply(m *Machine, x *applyContext) Result {
 	if m.decisionStale(c.command, epoch, func(changed func(string) bool) bool { return slices.ContainsFunc(c.Token.Policies, changed) }) {
 		return Result{Stale: true}
 	}
-	if readsChanged(m, c.command) {
+	if readsChanged(m, c.command) || isSuspended(c.command, m.tokens.BatchLocks(&c.Token, m.meta.at)) {
 		return Result{Stale: true}
 	}
 	return c.command.apply(m, &applyContext{index: x.index, at: x.at})

@@ -41,6 +41,7 @@ func checkRest(m *Machine) error {
 	}
 	for _, check := range []func() error{
 		func() error { return m.rules.check(m.Initialized()) },
+		m.tokens.check,
 		m.dedup.checkSessions,
 		m.membership.enrollment.check,
 		m.maintenance.check,

@@ -140,6 +140,7 @@ func (c *SetClusterVersion) afterDecode() error { return checkClusterVersion(c.V
 
 func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
 	m.meta.version = max(m.meta.version, c.Version)
+	m.tokens.startTracking()
 	return Result{}
 }
 

@@ -209,6 +209,9 @@ const (
 	KindSetClusterVersion Kind = 140
 
 	KindRevokeByFilter Kind = 150
+	KindPutLock        Kind = 152
+	KindDeleteLock     Kind = 153
+	KindRecordUses     Kind = 154
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -282,4 +285,7 @@ var commandTypes = map[Kind]func() Command{
 	KindSetClusterVersion: func() Command { return new(SetClusterVersion) },
 
 	KindRevokeByFilter: func() Command { return new(RevokeByFilter) },
+	KindPutLock:        func() Command { return new(PutLock) },
+	KindDeleteLock:     func() Command { return new(DeleteLock) },
+	KindRecordUses:     func() Command { return new(RecordUses) },
 }

@@ -100,6 +100,17 @@ var workCases = []workCase{
 	{KindRenewToken, func(c *largeState) Command {
 		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	}},
+	{KindPutLock, func(c *largeState) Command {
+		return &PutLock{Caller: c.as(c.root), Lock: Lock{Name: "l", Filter: `"default" in policies`}}
+	}},
+	{KindDeleteLock, func(c *largeState) Command { return &DeleteLock{Caller: c.as(c.root), Name: "l"} }},
+	{KindRecordUses, func(*largeState) Command {
+		c := new(RecordUses)
+		for i := range MaxUses {
+			c.Uses = append(c.Uses, Use{Token: nthHash(i * (million / MaxUses)), At: 1})
+		}
+		return c
+	}},
 	{KindPutPolicy, func(c *largeState) Command { return &PutPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "p"}} }},
 	{KindDeletePolicy, func(c *largeState) Command { return &DeletePolicy{Caller: c.as(c.root), Name: "p"} }},
 	{KindPutRole, func(c *largeState) Command { return &PutRole{Caller: c.as(c.root), Role: role.Role{Name: "r"}} }},

@@ -374,6 +374,11 @@ type Unwrap struct {
 func (*Unwrap) Kind() Kind       { return KindUnwrap }
 func (c *Unwrap) caller() Caller { return c.Caller }
 
+// conflicts reports a lock on the wrapping token, which the proposer did not know.
+func (c *Unwrap) conflicts(m *Machine) bool {
+	return len(m.tokens.Status(c.Token, m.meta.at).Locks) > 0
+}
+
 // apply revokes the token. If the wrapping token is the caller, the charge of its only use ends it,
 // and its idempotency records stay accessible.
 func (c *Unwrap) apply(m *Machine, x *applyContext) Result {

@@ -207,6 +207,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	m.meta.events.reset()
 	m.meta.index, m.meta.at = index, max(m.meta.at, e.At)
 	m.dedup.answers.DropExpired(m.meta.at, sweepStep)
+	m.tokens.expireLocks()
 	results := make([]Result, 0, len(commands))
 	for _, g := range e.Groups {
 		results = m.applyGroup(g, commands[:len(g.Items)], results)
@@ -303,7 +304,7 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 	if m.decisionStale(c, caller.Epoch, func(changed func(string) bool) bool { return m.tokens.forest.Token(ref).AnyPolicy(changed) }) && !ignoresEpoch(c) {
 		return nil, &Result{Stale: true}
 	}
-	if readsChanged(m, c) {
+	if readsChanged(m, c) || isSuspended(c, m.tokens.locksOf(ref, m.meta.at)) {
 		return nil, &Result{Stale: true}
 	}
 	x.caller = ref
@@ -311,6 +312,7 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 		return nil, nil
 	}
 	m.tokens.forest.Token(ref).Charge()
+	m.tokens.charges++
 	rec := m.tokens.forest.Record(ref)
 	return &rec, nil
 }
@@ -414,10 +416,15 @@ type Metrics struct {
 	Leases      int
 	Revocations lease.RevocationCounts // of leases
 	Restores    uint64                 // restored snapshots
+	Created     uint64                 // service tokens that were ever created
+	Charges     uint64                 // since the machine was made or restored
 }
 
 // Metrics returns the current figures in constant time.
 func (m *Machine) Metrics() Metrics {
 	t := m.leases.table.RevocationCounts()
-	return Metrics{Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t, Restores: m.maintenance.lastRestore.StoreEpoch}
+	return Metrics{
+		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t, Restores: m.maintenance.lastRestore.StoreEpoch,
+		Created: m.tokens.forest.Created(), Charges: m.tokens.charges,
+	}
 }

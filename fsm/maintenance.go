@@ -323,7 +323,7 @@ func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
 // MergeClusterState turns m, a restored snapshot, into the next state of the cluster. It only reads
 // the present state now.
 //
-// The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt,
+// The snapshot provides the tokens, locks, policies, roles, mounts and their storage, and the salt,
 // without which no token would be found.
 //
 // The present state provides everything that identifies and operates the cluster:
@@ -339,7 +339,8 @@ func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
 // get the present index as their version, so that the next write has a newer one.
 func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
 	c := RestoreReport{Cluster: m.meta.identity.ClusterID, Index: m.meta.index, At: m.meta.at}
-	from := m.keys.mergeKeyring(&now.keys, OriginMismatch(m, now) == "", m.StateVersion())
+	same := OriginMismatch(m, now) == ""
+	from := m.keys.mergeKeyring(&now.keys, same, m.StateVersion())
 	m.meta.index, m.meta.at, m.meta.version = now.meta.index, max(m.meta.at, now.meta.at), now.meta.version
 	m.rules.epoch = max(m.rules.epoch, now.rules.epoch) + 1
 	m.rules.changes = changes{last: map[string]uint64{}, floor: m.rules.epoch}
@@ -353,8 +354,25 @@ func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
 	m.cubbyholes.held = m.cubbyholes.held.CapVersions(m.meta.index)
 	c.Tokens, c.Returned = m.tokens.countMissingFrom(&now.tokens, m.meta.at)
 	_, c.Lost = now.tokens.countMissingFrom(&m.tokens, m.meta.at)
+	m.tokens.mergeUses(&now.tokens, same)
 	m.leases.revokeIssuedSince(&now.leases)
 	return c
+}
+
+// mergeUses keeps the uses since the snapshot, so that tokens in use do not look idle after a
+// restore. Another cluster does not know these uses, and starts its tracking anew.
+func (ts *Tokens) mergeUses(now *Tokens, sameCluster bool) {
+	if !sameCluster {
+		ts.trackedSince = 0
+	}
+	ts.startTracking()
+	for ref := range now.forest.Walk {
+		if t := now.forest.Token(ref); t.LastUsed() != 0 {
+			if restored := ts.forest.Find(t.Hash()); restored != 0 {
+				ts.forest.Token(restored).RecordUse(t.LastUsed())
+			}
+		}
+	}
 }
 
 // countMissingFrom counts the tokens that are alive at the given time, and those of them that
@@ -375,6 +393,7 @@ func (ts *Tokens) countMissingFrom(other *Tokens, at token.Instant) (all, missin
 // entries have no versions.
 func (f *Frozen) Portable() *Frozen {
 	p := *f
+	p.forest, p.tokens.trackedSince = f.forest.WithoutUses(), 0
 	p.header = HeaderRow{Salt: f.header.Salt, Forest: f.header.Forest}
 	p.dedup.sessions, p.membership, p.rules.changes, p.maintenance, p.audit, p.keys = nil, memberRows{}, nil, maintenanceRows{}, auditState{table: &audit.Table{}}, newKeyState()
 	return &p

@@ -60,6 +60,7 @@ const (
 	RowRevokedToken         RowKind = 150 // token that was revoked by a filter and is not marked yet
 
 	RowUseTracking RowKind = 152 // time from which the uses of tokens are recorded
+	RowLock        RowKind = 153
 )
 
 // HeaderRow is the first row. It holds the identity, time and counters.
@@ -398,6 +399,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decodeRow(body, r.forest.AddRevokedToken)
 	case RowPathPrefixRevocation:
 		return decodeRow(body, r.forest.AddPrefixRevocation)
+	case RowLock:
+		return decodeRow(body, m.tokens.locks.restore)
 	case RowUseTracking:
 		return decMode.Unmarshal(body, &m.tokens.trackedSince)
 	case RowSessionResult:

@@ -211,6 +211,44 @@ func (c *UseToken) caller() Caller { return c.Caller }
 // apply has nothing to do: Machine.authorizeCaller has charged the caller.
 func (*UseToken) apply(*Machine, *applyContext) Result { return Result{} }
 
+// UseResolution is the time after a recorded use in which further uses of the token are ignored.
+const UseResolution = 2 * time.Minute
+
+// MaxUses is the largest number of uses in one RecordUses.
+const MaxUses = 8192
+
+// Use is the time at which a token authenticated a request.
+type Use struct {
+	Token token.Hash         `cbor:"1,keyasint"`
+	At    forest.UnixSeconds `cbor:"2,keyasint"`
+}
+
+// UseIsRedundant reports whether u need not be proposed: the cluster does not record uses, the
+// token is gone, or its recorded use is recent enough.
+func (ts *Tokens) UseIsRedundant(u Use) bool {
+	ref := ts.forest.Find(u.Token)
+	return ts.meta.version < FilterVersion || ref == 0 || u.At.Instant().Sub(ts.forest.Token(ref).LastUsed()) < UseResolution
+}
+
+// RecordUses sets the last use of tokens. It never moves one back, or into the future.
+type RecordUses struct {
+	Uses []Use `cbor:"1,keyasint"`
+}
+
+func (*RecordUses) Kind() Kind { return KindRecordUses }
+
+func (c *RecordUses) apply(m *Machine, x *applyContext) Result {
+	if m.meta.version < FilterVersion || len(c.Uses) > MaxUses {
+		return refuse(Invalid, "a command records at most %d uses, from cluster version %d on", MaxUses, FilterVersion)
+	}
+	for _, u := range c.Uses {
+		if ref := m.tokens.forest.Find(u.Token); ref != 0 {
+			m.tokens.forest.Token(ref).RecordUse(min(u.At.Instant(), x.at))
+		}
+	}
+	return Result{}
+}
+
 // RenewToken extends a token. DefaultTTL and MaxTTL are those of the mount.
 type RenewToken struct {
 	Caller     Caller        `cbor:"1,keyasint"`

@@ -27,7 +27,7 @@ func (f *Frozen) Search(now token.Instant) *Search {
 	now = max(f.header.At, now)
 	return &Search{
 		view: f.forest.LiveView(now), index: f.Index(), leases: f.leases.table, mounts: f.mounts.mounts,
-		env: forest.Environment{Now: now, TrackedSince: f.tokens.trackedSince},
+		env: forest.Environment{Now: now, TrackedSince: f.tokens.trackedSince, Locks: f.tokens.locks.filters(now)},
 	}
 }
 
@@ -36,7 +36,7 @@ func searchInPlace(m *Machine) *Search {
 	return &Search{
 		view: forest.NewLiveView(m.tokens.forest, m.meta.at), index: m.meta.index,
 		leases: m.leases.table.Freeze(), mounts: sortedValues(m.mounts.byPath),
-		env: forest.Environment{Now: m.meta.at, TrackedSince: m.tokens.trackedSince},
+		env: forest.Environment{Now: m.meta.at, TrackedSince: m.tokens.trackedSince, Locks: m.tokens.locks.filters(m.meta.at)},
 	}
 }
 

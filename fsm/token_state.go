@@ -1,8 +1,11 @@
 package fsm
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/lease"
@@ -13,8 +16,10 @@ import (
 // forest, which stores them.
 type Tokens struct {
 	forest *forest.Forest
-	// trackedSince is the time from which uses are recorded, 0 before the first record.
+	// trackedSince is the time from which uses are recorded, 0 before FilterVersion.
 	trackedSince token.Instant
+	locks        lockTable
+	charges      uint64 // for monitoring only: a snapshot does not contain it
 
 	meta  *metadata
 	audit *auditState // decides when dead tokens may be removed
@@ -22,11 +27,13 @@ type Tokens struct {
 
 // frozenTokens is an immutable copy of the state that Tokens holds besides the forest.
 type frozenTokens struct {
+	locks        lockTable
 	trackedSince token.Instant
 }
 
 func (ts *Tokens) freeze() frozenTokens {
 	return frozenTokens{
+		locks:        ts.locks,
 		trackedSince: ts.trackedSince,
 	}
 }
@@ -37,7 +44,31 @@ func (ft *frozenTokens) rows(yield func(RowKind, any) error) error {
 			return err
 		}
 	}
+	for _, l := range ft.locks {
+		if err := yield(RowLock, l.Lock); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// startTracking notes the time from which uses are recorded. Tokens are not known to be idle before
+// that time.
+func (ts *Tokens) startTracking() {
+	if ts.trackedSince == 0 && ts.meta.version >= FilterVersion {
+		ts.trackedSince = ts.meta.at
+	}
+}
+
+// check verifies the locks and the start of tracking.
+func (ts *Tokens) check() error {
+	if ts.meta.version < FilterVersion && (len(ts.locks) > 0 || ts.trackedSince != 0) {
+		return fmt.Errorf("locks or last uses at cluster version %d", ts.meta.version)
+	}
+	if ts.trackedSince > ts.meta.at {
+		return errors.New("uses are recorded from a time after the machine's")
+	}
+	return ts.locks.check()
 }
 
 // lookup implements Machine.Lookup.
@@ -149,6 +180,11 @@ func (f *Frozen) TokenCount(now token.Instant) (n uint64) {
 		n++
 	}
 	return n
+}
+
+// TokenCounts counts the live tokens for monitoring. See forest.LiveView.Count.
+func (f *Frozen) TokenCounts(now token.Instant, idleFor, within time.Duration) forest.Counts {
+	return f.forest.LiveView(max(f.header.At, now)).Count(f.tokens.trackedSince, idleFor, within)
 }
 
 // Accessors returns the accessors of all live tokens, sorted. Like all long lists, it reads a

@@ -35,8 +35,8 @@ func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, er
 // the replica to apply the charge, unless the read needs only the caller's record, which the result
 // contains.
 func chargeUse(rq *request.Context, callerOnly bool) error {
-	if rq.Outcome.Decided {
-		return nil // an earlier attempt has charged
+	if rq.Outcome.Decided || rq.Auth.Status.Locked() {
+		return nil // an earlier attempt has charged, or the token keeps its uses
 	}
 	r, err := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller()})
 	if err != nil {
@@ -69,9 +69,9 @@ func readThenCharge(rq *request.Context, op request.Operation) (*wire.Response, 
 }
 
 // chargeIfUncharged charges a limited token for a request that ended without a command, except
-// after a server error. Apply charges for every command, even one that it refuses.
+// after a server error or while it is locked. Apply charges for a command even if it refuses it.
 func chargeIfUncharged(rq *request.Context, err error) error {
-	if rq.Outcome.Decided || !rq.Caller.Limited() {
+	if rq.Outcome.Decided || !rq.Caller.Limited() || rq.Auth.Status.Locked() {
 		return err
 	}
 	if err != nil && apierror.From(err).Status >= http.StatusInternalServerError {

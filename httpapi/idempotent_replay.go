@@ -35,7 +35,7 @@ func parseIdempotencyKey(rq *request.Context, rt *request.Route) error {
 
 // replayResponse returns the stored response for the request's key. done is false if the request
 // must be executed. A stored response counts only after a read barrier, because the caller may have
-// been revoked.
+// been revoked. A locked caller receives none, and Authorize refuses it.
 func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, done bool, err error) {
 	var old fsm.Answer
 	var known bool
@@ -46,7 +46,11 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 		return nil, true, err
 	}
 	caller := rq.Hash(rq.Input.Token)
-	rq.Node.Store.View(func(m *fsm.Machine) { old, known = m.Deduplication().Answer(caller, k.Key, rq.State.Now) })
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if old, known = m.Deduplication().Answer(caller, k.Key, rq.State.Now); known && !rt.IgnoresLocks(rq.Op) {
+			known = len(m.Tokens().Status(old.Caller.Hash, rq.State.Now).Locks) == 0
+		}
+	})
 	switch {
 	case !known || !engine.AddressAllowed(old.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
 		err := k.Reset(rq.Node.Rand)

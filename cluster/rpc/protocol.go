@@ -23,6 +23,7 @@ const (
 	CallTerm      byte = 11
 	CallAutopilot byte = 12
 	CallLeave     byte = 13
+	CallUses      byte = 14
 	CallRestore   byte = 20 // the snapshot follows its frame
 	CallHash      byte = 21
 	CallCheck     byte = 22

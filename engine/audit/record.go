@@ -17,6 +17,7 @@ type Auth struct {
 	ClientToken   string            `json:"client_token,omitempty"`
 	DisplayName   string            `json:"display_name,omitempty"`
 	EntityID      string            `json:"entity_id,omitempty"`
+	Locks         []string          `json:"locks,omitempty"`
 	Metadata      map[string]string `json:"metadata,omitempty"`
 	NumUses       uint32            `json:"num_uses,omitempty"`
 	Policies      []string          `json:"policies,omitempty"`

@@ -159,6 +159,9 @@ func (f *Forest) NextDeadline() token.Instant { return f.deadlines.next() }
 // Len returns the number of tokens, including dead ones that are not reclaimed.
 func (f *Forest) Len() int { return f.nodes.count }
 
+// Created returns the number of tokens that were ever inserted.
+func (f *Forest) Created() uint64 { return f.nextSeq - 1 }
+
 // Walk yields every token, dead or alive. The order differs between replicas and must not reach a
 // result. The forest must not change during the walk.
 func (f *Forest) Walk(yield func(Ref) bool) { f.nodes.refs(yield) }

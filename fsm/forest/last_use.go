@@ -54,3 +54,10 @@ func (t Token) RecordUse(at token.Instant) {
 
 // LastUsed returns the token's last recorded use, 0 if there is none.
 func (z *Frozen) LastUsed(r Ref) token.Instant { return lastUse(z.lastUses.pages, r).Instant() }
+
+// WithoutUses returns a copy in which no token has a recorded use.
+func (z *Frozen) WithoutUses() *Frozen {
+	c := *z
+	c.lastUses.pages = nil
+	return &c
+}

@@ -3,7 +3,9 @@ package forest
 import (
 	"iter"
 	"strings"
+	"time"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -142,4 +144,59 @@ func (z *Frozen) Accessor(r Ref) token.Accessor {
 func (z *Frozen) Record(r Ref) token.Record {
 	rows := rowBuilder{Frozen: z}
 	return rows.row(uint32(r)).Record
+}
+
+// Counts holds numbers of live tokens for monitoring.
+type Counts struct {
+	ByPolicy, ByRole map[string]int
+	ByPath           map[string]int // without the user name at the end of a login path
+	Idle, Expiring   int
+}
+
+// Count counts the live tokens. Idle ones have had no use for idleFor, and expiring ones end within
+// the given time. It decodes each interned value once.
+func (c *LiveView) Count(trackedSince token.Instant, idleFor, within time.Duration) Counts {
+	sum := Counts{ByPolicy: map[string]int{}, ByRole: map[string]int{}, ByPath: map[string]int{}}
+	byProperties, byPath := make([]int32, len(c.properties.pages)*pageSize), make([]int32, len(c.paths.pages)*pageSize)
+	for r := range c.Tokens {
+		n := c.nodes.at(uint32(r))
+		byProperties[n.properties]++
+		byPath[n.source.path]++
+		if filter.IdleSince(c.LastUsed(r), n.terms.created, trackedSince, c.now) < int64(c.now.Add(-idleFor)) {
+			sum.Idle++
+		}
+		if n.expired(c.now.Add(within)) {
+			sum.Expiring++
+		}
+	}
+	for i, n := range byProperties {
+		if n > 0 {
+			sum.addProperties(c.properties.at(uint32(i)), int(n))
+		}
+	}
+	for i, n := range byPath {
+		if n > 0 {
+			sum.ByPath[withoutUser(c.paths.at(uint32(i)).name)] += int(n)
+		}
+	}
+	return sum
+}
+
+func (s *Counts) addProperties(p *properties, tokens int) {
+	p.anyPolicy(func(name string) bool {
+		s.ByPolicy[name] += tokens
+		return false
+	})
+	d := p.afterPolicies()
+	d.text() // display name
+	if role := d.text(); role != "" {
+		s.ByRole[role] += tokens
+	}
+}
+
+func withoutUser(path string) string {
+	if i := strings.LastIndex(path, "/login/"); i >= 0 {
+		return path[:i+len("/login")]
+	}
+	return path
 }

@@ -23,6 +23,8 @@ type API struct {
 	Metrics        *metric.Registry
 	RootGeneration RootGeneration
 	LoginRates     *limit.Rate // also limits root token generation
+
+	tokenMetrics tokenMetrics
 }
 
 // Cluster reports the status of the node and changes the cluster's membership.

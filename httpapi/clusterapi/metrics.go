@@ -44,11 +44,14 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	// Counting fails only while the node shuts down.
 	if count, err := CountLiveTokens(n.Store, n.LocalInstant(), maxDeadToScan); err == nil {
 		gauge("tokens", "Live tokens, excluding batch tokens.", float64(count))
+		for _, m := range a.tokenMetrics.get(n, count) {
+			yield(m)
+		}
 	}
 	gauge("leases", "Live leases.", float64(f.Leases))
 	gauge("restores", "Snapshots that were restored in the history of this state.", float64(f.Restores))
 	// The registry sorts the metrics, so map order does not matter.
-	for state, n := range map[string]int{"pending": f.Revocations.Pending, "retrying": f.Revocations.Retrying, "parked": f.Revocations.Parked} {
+	for state, n := range revocationsByState(&f) {
 		yield(metric.Metric{
 			Name: "revocations", Help: "Ended leases whose external resources are not revoked yet.", Label: "state",
 			LabelValue: state, Value: float64(n),

@@ -39,6 +39,7 @@ func (a *API) nodeRoutes() []request.Route {
 			acl.Update: request.Query(nil, a.rotateCA),
 		}},
 		{Path: "sys/metrics", WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Query(metricsFields, a.readMetrics)}},
+		{Path: "sys/grove/stats", Sudo: true, WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Read(a.readStats)}},
 		{Path: "sys/pprof/{profile:[a-z]+}", Sudo: true, WithoutQuorum: true, Ops: request.Ops{
 			acl.Read: request.Query(pprofFields, readProfile),
 		}},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 )
 
@@ -98,6 +99,31 @@ func (f *RouteTimer) Observe(status int, took time.Duration) {
 		f.observers[i].Store(o)
 	}
 	(*o).Observe(took.Seconds())
+}
+
+// RequestCounts returns the number of answered requests, and those of them with a 4xx and a 5xx
+// status of countedCodes.
+func (r *Registry) RequestCounts() (all, refused, failed uint64) {
+	series := make(chan prometheus.Metric)
+	go func() {
+		defer close(series)
+		r.requests.Collect(series)
+	}()
+	for s := range series {
+		var m dto.Metric
+		if s.Write(&m) != nil {
+			continue
+		}
+		n := m.GetHistogram().GetSampleCount()
+		all += n
+		switch code := m.GetLabel()[0].GetValue(); code[0] { // labels are sorted by name
+		case '4':
+			refused += n
+		case '5':
+			failed += n
+		}
+	}
+	return all, refused, failed
 }
 
 // TextType is the content type of Text.

@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Authorize looks up the caller on the local replica and checks its address binding and policies.
-// It leaves rq.Caller zero if the token is unknown.
+// Authorize looks up the caller on the local replica and checks its address binding, locks and
+// policies. It leaves rq.Caller zero if the token is unknown.
 func Authorize(rq *Context, rt *Route) error {
 	if err := openCallerBatchToken(rq); err != nil {
 		return err
@@ -23,6 +23,7 @@ func Authorize(rq *Context, rt *Route) error {
 		if rq.Caller, known = findCaller(rq, m); !known {
 			return
 		}
+		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
 		if rules = rq.Node.acls.get(m, rq.Caller.Policies, rq.Auth.CaseInsensitiveFrom); rules == nil {
 			uncompiled = loadPolicies(m, rq.Caller.Policies)
 		}
@@ -34,6 +35,10 @@ func Authorize(rq *Context, rt *Route) error {
 		return apierror.ErrInvalidToken
 	case !engine.AddressAllowed(rq.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
 		return apierror.ErrPermissionDenied
+	}
+	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
+	if err := rq.Admit(&rq.Caller, &rq.Auth.Status); err != nil && !(rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed) {
+		return err
 	}
 	if rules == nil {
 		rules = rq.Node.acls.compileAndStore(rq.Caller.Policies, rq.Auth.CaseInsensitiveFrom, uncompiled)

@@ -57,7 +57,8 @@ type Authorization struct {
 	// CaseInsensitiveFrom is the first path segment that rules match regardless of case; 0 means
 	// none.
 	CaseInsensitiveFrom int
-	TargetExists        bool // the write is an update, not a create
+	TargetExists        bool            // the write is an update, not a create
+	Status              fsm.TokenStatus // of the caller
 
 	batch    *fsm.BatchToken // the caller's decrypted batch token
 	hash     token.Hash      // cached hash of Input.Token

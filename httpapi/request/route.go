@@ -63,6 +63,7 @@ type Operation struct {
 
 	Write          bool // Run proposes a command, which charges the caller
 	CallerOnly     bool // Run reads no state but the caller's record
+	IgnoresLocks   bool // a locked token may request it
 	ChargeAfterRun bool // Run reads data that is deleted with the caller's last use
 }
 

@@ -27,17 +27,17 @@ func findOptionalCaller(rq *request.Context) (bool, error) {
 		return false, nil
 	}
 	rq.Node.Store.View(rq.ReadClock)
-	rec, ok, err := rq.FindTokenByID(rq.Input.Token)
+	t, err := rq.InspectToken(rq.Input.Token, "")
 	switch {
 	case err != nil:
 		return false, err
-	case !ok:
+	case t == nil:
 		return false, apierror.ErrInvalidToken
-	case !engine.AddressAllowed(rec.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
+	case !engine.AddressAllowed(t.Record.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
 		return false, apierror.ErrPermissionDenied
 	}
-	rq.Caller = rec
-	return true, nil
+	rq.Caller, rq.Auth.Status = t.Record, t.Status
+	return true, rq.Admit(&t.Record, &t.Status)
 }
 
 // listVisibleMounts lists the mounts that the caller may use, and those that are listed publicly.

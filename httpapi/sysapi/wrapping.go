@@ -47,20 +47,22 @@ func wrappingID(rq *request.Context) (token.ID, error) {
 	return token.ID(text), nil
 }
 
-// findWrapped finds the wrapping token on the local replica.
+// findWrapped finds the wrapping token on the local replica, and refuses a locked one.
 func findWrapped(rq *request.Context) (id token.ID, rec token.Record, sealed []byte, err error) {
 	if id, err = wrappingID(rq); err != nil {
 		return id, rec, nil, err
 	}
 	found := false
+	var status fsm.TokenStatus
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
 		rec, sealed, found = m.CubbyholeStore().Wrapped(rq.Hash(id), rq.State.Now)
+		status = m.Tokens().Status(rec.Hash, rq.State.Now)
 	})
 	if !found {
 		return id, rec, nil, errNotWrapping
 	}
-	return id, rec, sealed, nil
+	return id, rec, sealed, rq.Admit(&rec, &status)
 }
 
 // MissingTokenError returns the error for a request without a token. On routes that take a wrapping

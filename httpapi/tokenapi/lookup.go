@@ -5,6 +5,8 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -16,8 +18,7 @@ var (
 )
 
 func lookupSelf(rq *request.Context) (*wire.Response, error) {
-	markShowsCaller(rq)
-	return &wire.Response{Data: wire.NewTokenData(&rq.Caller, rq.Input.Token, rq.State.Now), MountType: "token"}, nil
+	return showCaller(rq, rq.Input.Token), nil
 }
 
 func lookupToken(rq *request.Context) (*wire.Response, error) {
@@ -28,25 +29,32 @@ func lookupToken(rq *request.Context) (*wire.Response, error) {
 	case err != nil:
 		return nil, err
 	}
-	rec, ok, err := rq.FindTokenByID(id)
+	t, err := rq.InspectToken(id, "")
 	switch {
 	case err != nil:
 		return nil, err
-	case !ok:
+	case t == nil:
 		return nil, apierror.New(http.StatusForbidden, "bad token")
 	}
-	return &wire.Response{Data: wire.NewTokenData(&rec, id, rq.State.Now), MountType: "token"}, nil
+	return showLookup(rq, &t.Record, id, t.Status), nil
 }
 
 func lookupAccessor(rq *request.Context) (*wire.Response, error) {
-	rec, err := rq.FindAccessor()
-	if err != nil {
+	accessor := token.Accessor(rq.Fields.Text("accessor"))
+	switch accessor {
+	case "":
+		return nil, apierror.ErrMissingAccessor
+	case rq.Caller.Accessor:
+		return showCaller(rq, ""), nil
+	}
+	t, err := rq.InspectToken("", accessor)
+	switch {
+	case err != nil:
 		return nil, err
+	case t == nil:
+		return nil, apierror.ErrInvalidAccessor
 	}
-	if rec.Hash == rq.Caller.Hash {
-		markShowsCaller(rq)
-	}
-	return &wire.Response{Data: wire.NewTokenData(&rec, "", rq.State.Now), MountType: "token"}, nil
+	return showLookup(rq, &t.Record, "", t.Status), nil
 }
 
 func listAccessors(rq *request.Context) (*wire.Response, error) {
@@ -57,10 +65,24 @@ func listAccessors(rq *request.Context) (*wire.Response, error) {
 	return wire.List(f.Accessors(rq.State.Now), "token")
 }
 
-// markShowsCaller records that the response depends only on the caller's record, so that a replay
-// can render it from the result of the charge.
-func markShowsCaller(rq *request.Context) {
+// showCaller describes the caller. With an Idempotency-Key, the response depends only on the
+// caller's record, so that a replay can render it from the result of the charge.
+func showCaller(rq *request.Context, id token.ID) *wire.Response {
 	if rq.Idempotency != nil {
 		rq.Idempotency.Memo.ShowsCaller = true
+		return showLookup(rq, &rq.Caller, id, fsm.TokenStatus{})
 	}
+	return showLookup(rq, &rq.Caller, id, rq.Auth.Status)
+}
+
+func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
+	d := wire.NewTokenData(rec, id, rq.State.Now)
+	if status.LastUsed != 0 {
+		d.LastUsed = status.LastUsed.Time()
+	}
+	d.Locks = fsm.LockNames(status.Locks)
+	for _, l := range status.Locks {
+		rq.Warn("%s", l.Explain())
+	}
+	return &wire.Response{Data: d, MountType: "token"}
 }

@@ -251,6 +251,14 @@ func (w *jsonWriter) token(d *TokenData) {
 		w.name("last_renewal_time")
 		w.int(d.LastRenewalTime)
 	}
+	if !d.LastUsed.IsZero() {
+		w.name("last_used")
+		w.time(&d.LastUsed)
+	}
+	if len(d.Locks) > 0 {
+		w.name("locks")
+		w.texts(d.Locks)
+	}
 	w.name("meta")
 	w.pairs(d.Meta)
 	w.name("num_uses")

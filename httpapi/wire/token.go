@@ -50,6 +50,8 @@ type TokenData struct {
 	IssueTime       *time.Time        `json:"issue_time,omitempty"`
 	LastRenewal     *time.Time        `json:"last_renewal,omitempty"`
 	LastRenewalTime int64             `json:"last_renewal_time,omitempty"`
+	LastUsed        time.Time         `json:"last_used,omitzero"`
+	Locks           []string          `json:"locks,omitempty"`
 	Meta            map[string]string `json:"meta"`
 	NumUses         uint32            `json:"num_uses"`
 	Orphan          bool              `json:"orphan"`

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -181,6 +182,7 @@ func (in *instance) reload() {
 // stop transfers leadership, drains the API, leaves the cluster if configured, closes the node and
 // waits for its goroutines. Each step has a timeout.
 func (in *instance) stop() error {
+	flushed := in.flushUses() // if all nodes stop at once, the quorum does not outlast the drain
 	if in.transferLeadership {
 		in.node.Yield(context.Background())
 	}
@@ -194,6 +196,9 @@ func (in *instance) stop() error {
 			err = errors.Join(err, s.Close())
 		}
 	}
+	if flushed {
+		in.flushUses()
+	}
 	if in.leave {
 		if e := in.node.Leave(context.Background()); e != nil {
 			in.log.Error("cannot leave the cluster: this node remains a member", "error", e)
@@ -203,6 +208,20 @@ func (in *instance) stop() error {
 	in.running.Wait()
 	in.auditBroker.Close()
 	return err
+}
+
+// flushTimeout bounds how long flushUses delays a shutdown without a quorum.
+const flushTimeout = time.Second
+
+// flushUses replicates the last uses of tokens that only this node knows.
+func (in *instance) flushUses() (ok bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	if err := in.node.FlushUses(ctx); err != nil {
+		in.log.Info("the most recent uses of tokens are not recorded", "error", err)
+		return false
+	}
+	return true
 }
 
 // apiVersion is the Vault release whose API Grove serves. Clients detect features by this version.

@@ -1,0 +1,74 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+func TestLockSurvivesASnapshotAndExpires(t *testing.T) {
+	b := newFixture(t)
+	h := b.createToken(b.root, func(r *token.Record) { r.DisplayName, r.NumUses = "ci", 2 })
+	put := &PutLock{Caller: b.as(b.root), Lock: Lock{Name: "l", Filter: `display_name == "ci"`, Until: b.at.Add(time.Minute)}}
+	b.wantRefused(Invalid, "cluster version", put)
+	b.upgradeCluster()
+	b.mustApply(put)
+	b.mustApply(&PutLock{Lock: Lock{Name: "other", Filter: `role == "none"`}})
+	b.snapshotAndRestore()
+	b.wantStale(&UseToken{Caller: b.as(h), AnyEpoch: true})
+	if n := testing.AllocsPerRun(100, func() { b.m.Tokens().Status(b.root, b.at) }); n != 0 {
+		t.Errorf("%v allocations for a token that is not locked, want 0", n)
+	}
+	if b.at = b.m.Tokens().NextLockDeadline(); b.at != put.Lock.Until {
+		t.Fatalf("the next deadline is %d, want %d", b.at, put.Lock.Until)
+	}
+	if r := b.mustApply(&UseToken{Caller: b.as(h)}); r.Caller.UsesLeft != 1 || len(b.m.tokens.locks) != 1 {
+		t.Errorf("%d uses and %d locks are left, want 1 and 1", r.Caller.UsesLeft, len(b.m.tokens.locks))
+	}
+	b.wantRefused(Invalid, "has passed", put)
+}
+
+func TestLocksAreBounded(t *testing.T) {
+	for text, most := range map[string]int{`role == "r"`: maxLocks, `role matches "^r+$"`: maxLockPatterns} {
+		b := newFixture(t)
+		b.upgradeCluster()
+		for i := range most {
+			b.mustApply(&PutLock{Lock: Lock{Name: fmt.Sprint(i), Filter: text}})
+		}
+		b.wantRefused(Invalid, "at most", &PutLock{Lock: Lock{Name: "more", Filter: text}})
+		b.mustApply(&PutLock{Lock: Lock{Name: "0", Filter: text, Reason: "replaced"}})
+	}
+}
+
+func TestLastUseSurvivesARestore(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	h := b.createToken(b.root, nil)
+	record := func(at forest.UnixSeconds) { b.mustApply(&RecordUses{Uses: []Use{{h, at}, {token.Hash{0xee}, at}}}) }
+	wantLastUse := func(m *Machine, want forest.UnixSeconds) {
+		t.Helper()
+		if got := m.Tokens().Status(h, b.at).LastUsed; got != want.Instant() {
+			t.Errorf("last used at %d, want %d", got, want.Instant())
+		}
+	}
+	first := forest.SecondsOf(b.at)
+	record(first)
+	record(first - 1)
+	frozen := b.m.Freeze()
+	b.at = b.at.Add(time.Minute)
+	record(first + 3600) // from a node whose clock is ahead
+	second := forest.SecondsOf(b.m.Now(0))
+	wantLastUse(b.m, second)
+
+	past := restoreFrozen(t, frozen)
+	wantLastUse(past, first)
+	past.MergeClusterState(b.m)
+	wantLastUse(past, second)
+
+	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+	h = b.createToken(b.root, nil) // takes the slot of the revoked token
+	wantLastUse(b.m, 0)
+}

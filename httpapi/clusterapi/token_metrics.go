@@ -1,0 +1,117 @@
+package clusterapi
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+const (
+	// Up to uncachedTokens tokens are scanned for every scrape, and more once in scanInterval.
+	uncachedTokens = 10_000
+	scanInterval   = time.Minute
+
+	// The maxSeries most frequent values of a label have their own series. The others, and those
+	// longer than maxLabel, are added up under otherLabel.
+	maxSeries  = 20
+	maxLabel   = 200
+	otherLabel = "(other)"
+)
+
+// tokenMetrics caches the metrics that need a scan of all tokens.
+type tokenMetrics struct {
+	mu      sync.Mutex // held during a scan, so that concurrent scrapes share it
+	scanned time.Time
+	metrics []metric.Metric
+}
+
+// get returns the metrics of a state with the given number of tokens.
+func (c *tokenMetrics) get(n *request.Node, tokens uint64) []metric.Metric {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if tokens > uncachedTokens && n.Now().Sub(c.scanned).Abs() < scanInterval {
+		return c.metrics
+	}
+	state, err := n.Store.Freeze()
+	if err != nil {
+		return nil // the node shuts down
+	}
+	counts := state.TokenCounts(n.LocalInstant(), 30*24*time.Hour, 24*time.Hour)
+	c.metrics = slices.Concat(
+		[]metric.Metric{
+			{Name: "tokens_unused_30d", Help: "Live tokens without a use in the last 30 days.", Value: float64(counts.Idle)},
+			{Name: "tokens_expiring_24h", Help: "Live tokens that expire within 24 hours.", Value: float64(counts.Expiring)},
+		},
+		largestSeries("policy", counts.ByPolicy), largestSeries("path", counts.ByPath), largestSeries("role", counts.ByRole),
+	)
+	if locked, err := state.CountLocked(n.LocalInstant()); err != nil {
+		n.Log.Warn("failed to count the locked tokens", "error", err)
+	} else {
+		c.metrics = append(c.metrics, metric.Metric{Name: "tokens_locked", Help: "Live tokens that a lock suspends.", Value: float64(locked)})
+	}
+	if tokens > uncachedTokens {
+		c.scanned = n.Now()
+	}
+	return c.metrics
+}
+
+// largestSeries turns the numbers of tokens by label value into a bounded number of series.
+func largestSeries(label string, counts map[string]int) (series []metric.Metric) {
+	add := func(value string, n int) {
+		series = append(series, metric.Metric{
+			Name: "tokens_by_" + label, Help: "Live tokens by " + label + ".", Label: label, LabelValue: value, Value: float64(n),
+		})
+	}
+	largestFirst := func(a, b string) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) }
+	other := 0
+	for _, value := range slices.SortedFunc(maps.Keys(counts), largestFirst) {
+		if len(series) < maxSeries && len(value) <= maxLabel && utf8.ValidString(value) && value != otherLabel {
+			add(value, counts[value])
+		} else {
+			other += counts[value]
+		}
+	}
+	if other > 0 {
+		add(otherLabel, other)
+	}
+	return series
+}
+
+// readStats returns the figures of a live display. Unlike sys/metrics, it is cheap enough to poll.
+func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
+	var f fsm.Metrics
+	var tokens uint64
+	var counted bool
+	data := map[string]any{"node_id": a.Cluster.Status().NodeID, "time": rq.State.Now.Time()}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		f, data["index"], data["locks"] = m.Metrics(), m.Index(), len(m.Tokens().Locks(rq.State.Now))
+		tokens, counted = m.Tokens().CountWithin(rq.State.Now, maxDeadToScan)
+	})
+	if !counted {
+		state, err := rq.Node.Store.Freeze()
+		if err != nil {
+			return nil, err
+		}
+		// Both figures come from one state, or their difference could fall.
+		tokens, f.Created = state.TokenCount(rq.State.Now), state.Header().Forest.NextSeq-1
+	}
+	requests, refused, failed := a.Metrics.RequestCounts()
+	data["tokens"], data["leases"], data["revocations"] = tokens, f.Leases, revocationsByState(&f)
+	data["counters"] = map[string]uint64{
+		"requests": requests, "refused": refused, "failed": failed,
+		"created": f.Created, "ended": f.Created - tokens, "uses": f.Charges,
+	}
+	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+func revocationsByState(f *fsm.Metrics) map[string]int {
+	return map[string]int{"pending": f.Revocations.Pending, "retrying": f.Revocations.Retrying, "parked": f.Revocations.Parked}
+}

@@ -1,0 +1,177 @@
+package searchapi
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var lockFields = engine.Fields{
+	"filter": engine.Text, "reason": engine.Text, "ttl": engine.Text, "until": engine.Text, "dry_run": engine.Boolean,
+}
+
+// lockRoutes returns the routes of locks. A locked caller may find and delete locks if its policies
+// allow that, so a lock cannot prevent its own removal.
+func lockRoutes() []request.Route {
+	list := request.Operation{Run: listLocks, IgnoresLocks: true}
+	return []request.Route{
+		{Path: "sys/grove/locks" + request.OptionalSlash, Sudo: true, Ops: request.Ops{acl.List: list}},
+		{Path: "sys/grove/locks/{name:[^/]+}", Sudo: true, Ops: request.Ops{
+			acl.Read:   {Run: readLock, IgnoresLocks: true},
+			acl.Update: request.Write(lockFields, writeLock),
+			acl.Delete: {Run: deleteLock, Write: true, IgnoresLocks: true},
+		}},
+	}
+}
+
+// lockData describes a lock in a response.
+type lockData struct {
+	Name       string     `json:"name"`
+	Filter     string     `json:"filter"`
+	Reason     string     `json:"reason"`
+	Created    time.Time  `json:"created"`
+	ExpireTime *time.Time `json:"expire_time"`
+	Tokens     *int       `json:"tokens,omitempty"`
+	DryRun     *bool      `json:"dry_run,omitempty"`
+}
+
+func newLockData(l *fsm.Lock) *lockData {
+	d := &lockData{Name: l.Name, Filter: l.Filter, Reason: l.Reason, Created: l.Created.Time()}
+	if l.Until != 0 {
+		until := l.Until.Time()
+		d.ExpireTime = &until
+	}
+	return d
+}
+
+// describeLock validates the lock and counts the service tokens that it matches.
+func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
+	f, err := l.Compile()
+	if err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	if rq.CallerMatches(f) {
+		rq.Warn("The filter matches your own token. A locked token can only list, read and delete locks.")
+	}
+	state, err := rq.Node.Store.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	d := newLockData(l)
+	if n, err := state.CountMatches(f, rq.State.Now); err != nil {
+		rq.Warn("The matching tokens are not counted: %v", err)
+	} else {
+		d.Tokens = &n
+	}
+	return d, nil
+}
+
+func currentLocks(rq *request.Context) (locks []fsm.Lock) {
+	rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().Locks(rq.State.Now) })
+	return locks
+}
+
+func listLocks(rq *request.Context) (*wire.Response, error) {
+	locks := currentLocks(rq)
+	if len(locks) == 0 {
+		return nil, apierror.ErrNotFound
+	}
+	info := map[string]*lockData{}
+	for _, l := range locks {
+		info[l.Name] = newLockData(&l)
+	}
+	return &wire.Response{Data: map[string]any{"keys": fsm.LockNames(locks), "key_info": info}, MountType: "system"}, nil
+}
+
+func readLock(rq *request.Context) (*wire.Response, error) {
+	locks := currentLocks(rq)
+	i := slices.Index(fsm.LockNames(locks), rq.Fields.Text("name"))
+	if i < 0 {
+		return nil, apierror.ErrNotFound
+	}
+	d, err := describeLock(rq, &locks[i])
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Data: d, MountType: "system"}, nil
+}
+
+func writeLock(rq *request.Context) (*wire.Response, error) {
+	if !rq.State.BarrierPassed {
+		return nil, apierror.ErrStale // the count is a linearizable read
+	}
+	l, err := decodeLock(rq)
+	if err != nil {
+		return nil, err
+	}
+	d, err := describeLock(rq, &l)
+	if err != nil {
+		return nil, err
+	}
+	dryRun := rq.Fields.Boolean("dry_run")
+	d.DryRun = &dryRun
+	rs := &wire.Response{Data: d, MountType: "system"}
+	if dryRun {
+		return rs, nil
+	}
+	if err := requireFilterVersion(rq, "a lock"); err != nil {
+		return nil, err
+	}
+	if rs, err = rq.Prerender(rs); err != nil {
+		return nil, err
+	}
+	_, err = rq.Propose(&fsm.PutLock{Caller: rq.CommandCaller(), Lock: l})
+	return rs, err
+}
+
+// decodeLock refuses unknown fields, because a misspelled ttl or dry_run would lock for ever.
+func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
+	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
+		return l, apierror.BadRequest("unknown field %.64q: a lock has filter, reason, ttl, until and dry_run", unknown[0])
+	}
+	l = fsm.Lock{Name: rq.Fields.Text("name"), Filter: rq.Fields.Text("filter"), Reason: rq.Fields.Text("reason"), Created: rq.State.Now}
+	l.Until, err = lockEnd(rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
+	return l, err
+}
+
+// lockEnd returns the time at which a lock expires, 0 for never.
+func lockEnd(ttl, until string, now token.Instant) (token.Instant, error) {
+	switch {
+	case ttl != "" && until != "":
+		return 0, apierror.BadRequest("a lock has a ttl or an until, not both")
+	case ttl != "":
+		d, err := filter.ParseDuration(ttl)
+		if err != nil {
+			return 0, apierror.BadRequest("ttl %.64q: %v", ttl, err)
+		}
+		if d > 0 {
+			return now.Add(d), nil
+		}
+	case until != "":
+		t, err := time.Parse(time.RFC3339, until)
+		if err != nil {
+			t, err = time.Parse(time.DateOnly, until)
+		}
+		if err != nil || !t.After(now.Time()) || t.After(now.Time().AddDate(100, 0, 0)) {
+			return 0, apierror.BadRequest("until %.64q: want a time within the next 100 years, as YYYY-MM-DD (UTC) or in RFC 3339", until)
+		}
+		return token.InstantOf(t), nil
+	}
+	return 0, nil
+}
+
+func deleteLock(rq *request.Context) (*wire.Response, error) {
+	if err := requireFilterVersion(rq, "a lock"); err != nil {
+		return nil, err
+	}
+	_, err := rq.Propose(&fsm.DeleteLock{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
+	return nil, err
+}
