@@ -55,7 +55,7 @@ func TestTokenRowRefuses(t *testing.T) {
 	for name, body := range map[string][]byte{
 		"nothing":                        {},
 		"half a map":                     {0xa2, 0x01, 0x01},
-		"an unknown field":               {0xa1, 0x07, 0x01},
+		"an unknown field":               {0xa1, 0x17, 0x01},
 		"a key twice":                    {0xa2, 0x01, 0x01, 0x01, 0x01},
 		"bytes at the end":               {0xa1, 0x01, 0x01, 0x00},
 		"a state of 256":                 {0xa1, 0x03, 0x19, 0x01, 0x00},
