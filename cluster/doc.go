@@ -26,6 +26,7 @@
 //	membership     adding, promoting and removing servers; autopilot
 //	backup         operators' snapshots: save, restore, schedules
 //	consistency    comparison of the replicas
+//	lastuse        the last use of tokens, replicated in batches
 //	propose        the write path: forwarding, group commit, sessions
 //	leadership     the current leader, and waiting for one
 //	clockskew      detection of wrong clocks

@@ -8,11 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/freeport"
+	"github.com/tokengrove/grove/test/harness"
 )
 
 func TestNodeFailureEndsTheServer(t *testing.T) {
@@ -42,6 +46,39 @@ func TestNodeFailureEndsTheServer(t *testing.T) {
 	} else {
 		l.Close()
 	}
+}
+
+func TestLastUseSurvivesAShutdown(t *testing.T) {
+	t.Parallel()
+	p, err := freeport.Get(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &config{Listeners: []listenerBlock{{Address: fmt.Sprintf("127.0.0.1:%d", p), TLS: tlsBlock{Disable: true}}}, Storage: &storageBlock{Path: t.TempDir(), NodeID: "n"}}
+	n, err := c.nodeConfig(hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	genesis := harness.Genesis("c")
+	// Each attempt is one life of the node. On a busy machine, a flush may time out.
+	first := true
+	harness.Await(t, "a use from before the restart is recorded", func() (recorded bool) {
+		in, err := startNode(*n)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer in.stop()
+		if first {
+			if err := in.node.Init(t.Context(), genesis); err != nil {
+				t.Fatal(err)
+			}
+			first = false
+		}
+		harness.Await(t, "the node leads", func() bool { return in.node.Barrier(t.Context()) == nil })
+		in.node.View(func(m *fsm.Machine) { recorded = m.Tokens().Status(genesis.Root.Hash, 0).LastUsed != 0 })
+		in.node.RecordUse(genesis.Root.Hash, token.InstantOf(time.Now()))
+		return recorded
+	})
 }
 
 func TestDevLayout(t *testing.T) {
