@@ -212,6 +212,10 @@ const (
 	KindPutLock        Kind = 152
 	KindDeleteLock     Kind = 153
 	KindRecordUses     Kind = 154
+
+	KindPutNotice     Kind = 156
+	KindDeleteNotice  Kind = 157
+	KindRecordNotices Kind = 158
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -288,4 +292,8 @@ var commandTypes = map[Kind]func() Command{
 	KindPutLock:        func() Command { return new(PutLock) },
 	KindDeleteLock:     func() Command { return new(DeleteLock) },
 	KindRecordUses:     func() Command { return new(RecordUses) },
+
+	KindPutNotice:     func() Command { return new(PutNotice) },
+	KindDeleteNotice:  func() Command { return new(DeleteNotice) },
+	KindRecordNotices: func() Command { return new(RecordNotices) },
 }

@@ -138,6 +138,11 @@ var workCases = []workCase{
 	}},
 	{KindRecordSnapshot, func(*largeState) Command { return &RecordSnapshot{Name: "s"} }},
 	{KindDeleteSchedule, func(c *largeState) Command { return &DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
+	{KindPutNotice, func(c *largeState) Command {
+		return &PutNotice{Caller: c.as(c.root), Notice: Notice{Name: "n", Before: time.Hour}}
+	}},
+	{KindRecordNotices, func(*largeState) Command { return &RecordNotices{Name: "n", Sent: []Expiry{{"a", 1}}} }},
+	{KindDeleteNotice, func(c *largeState) Command { return &DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
 	{KindWriteCubbyhole, func(c *largeState) Command {
 		return &WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")}
 	}},

@@ -61,6 +61,9 @@ const (
 
 	RowUseTracking RowKind = 152 // time from which the uses of tokens are recorded
 	RowLock        RowKind = 153
+
+	RowNotice     RowKind = 156
+	RowSentExpiry RowKind = 157
 )
 
 // HeaderRow is the first row. It holds the identity, time and counters.
@@ -403,6 +406,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decodeRow(body, m.tokens.locks.restore)
 	case RowUseTracking:
 		return decMode.Unmarshal(body, &m.tokens.trackedSince)
+	case RowNotice, RowSentExpiry:
+		return m.tokens.notices.restore(kind, body)
 	case RowSessionResult:
 		return decodeRow(body, m.dedup.restoreSessionResult)
 	}

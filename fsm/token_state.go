@@ -19,6 +19,7 @@ type Tokens struct {
 	// trackedSince is the time from which uses are recorded, 0 before FilterVersion.
 	trackedSince token.Instant
 	locks        lockTable
+	notices      Notices
 	charges      uint64 // for monitoring only: a snapshot does not contain it
 
 	meta  *metadata
@@ -28,12 +29,14 @@ type Tokens struct {
 // frozenTokens is an immutable copy of the state that Tokens holds besides the forest.
 type frozenTokens struct {
 	locks        lockTable
+	notices      Notices
 	trackedSince token.Instant
 }
 
 func (ts *Tokens) freeze() frozenTokens {
 	return frozenTokens{
 		locks:        ts.locks,
+		notices:      ts.notices,
 		trackedSince: ts.trackedSince,
 	}
 }
@@ -49,7 +52,7 @@ func (ft *frozenTokens) rows(yield func(RowKind, any) error) error {
 			return err
 		}
 	}
-	return nil
+	return ft.notices.rows(yield)
 }
 
 // startTracking notes the time from which uses are recorded. Tokens are not known to be idle before

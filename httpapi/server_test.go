@@ -19,6 +19,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/userpass"
 	"github.com/tokengrove/grove/fsm"
@@ -45,6 +46,7 @@ type fakeStore struct {
 	// log holds the applied commands.
 	log      []fsm.Command
 	barriers int
+	events   *event.Buffer // receives the events of the replica; may be nil
 }
 
 func (s *fakeStore) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
@@ -108,6 +110,9 @@ func (s *fakeStore) catchUp() {
 	for i, entry := range s.unapplied {
 		if _, err := s.replica.Apply(s.index-uint64(len(s.unapplied)-1-i), entry); err != nil {
 			s.t.Errorf("apply on the replica: %v", err)
+		}
+		if s.events != nil {
+			s.events.Append(s.replica.Index(), s.replica.Now(0), s.replica.Events())
 		}
 	}
 	s.unapplied = nil

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Store gives a DeathRecorder access to the replicated state. Its methods have their own timeouts.
@@ -150,14 +151,27 @@ func (d *DeathRecorder) purge(ctx context.Context, b fsm.PurgeDead) bool {
 // that caused it.
 func deathRecord(d *fsm.TokenDeath) *Record {
 	t := &d.Token
-	auth := &Auth{
-		Accessor: string(t.Accessor), DisplayName: t.DisplayName, EntityID: t.Login.Entity, Metadata: t.Meta, NumUses: t.NumUses, Policies: t.Policies,
-		RemainingUses: t.UsesLeft, TokenPolicies: t.Policies,
-	}
-	auth.TokenIssueTime, auth.TokenTTL, auth.TokenType = t.Created.Time().Format(time.RFC3339), int64(t.TTL/time.Second), t.Type.String()
-	return &Record{PlainRequest: plainReason, Entry: Entry{Type: "death", Auth: auth, Request: &Request{
+	return &Record{PlainRequest: plainReason, Entry: Entry{Type: "death", Auth: storedTokenAuth(t), Request: &Request{
 		ID: d.Request, Operation: "revoke", Path: t.Path, Namespace: &Namespace{ID: "root"}, Data: map[string]any{"reason": d.Reason},
 	}}}
 }
 
 var plainReason = []string{"reason"}
+
+// NoticeRecord describes a token whose expiry a notice announces. id identifies the delivery.
+func NoticeRecord(id, notice string, t *token.Record) *Record {
+	return &Record{PlainRequest: []string{"expire_time", "notice"}, Entry: Entry{Type: "notice", Auth: storedTokenAuth(t), Request: &Request{
+		ID: id, Operation: "notify", Path: t.Path, Namespace: &Namespace{ID: "root"},
+		Data: map[string]any{"notice": notice, "expire_time": t.Deadline.Time().Format(time.RFC3339Nano)},
+	}}}
+}
+
+// storedTokenAuth describes a token in a record that no request has caused.
+func storedTokenAuth(t *token.Record) *Auth {
+	auth := &Auth{
+		Accessor: string(t.Accessor), DisplayName: t.DisplayName, EntityID: t.Login.Entity, Metadata: t.Meta, NumUses: t.NumUses, Policies: t.Policies,
+		RemainingUses: t.UsesLeft, TokenPolicies: t.Policies,
+	}
+	auth.TokenIssueTime, auth.TokenTTL, auth.TokenType = t.Created.Time().Format(time.RFC3339), int64(t.TTL/time.Second), t.Type.String()
+	return auth
+}

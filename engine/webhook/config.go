@@ -74,9 +74,14 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	case !ok:
 		return nil, engine.ErrNotFound
 	}
-	return &engine.Response{Data: map[string]any{
+	return &engine.Response{Data: c.data()}, nil
+}
+
+// data returns the fields for a response, without the secret.
+func (c *config) data() map[string]any {
+	return map[string]any{
 		"allowed_urls": engine.OrEmpty(c.AllowedURLs), "allowed_hosts": engine.OrEmpty(c.AllowedHosts), "ca_pem": c.CA, "timeout": int64(c.timeout() / time.Second),
-	}}, nil
+	}
 }
 
 func (c *config) timeout() time.Duration {
@@ -93,11 +98,7 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 	if _, err := rq.Storage.Load(configKey, c); err != nil {
 		return nil, err
 	}
-	engine.Set(rq.Values, "allowed_urls", &c.AllowedURLs)
-	engine.Set(rq.Values, "allowed_hosts", &c.AllowedHosts)
-	engine.Set(rq.Values, "ca_pem", &c.CA)
-	engine.Set(rq.Values, "timeout", &c.Timeout)
-	if err := c.check(); err != nil {
+	if err := c.update(rq.Values); err != nil {
 		return nil, err
 	}
 	generated, err := c.setSecret(rq)
@@ -112,6 +113,15 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 		return nil, nil
 	}
 	return &engine.Response{Data: map[string]any{"secret": generated}}, nil
+}
+
+// update sets and validates the fields that v has, except the secret.
+func (c *config) update(v engine.Values) error {
+	engine.Set(v, "allowed_urls", &c.AllowedURLs)
+	engine.Set(v, "allowed_hosts", &c.AllowedHosts)
+	engine.Set(v, "ca_pem", &c.CA)
+	engine.Set(v, "timeout", &c.Timeout)
+	return c.check()
 }
 
 // check validates the configuration.
@@ -138,22 +148,27 @@ func (c *config) check() error {
 // setSecret encrypts the secret from the request. If neither the request nor c has a secret, it
 // generates one and returns it.
 func (c *config) setSecret(rq *engine.Request) (generated string, err error) {
-	secret := rq.Text("secret")
-	switch {
-	case rq.Has("secret") && len(secret) < minSecret:
-		return "", engine.Invalid("secret must have at least %d bytes", minSecret)
-	case !rq.Has("secret") && c.Secret != nil:
-		return "", nil
-	case !rq.Has("secret"):
-		var b [32]byte
-		if _, err := io.ReadFull(rq.Rand, b[:]); err != nil {
-			return "", fmt.Errorf("generating a secret: %w", err)
-		}
-		secret = base64.RawURLEncoding.EncodeToString(b[:])
-		generated = secret
+	secret, generated, err := c.nextSecret(rq.Values, rq.Rand)
+	if secret != "" {
+		c.Secret, err = rq.Seal(configKey, []byte(secret))
 	}
-	c.Secret, err = rq.Seal(configKey, []byte(secret))
 	return generated, err
+}
+
+// nextSecret returns the secret from v or a generated one, or "" if that of c stays.
+func (c *config) nextSecret(v engine.Values, rand io.Reader) (secret, generated string, err error) {
+	switch {
+	case v.Has("secret") && len(v.Text("secret")) < minSecret:
+		return "", "", engine.Invalid("secret must have at least %d bytes", minSecret)
+	case v.Has("secret") || c.Secret != nil:
+		return v.Text("secret"), "", nil
+	}
+	var b [32]byte
+	if _, err := io.ReadFull(rand, b[:]); err != nil {
+		return "", "", fmt.Errorf("generating a secret: %w", err)
+	}
+	generated = base64.RawURLEncoding.EncodeToString(b[:])
+	return generated, generated, nil
 }
 
 // deleteConfig deletes the configuration but keeps a copy. Existing leases use the copy until a new

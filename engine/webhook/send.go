@@ -56,22 +56,35 @@ func (h *backend) deliver(ctx context.Context, rq *engine.Request, c *config, k 
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(payload{ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(), Attempt: l.Attempt})
+	body := payload{ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(), Attempt: l.Attempt}
+	return h.send(ctx, c, to, message{method: k.Method, id: l.ID, secret: secret, body: body})
+}
+
+// message is the content of one call.
+type message struct {
+	method, id string
+	secret     []byte
+	body       any
+}
+
+// send signs a message and makes one call.
+func (h *backend) send(ctx context.Context, c *config, to target, m message) error {
+	body, err := json.Marshal(m.body)
 	if err != nil {
 		return fmt.Errorf("encoding the webhook payload: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout())
 	defer cancel()
-	call, err := http.NewRequestWithContext(ctx, k.Method, to.url.String(), bytes.NewReader(body))
+	call, err := http.NewRequestWithContext(ctx, m.method, to.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return fmt.Errorf("calling the webhook: %w", err)
 	}
 	timestamp := strconv.FormatInt(h.now().Unix(), 10)
 	call.Header.Set("Content-Type", "application/json")
 	call.Header.Set("User-Agent", "grove-webhook")
-	call.Header.Set("X-Grove-Id", l.ID)
+	call.Header.Set("X-Grove-Id", m.id)
 	call.Header.Set("X-Grove-Timestamp", timestamp)
-	call.Header.Set("X-Grove-Signature", Sign(secret, timestamp, body))
+	call.Header.Set("X-Grove-Signature", Sign(m.secret, timestamp, body))
 	rs, err := h.client(clientKey{c.CA, to.public}).Do(call)
 	if err != nil {
 		return withoutURL(err)

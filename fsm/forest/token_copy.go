@@ -71,10 +71,14 @@ func (c *TokenCopy) Record() (rec token.Record) {
 }
 
 // RevokedWithin reports whether the token or one of its nearest depth ancestors is revoked,
-// directly or with its source path.
+// directly, by a filter or with its source path.
 func (t Token) RevokedWithin(depth int) bool {
-	for r := t.ref; r != 0 && depth >= 0 && (t.forest.Pending() || t.forest.PrefixRevocationPending()); r, depth = t.forest.Parent(r), depth-1 {
-		if n := t.forest.nodes.get(r); n.state != Active || t.forest.paths.isDead(n.source.path) {
+	f := t.forest
+	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 {
+		return false
+	}
+	for r := t.ref; r != 0 && depth >= 0; r, depth = f.Parent(r), depth-1 {
+		if n := f.nodes.get(r); n.state != Active || f.paths.isDead(n.source.path) || f.revoked.has(r) {
 			return true
 		}
 	}

@@ -21,6 +21,7 @@ type API struct {
 func (a *API) Routes() []request.Route {
 	return slices.Concat(
 		a.eventRoutes(),
+		noticeRoutes(),
 		lockRoutes(),
 	)
 }

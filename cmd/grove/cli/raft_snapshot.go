@@ -156,6 +156,8 @@ var kindNames = map[fsm.RowKind]string{
 	fsm.RowRequest:               "revoking_requests",
 	fsm.RowLastRestore:           "lineage",
 	fsm.RowSchedule:              "automatic_snapshots",
+	fsm.RowNotice:                "notices",
+	fsm.RowSentExpiry:            "sent_notices",
 	fsm.RowCubbyhole:             "cubbyhole_entries",
 	fsm.RowAnswer:                "idempotent_answers",
 	fsm.RowKeyring:               "keyring",

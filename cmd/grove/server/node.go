@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/engine/notifier"
 	"github.com/tokengrove/grove/engine/periodic"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/revoker"
@@ -72,7 +73,8 @@ func startNode(c nodeConfig) (*instance, error) {
 	}
 	in.fillAdvertise(&c)
 	secrets := registry.LeaseEngines()
-	c.cluster.LeaderTask = leaderTasks(secrets, &c.api)
+	in.auditBroker = in.newAuditBroker(&c)
+	c.cluster.LeaderTask = leaderTasks(secrets, &c.api, in.auditBroker)
 	if in.node, err = cluster.Open(c.cluster); err != nil {
 		closeAll()
 		return nil, ExplainStartError(err)
@@ -94,7 +96,6 @@ func startNode(c nodeConfig) (*instance, error) {
 // newHandler connects the HTTP API to the open node, its audit devices and the engines.
 func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEngine) (http.Handler, error) {
 	c.api.Now = in.node.Now
-	in.auditBroker = in.newAuditBroker(c)
 	in.events = event.NewBuffer(event.DefaultCapacity)
 	in.node.SetEventSink(in.events)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
@@ -105,9 +106,9 @@ func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEng
 	return httpapi.New(c.api)
 }
 
-// leaderTasks returns the work that the leader does for lease engines: revoking the credentials of
-// ended leases and running periodic tasks.
-func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config) func(context.Context, *cluster.Node) {
+// leaderTasks returns the work that the leader does outside the cluster: revoking the credentials
+// of ended leases, running periodic tasks and sending expiry notices.
+func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config, broker *audit.Broker) func(context.Context, *cluster.Node) {
 	log := func(string, ...any) {}
 	if api.Logger != nil {
 		log = func(text string, args ...any) { api.Logger.Warn(text, args...) }
@@ -121,10 +122,13 @@ func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config) fun
 			revocations = revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
 			periodicTasks = periodic.New(periodic.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
 		})
-		var both sync.WaitGroup
-		both.Go(func() { revocations.Run(ctx, n) })
+		var tasks sync.WaitGroup
+		tasks.Go(func() { revocations.Run(ctx, n) })
+		tasks.Go(func() {
+			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now})
+		})
 		periodicTasks.Run(ctx, n)
-		both.Wait()
+		tasks.Wait()
 	}
 }
 

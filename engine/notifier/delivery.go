@@ -1,0 +1,96 @@
+package notifier
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/engine/webhook"
+	"github.com/tokengrove/grove/fsm"
+	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+var errNoDevice = errors.New("the notice has no url, and no audit device is enabled")
+
+// delivery is one attempt to announce an expiry. Its JSON form is the body of the call.
+type delivery struct {
+	ID      string       `json:"id"` // the same for all attempts, on every leader
+	Event   string       `json:"event"`
+	Notice  string       `json:"notice"`
+	Token   *event.Token `json:"token"`
+	Attempt int          `json:"attempt"` // of this leader, from 1
+
+	expiry fsm.Expiry
+	record token.Record
+	err    error
+}
+
+// prepare returns the deliveries for the tokens that are still alive and have the same deadline.
+func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
+	now := w.now()
+	w.cfg.Store.View(func(m *fsm.Machine) {
+		for _, e := range batch {
+			rec, alive := m.LookupAccessor(e.Accessor, now)
+			if !alive || rec.Deadline != e.Deadline {
+				continue
+			}
+			parent, _ := m.Lookup(rec.Parent, now)
+			id := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", w.notice.Name, e.Accessor, e.Deadline))
+			ds = append(ds, &delivery{
+				ID: hex.EncodeToString(id[:16]), Event: "token.expiring", Notice: w.notice.Name,
+				Token: event.NewToken(&rec, parent.Accessor), Attempt: w.failures[e] + 1, expiry: e, record: rec,
+			})
+		}
+	})
+	return ds
+}
+
+// deliver calls the receiver, if there is one, and audits the successful deliveries. It returns
+// their expiries, and one of the errors.
+func (w *worker) deliver(ctx context.Context, r *webhook.Receiver, ds []*delivery) (sent []fsm.Expiry, failure error) {
+	if r.URL != "" {
+		var calls sync.WaitGroup
+		for _, d := range ds {
+			calls.Go(func() { d.err = w.sender.Send(ctx, r, d.ID, d) })
+		}
+		calls.Wait()
+	}
+	var records []*audit.Record
+	for _, d := range ds {
+		if d.err == nil {
+			sent, records = append(sent, d.expiry), append(records, audit.NoticeRecord(d.ID, d.Notice, &d.record))
+			continue
+		}
+		w.failures[d.expiry]++
+		if !errors.As(failure, new(*engine.RetryLater)) {
+			failure = d.err
+		}
+	}
+	// A failed device, which the broker reports, is no reason to call a receiver twice.
+	if err := w.writeAudit(records); err != nil && r.URL == "" {
+		return nil, err
+	}
+	return sent, failure
+}
+
+func (w *worker) writeAudit(records []*audit.Record) error {
+	devices := func() (t *table.Table) {
+		w.cfg.Store.View(func(m *fsm.Machine) { t = m.Audit() })
+		return t
+	}
+	switch {
+	case len(records) == 0:
+		return nil
+	case len(devices().Devices) == 0:
+		return errNoDevice
+	}
+	w.cfg.Audit.Sync(devices)
+	return w.cfg.Audit.WriteAll(records)
+}

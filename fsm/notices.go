@@ -1,0 +1,258 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Bounds of expiry notices.
+const (
+	maxNotices        = 32
+	maxNoticeName     = 128
+	maxNoticeReceiver = 96 << 10
+	// MaxNoticeError is the largest length of Notice.LastError.
+	MaxNoticeError = 1024
+	// MaxSentExpiries is the number of expiries that one notice remembers as announced.
+	MaxSentExpiries = 1 << 18
+	// noticeStep is the number of expiries that one command adds, and the number that it removes.
+	noticeStep = 256
+)
+
+// Notice configures the announcement of expiries. The CBOR keys are on disk: never reuse one.
+type Notice struct {
+	Name   string        `cbor:"1,keyasint"`
+	Filter string        `cbor:"2,keyasint,omitempty"`
+	Before time.Duration `cbor:"3,keyasint"`
+	// Receiver holds the encrypted URL and secret. It is empty if notices are only audited.
+	Receiver  []byte `cbor:"4,keyasint,omitempty"`
+	Version   uint64 `cbor:"5,keyasint,omitempty"` // counts the writes
+	Sent      uint64 `cbor:"6,keyasint,omitempty"`
+	LastError string `cbor:"7,keyasint,omitempty"` // "" while deliveries succeed
+}
+
+// check returns an error if the notice is invalid.
+func (n *Notice) check() error {
+	switch {
+	case n.Name == "" || len(n.Name) > maxNoticeName:
+		return fmt.Errorf("a notice needs a name of at most %d bytes", maxNoticeName)
+	case n.Before < time.Second || n.Before > MaxLife:
+		return fmt.Errorf("before: a duration from 1s to 100 years is needed, such as 72h")
+	case len(n.Receiver) > maxNoticeReceiver:
+		return fmt.Errorf("the URL and its settings have %d bytes, at most %d are allowed", len(n.Receiver), maxNoticeReceiver)
+	}
+	if _, err := filter.Parse(n.Filter); err != nil {
+		return fmt.Errorf("the filter is invalid") // the parser's texts must not become state
+	}
+	return nil
+}
+
+// Expiry is one deadline of one token. The CBOR keys are on disk: never reuse one.
+type Expiry struct {
+	Accessor token.Accessor `cbor:"1,keyasint"`
+	Deadline token.Instant  `cbor:"2,keyasint"`
+}
+
+// key sorts expiries by their deadline.
+func (e Expiry) key() string {
+	return string(binary.BigEndian.AppendUint64(make([]byte, 0, 8), uint64(e.Deadline))) + string(e.Accessor)
+}
+
+func expiryOfKey(key string) Expiry {
+	return Expiry{token.Accessor(key[8:]), token.Instant(binary.BigEndian.Uint64([]byte(key[:8])))}
+}
+
+// NoticeState is a notice with the expiries that it has announced. It is an immutable value.
+type NoticeState struct {
+	Notice
+	sent ordered.Map[struct{}] // by Expiry.key, until the deadline has passed
+}
+
+func (n *NoticeState) hasSent(e Expiry) bool {
+	_, ok := n.sent.Get(e.key())
+	return ok
+}
+
+// Room returns how many more expiries the notice can remember.
+func (n *NoticeState) Room() int { return MaxSentExpiries - n.sent.Len() }
+
+// HasPassed reports whether the notice remembers a deadline at or before now, which RecordNotices
+// would remove.
+func (n *NoticeState) HasPassed(now token.Instant) (passed bool) {
+	n.sent.From("", func(key string, _ struct{}) bool {
+		passed = expiryOfKey(key).Deadline <= now
+		return false
+	})
+	return passed
+}
+
+// Notices holds the expiry notices. A copy is immutable.
+type Notices struct{ byName ordered.Map[NoticeState] }
+
+// Notices returns the expiry notices.
+func (ts *Tokens) Notices() Notices { return ts.notices }
+
+// Get returns the notice with that name.
+func (ns Notices) Get(name string) (NoticeState, bool) { return ns.byName.Get(name) }
+
+// All yields the notices, sorted by name.
+func (ns Notices) All(yield func(string, NoticeState) bool) { ns.byName.From("", yield) }
+
+func (ns *Notices) put(n NoticeState) { ns.byName = ns.byName.Put(n.Name, n, 0) }
+
+// PutNotice writes a notice. Notice.Version is that of the replaced one, 0 for a new one. Expiries
+// that the notice has announced are not announced again.
+type PutNotice struct {
+	Caller Caller `cbor:"1,keyasint"`
+	Notice Notice `cbor:"2,keyasint"`
+}
+
+func (*PutNotice) Kind() Kind       { return KindPutNotice }
+func (c *PutNotice) caller() Caller { return c.Caller }
+
+// conflicts reports a change of the notice, from which the proposer took the omitted fields.
+func (c *PutNotice) conflicts(m *Machine) bool {
+	old, _ := m.tokens.notices.Get(c.Notice.Name)
+	return old.Version != c.Notice.Version
+}
+
+func (c *PutNotice) apply(m *Machine, _ *applyContext) Result {
+	n, known := m.tokens.notices.Get(c.Notice.Name)
+	switch err := c.Notice.check(); {
+	case m.meta.version < FilterVersion:
+		return refuse(Invalid, "a notice needs cluster version %d", FilterVersion)
+	case err != nil:
+		return refuse(Invalid, "%v", err)
+	case !known && m.tokens.notices.byName.Len() >= maxNotices:
+		return refuse(Invalid, "there are %d notices: delete one first", maxNotices)
+	}
+	next := c.Notice
+	next.Version, next.Sent, next.LastError = n.Version+1, n.Sent, ""
+	m.tokens.notices.put(NoticeState{next, n.sent})
+	return Result{}
+}
+
+// DeleteNotice deletes a notice and forgets its announcements. A missing notice is no error.
+type DeleteNotice struct {
+	Caller Caller `cbor:"1,keyasint"`
+	Name   string `cbor:"2,keyasint"`
+}
+
+func (*DeleteNotice) Kind() Kind       { return KindDeleteNotice }
+func (c *DeleteNotice) caller() Caller { return c.Caller }
+
+func (c *DeleteNotice) apply(m *Machine, _ *applyContext) Result {
+	m.tokens.notices.byName = m.tokens.notices.byName.Delete(c.Name)
+	return Result{}
+}
+
+// RecordNotices records the result of deliveries, and forgets deadlines that have passed.
+type RecordNotices struct {
+	Name  string   `cbor:"1,keyasint"`
+	Sent  []Expiry `cbor:"2,keyasint,omitempty"`
+	Error string   `cbor:"3,keyasint,omitempty"`
+}
+
+func (*RecordNotices) Kind() Kind { return KindRecordNotices }
+
+func (c *RecordNotices) apply(m *Machine, x *applyContext) Result {
+	n, known := m.tokens.notices.Get(c.Name)
+	switch {
+	case !known:
+		return refuse(NotFound, "no notice %q", c.Name)
+	case len(c.Sent) > min(noticeStep, n.Room()) || len(c.Error) > MaxNoticeError:
+		return refuse(Invalid, "the record of notice %q is too large", c.Name)
+	}
+	for _, e := range c.Sent {
+		if !n.hasSent(e) {
+			n.sent = n.sent.Put(e.key(), struct{}{}, 0)
+			n.Sent++
+		}
+	}
+	before := n.sent
+	before.From("", func(key string, _ struct{}) bool {
+		if expiryOfKey(key).Deadline > x.at {
+			return false
+		}
+		n.sent = n.sent.Delete(key)
+		return before.Len()-n.sent.Len() < noticeStep
+	})
+	n.LastError = c.Error
+	m.tokens.notices.put(n)
+	return Result{}
+}
+
+// DueExpiries returns the expiries that a notice has to announce at now, earliest first.
+func (f *Frozen) DueExpiries(n *NoticeState, now token.Instant) (due []Expiry, err error) {
+	parsed, err := filter.Parse(n.Filter)
+	if err != nil {
+		return nil, err
+	}
+	search := f.Search(now)
+	view, until := search.view, search.env.Now.Add(n.Before)
+	selected, err := search.Select(parsed)
+	if err != nil {
+		return nil, err
+	}
+	for ref := range selected.All {
+		if deadline := view.Deadline(ref); isPast(deadline, until) {
+			if e := (Expiry{view.Accessor(ref), deadline}); !n.hasSent(e) {
+				due = append(due, e)
+			}
+		}
+	}
+	slices.SortFunc(due, func(a, b Expiry) int {
+		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.Accessor, b.Accessor))
+	})
+	return due, nil
+}
+
+// SentExpiryRow is an expiry that a notice has announced.
+type SentExpiryRow struct {
+	Notice string `cbor:"1,keyasint"`
+	Expiry Expiry `cbor:"2,keyasint"`
+}
+
+func (ns Notices) rows(yield func(RowKind, any) error) (err error) {
+	for _, n := range ns.All {
+		if err := yield(RowNotice, n.Notice); err != nil {
+			return err
+		}
+	}
+	ns.All(func(name string, n NoticeState) bool {
+		n.sent.From("", func(key string, _ struct{}) bool {
+			err = yield(RowSentExpiry, SentExpiryRow{name, expiryOfKey(key)})
+			return err == nil
+		})
+		return err == nil
+	})
+	return err
+}
+
+// restore adds and verifies a row that rows has yielded.
+func (ns *Notices) restore(kind RowKind, body []byte) error {
+	if kind == RowNotice {
+		return decodeRow(body, func(n Notice) error {
+			if _, known := ns.Get(n.Name); known || ns.byName.Len() >= maxNotices {
+				return fmt.Errorf("notice %q is a duplicate or exceeds the limit", n.Name)
+			}
+			ns.put(NoticeState{Notice: n})
+			return n.check()
+		})
+	}
+	return decodeRow(body, func(r SentExpiryRow) error {
+		n, known := ns.Get(r.Notice)
+		if !known || n.Room() == 0 || n.hasSent(r.Expiry) {
+			return fmt.Errorf("unexpected expiry of notice %q", r.Notice)
+		}
+		n.sent = n.sent.Put(r.Expiry.key(), struct{}{}, 0)
+		ns.put(n)
+		return nil
+	})
+}

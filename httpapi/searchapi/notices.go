@@ -1,0 +1,114 @@
+package searchapi
+
+import (
+	"maps"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/webhook"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+func noticeRoutes() []request.Route {
+	fields := webhook.ReceiverFields().With(engine.Fields{"filter": engine.Text, "before": engine.Text})
+	return []request.Route{
+		{Path: "sys/grove/notices/", Sudo: true, Ops: request.Ops{acl.List: request.Read(listNotices)}},
+		{Path: "sys/grove/notices/{name}", Sudo: true, Ops: request.Ops{
+			acl.Read: request.Read(readNotice), acl.Update: request.Write(fields, writeNotice), acl.Delete: request.Write(nil, deleteNotice),
+		}},
+	}
+}
+
+func currentNotices(rq *request.Context) (ns fsm.Notices) {
+	rq.Node.Store.View(func(m *fsm.Machine) { ns = m.Tokens().Notices() })
+	return ns
+}
+
+func listNotices(rq *request.Context) (*wire.Response, error) {
+	var names []string
+	for name := range currentNotices(rq).All {
+		names = append(names, name)
+	}
+	return wire.List(names, "system")
+}
+
+func readNotice(rq *request.Context) (*wire.Response, error) {
+	n, exists := currentNotices(rq).Get(rq.Fields.Text("name"))
+	if !exists {
+		return nil, apierror.ErrNotFound
+	}
+	receiver, err := openReceiver(rq, &n.Notice)
+	if err != nil {
+		return nil, err
+	}
+	data := map[string]any{"name": n.Name, "filter": n.Filter, "before": wire.Seconds(n.Before), "sent": n.Sent, "last_error": n.LastError}
+	maps.Copy(data, receiver.Data())
+	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+func openReceiver(rq *request.Context, n *fsm.Notice) (*webhook.Receiver, error) {
+	if rq.Node.Keys == nil {
+		return nil, apierror.ErrUnsupportedPath
+	}
+	return webhook.OpenReceiver(rq.Node.Keys, n.Name, n.Receiver)
+}
+
+// writeNotice creates a notice or changes the given fields. It returns a generated secret this one
+// time.
+func writeNotice(rq *request.Context) (rs *wire.Response, err error) {
+	if err := requireFilterVersion(rq, "a notice"); err != nil {
+		return nil, err
+	}
+	n, _ := currentNotices(rq).Get(rq.Fields.Text("name"))
+	generated, err := updateNotice(rq, &n.Notice)
+	if err != nil {
+		return nil, err
+	}
+	if n.Receiver == nil && !rq.IsAudited() {
+		rq.Warn("the notice has no url, and no audit device is enabled: nothing is announced until there is one")
+	}
+	if generated != "" {
+		if rs, err = rq.Prerender(&wire.Response{Data: map[string]any{"secret": generated}, MountType: "system"}); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := rq.Propose(&fsm.PutNotice{Caller: rq.CommandCaller(), Notice: n.Notice}); err != nil {
+		return nil, err
+	}
+	return rs, nil
+}
+
+// updateNotice sets the fields of the request in n, and returns the secret if it generates one.
+func updateNotice(rq *request.Context, n *fsm.Notice) (generated string, err error) {
+	n.Name = rq.Fields.Text("name")
+	engine.Set(rq.Fields, "filter", &n.Filter)
+	if _, err := filter.Parse(n.Filter); err != nil {
+		return "", apierror.BadRequest("%v", err)
+	}
+	if text := rq.Fields.Text("before"); rq.Fields.Has("before") {
+		if n.Before, err = filter.ParseDuration(text); err != nil {
+			return "", apierror.BadRequest("before %q: %v", text, err)
+		}
+	}
+	receiver, err := openReceiver(rq, n)
+	if err != nil {
+		return "", err
+	}
+	if generated, err = receiver.Update(rq.Fields, rq.Node.Rand); err != nil {
+		return "", err
+	}
+	n.Receiver, err = receiver.Seal(rq.Node.Keys, n.Name)
+	return generated, err
+}
+
+func deleteNotice(rq *request.Context) (*wire.Response, error) {
+	if err := requireFilterVersion(rq, "a notice"); err != nil {
+		return nil, err
+	}
+	_, err := rq.Propose(&fsm.DeleteNotice{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
+	return nil, err
+}
