@@ -44,6 +44,8 @@ const (
 	defaultStaleAge  = 10 * time.Second
 	// maxConcurrentLists limits concurrent responses that grow with the number of tokens.
 	maxConcurrentLists = 4
+	// maxWaitingDryRuns is small, because a waiting dry run holds a request slot.
+	maxWaitingDryRuns = 64
 	// maxListWait is the queue timeout for these lists, which take longer than other requests.
 	maxListWait = 10 * time.Second
 )
@@ -66,24 +68,28 @@ func (l *Limits) validate() error {
 
 // limits holds the limiters that enforce Limits.
 type limits struct {
-	requestSlots *limit.Concurrency // authenticated requests
-	loginSlots   *limit.Concurrency // separate, so that slow logins block no other request
-	cpuSlots     *limit.Concurrency // CPU-intensive work of engines
-	listSlots    *limit.Concurrency // responses that grow with the number of tokens
-	bodyMemory   *limit.BodyMemory
-	loginRates   *limit.Rate
-	staleAge     time.Duration
+	requestSlots    *limit.Concurrency // authenticated requests
+	loginSlots      *limit.Concurrency // separate, so that slow logins block no other request
+	cpuSlots        *limit.Concurrency // CPU-intensive work of engines
+	listSlots       *limit.Concurrency // responses that grow with the number of tokens
+	dryRunSlots     *limit.Concurrency // of callers without sudo
+	sudoDryRunSlots *limit.Concurrency
+	bodyMemory      *limit.BodyMemory
+	loginRates      *limit.Rate
+	staleAge        time.Duration
 }
 
 func newLimits(l Limits) limits {
 	return limits{
-		requestSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
-		loginSlots:   limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
-		cpuSlots:     limit.NewConcurrency(max(1, runtime.GOMAXPROCS(0)), l.Waiting, mounts.EngineTimeout),
-		listSlots:    limit.NewConcurrency(maxConcurrentLists, l.Waiting, maxListWait),
-		bodyMemory:   limit.NewBodyMemory(l.BodyBytes),
-		loginRates:   limit.NewRate(l.LoginRate),
-		staleAge:     l.StaleAge,
+		requestSlots:    limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
+		loginSlots:      limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
+		cpuSlots:        limit.NewConcurrency(max(1, runtime.GOMAXPROCS(0)), l.Waiting, mounts.EngineTimeout),
+		listSlots:       limit.NewConcurrency(maxConcurrentLists, l.Waiting, maxListWait),
+		dryRunSlots:     limit.NewConcurrency(1, maxWaitingDryRuns, maxListWait),
+		sudoDryRunSlots: limit.NewConcurrency(2, maxWaitingDryRuns, maxListWait),
+		bodyMemory:      limit.NewBodyMemory(l.BodyBytes),
+		loginRates:      limit.NewRate(l.LoginRate),
+		staleAge:        l.StaleAge,
 	}
 }
 

@@ -38,6 +38,9 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	if err := decodeRequest(rq, rt); err != nil {
 		return p.refuseEarly(err)
 	}
+	if err := p.routeDryRun(); err != nil {
+		return nil, err
+	}
 	if err := waitForIndex(rq); err != nil {
 		return nil, err
 	}

@@ -97,6 +97,8 @@ func From(err error) *Error {
 		return ErrInvalidToken
 	case fsm.NotFound:
 		return New(http.StatusNotFound, e.Message)
+	case fsm.Conflict:
+		return New(http.StatusConflict, e.Message)
 	case fsm.Unavailable:
 		return New(http.StatusServiceUnavailable, e.Message)
 	}

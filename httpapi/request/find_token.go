@@ -2,6 +2,7 @@ package request
 
 import (
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
@@ -40,6 +41,24 @@ func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err er
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { ok = m.BatchAlive(b, rq.State.Now) })
 	return b.Record(rq.Hash(id)), ok, nil
+}
+
+// Filter parses the field "filter".
+func (rq *Context) Filter() (*filter.Filter, error) {
+	f, err := filter.Parse(rq.Fields.Text("filter"))
+	if err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	return f, nil
+}
+
+// Search returns a search of a frozen copy of the local replica, which delays no other request.
+func (rq *Context) Search() (*fsm.Search, error) {
+	f, err := rq.Node.Store.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	return f.Search(rq.State.Now), nil
 }
 
 // FindAccessor looks up the token named by the field "accessor".

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"maps"
 	"net/http"
 	"strings"
 
@@ -60,6 +61,9 @@ type Operation struct {
 	// Replay renders the stored result of a write for a retry with the same Idempotency-Key. If it
 	// is nil, the response has only warnings.
 	Replay Renderer
+	// DryRun returns the targets of a revocation. With dry_run, the pipeline reports the effect on
+	// them and does not call Run. It is nil for other operations.
+	DryRun func(rq *Context) (fsm.Scope, error)
 
 	Write          bool // Run proposes a command, which charges the caller
 	CallerOnly     bool // Run reads no state but the caller's record
@@ -95,6 +99,14 @@ func Write(s engine.Fields, f Handler) Operation {
 // WriteWithReplay declares a write whose response depends on the command's result.
 func WriteWithReplay(s engine.Fields, f Handler, replay Renderer) Operation {
 	return Operation{Fields: s, Run: f, Write: true, Replay: replay}
+}
+
+// WithDryRun adds the field dry_run to a revocation.
+func (op Operation) WithDryRun(scope func(rq *Context) (fsm.Scope, error)) Operation {
+	fields := engine.Fields{"dry_run": engine.Boolean}
+	maps.Copy(fields, op.Fields)
+	op.Fields, op.DryRun = fields, scope
+	return op
 }
 
 // Reads reports whether op is served from local state, without a command. rt may be nil.

@@ -20,6 +20,7 @@ type API struct {
 // Routes returns the routes of this package.
 func (a *API) Routes() []request.Route {
 	return slices.Concat(
+		tokenRoutes(),
 		a.eventRoutes(),
 		noticeRoutes(),
 		lockRoutes(),

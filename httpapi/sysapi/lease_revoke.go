@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -95,6 +96,31 @@ func revokeForce(rq *request.Context) (*wire.Response, error) {
 	}
 	r, err := rq.Propose(&fsm.RevokeForce{Caller: rq.CommandCaller(), Prefix: prefix})
 	return showRevokedPrefix(rq, &r, err)
+}
+
+// leaseScope is the dry run of revokeLease.
+func leaseScope(rq *request.Context) (fsm.Scope, error) {
+	id, err := leaseID(rq)
+	if rec, ok := findLeaseToken(rq, id); ok {
+		return fsm.Scope{Accessor: rec.Accessor}, nil
+	}
+	return fsm.Scope{Lease: id}, err
+}
+
+// prefixScope is the dry run of revokePrefix.
+func prefixScope(rq *request.Context) (fsm.Scope, error) {
+	prefix, err := revocationPrefix(rq)
+	if err != nil {
+		return fsm.Scope{}, err
+	}
+	canonical, _ := canonicalPrefix(rq, prefix)
+	return fsm.Scope{Prefixes: slices.Compact([]string{prefix, strings.TrimRight(canonical, "/")})}, nil
+}
+
+// forceScope is the dry run of revokeForce.
+func forceScope(rq *request.Context) (fsm.Scope, error) {
+	prefix, err := revocationPrefix(rq)
+	return fsm.Scope{Prefixes: []string{prefix}}, err
 }
 
 // revocationPrefix returns the prefix from the path. It refuses a prefix that covers the initial

@@ -89,13 +89,13 @@ var leaseRoutes = []request.Route{
 	{Path: "sys/leases/renew/" + leaseIDVar, Ops: request.Ops{
 		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease),
 	}},
-	{Path: "sys/leases/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease)}},
-	{Path: "sys/leases/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease)}},
+	{Path: "sys/leases/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
+	{Path: "sys/leases/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
 	{Path: "sys/leases/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix),
+		acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix).WithDryRun(prefixScope),
 	}},
 	{Path: "sys/leases/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix),
+		acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix).WithDryRun(forceScope),
 	}},
 	{Path: "sys/leases/tidy", Ops: request.Ops{acl.Update: request.Query(nil, tokenapi.Tidy)}},
 	{Path: "sys/leases/count", LargeList: true, Ops: request.Ops{acl.Read: request.Query(irrevocableFields, countLeases)}},
@@ -114,15 +114,15 @@ var leaseRoutes = []request.Route{
 	{Path: "sys/renew/" + leaseIDVar, Ops: request.Ops{
 		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease),
 	}},
-	{Path: "sys/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease)}},
-	{Path: "sys/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease)}},
+	{Path: "sys/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
+	{Path: "sys/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
 	{Path: "sys/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix),
+		acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix).WithDryRun(prefixScope),
 	}},
 	{Path: "sys/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix),
+		acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix).WithDryRun(forceScope),
 	}},
-	{Path: "sys/grove/forest", Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: request.Query(tokenTreeFields, readTokenTrees)}},
+	{Path: "sys/grove/forest", Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: request.Query(tokenTreeFields, ReadTokenTrees)}},
 }
 
 var keyringRoutes = []request.Route{

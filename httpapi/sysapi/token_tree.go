@@ -13,7 +13,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var tokenTreeFields = engine.Fields{"accessor": engine.Text, "path": engine.Text, "limit": engine.Integer}
+var tokenTreeFields = engine.Fields{"accessor": engine.Text, "path": engine.Text, "filter": engine.Text, "limit": engine.Integer, "depth": engine.Integer}
 
 // subtreeData describes a token and the size of its subtree.
 type subtreeData struct {
@@ -28,9 +28,9 @@ type subtreeData struct {
 	Tokens       uint64         `json:"tokens"`
 }
 
-// readTokenTrees reports the sizes and largest branches of token trees: all trees, the tree of one
-// token, or those that revoking a path would remove.
-func readTokenTrees(rq *request.Context) (*wire.Response, error) {
+// ReadTokenTrees reports the sizes and largest branches of token trees: all trees, the tree of one
+// token, or those that revoking a path or a filter would remove.
+func ReadTokenTrees(rq *request.Context) (*wire.Response, error) {
 	limit := int64(50)
 	if rq.Fields.Has("limit") {
 		limit = rq.Fields.Integer("limit")
@@ -41,6 +41,8 @@ func readTokenTrees(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("limit %d: 0 to %d branches can be shown", limit, fsm.MaxBranches)
 	case path != "" && rq.Fields.Text("accessor") != "":
 		return nil, apierror.BadRequest("accessor and path exclude each other: name the top of a tree, or where trees were issued")
+	case rq.Fields.Text("filter") != "" && path+rq.Fields.Text("accessor") != "":
+		return nil, apierror.BadRequest("filter excludes accessor and path: make them conditions of the filter")
 	}
 	s, err := tokenTreeStats(rq, path, int(limit))
 	if err != nil {
@@ -58,28 +60,37 @@ func readTokenTrees(rq *request.Context) (*wire.Response, error) {
 			Parent:     accessors[b.Record.Parent], Path: rec.Path, Policies: rec.Policies, Tokens: b.Tokens,
 		}
 	}
-	return &wire.Response{Data: map[string]any{"tokens": s.Tokens, "trees": s.Trees, "branches": branches}, MountType: "system"}, nil
+	data := map[string]any{"tokens": s.Tokens, "trees": s.Trees, "branches": branches}
+	if rq.Fields.Has("filter") {
+		data["filter"] = rq.Fields.Text("filter") // earlier releases ignore the field and omit this
+	}
+	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 
 // tokenTreeStats measures the trees that the request selects.
-func tokenTreeStats(rq *request.Context, path string, limit int) (forest.TreeStats, error) {
-	var top token.Record
-	if rq.Fields.Text("accessor") != "" {
-		var err error
-		if top, err = rq.FindAccessor(); err != nil {
-			return forest.TreeStats{}, err
+func tokenTreeStats(rq *request.Context, path string, limit int) (stats forest.TreeStats, err error) {
+	depth := int64(limit)
+	if rq.Fields.Has("depth") {
+		depth = min(depth, rq.Fields.Integer("depth"))
+	}
+	if depth < 0 {
+		return stats, apierror.BadRequest("depth %d: want the number of levels below the top, 0 or more", depth)
+	}
+	scope := fsm.Scope{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
+	if path != "" {
+		scope.Prefixes = []string{path}
+	} else if scope.Accessor == "" {
+		if scope.Filter, err = rq.Filter(); err != nil {
+			return stats, err
 		}
 	}
-	f, err := rq.Node.Store.Freeze()
+	search, err := rq.Search()
 	if err != nil {
-		return forest.TreeStats{}, err
+		return stats, err
 	}
-	if top.Hash.IsZero() {
-		return f.TreeStats(path, limit, rq.State.Now), nil
+	stats, err = search.TreeStats(scope, limit, int(depth))
+	if scope.Accessor != "" && stats.Trees == 0 {
+		return stats, apierror.ErrInvalidAccessor
 	}
-	s, ok := f.TokenTreeStats(top.Hash, limit, rq.State.Now)
-	if !ok {
-		return s, apierror.ErrInvalidAccessor // expired or revoked since the lookup
-	}
-	return s, nil
+	return stats, err
 }

@@ -69,6 +69,44 @@ func showRevokedOrphan(rq *request.Context, r *fsm.Result, err error) (*wire.Res
 	return showRevoked(rq, r, asInvalid(err))
 }
 
+// tokenScope is the dry run of revokeToken.
+func tokenScope(rq *request.Context) (fsm.Scope, error) {
+	id, err := tokenID(rq)
+	if err != nil {
+		return fsm.Scope{}, err
+	}
+	rec, _ := rq.FindToken(fsm.Target{Token: rq.Hash(id)})
+	return fsm.Scope{Accessor: rec.Accessor}, refuseLiveBatchToken(rq, id)
+}
+
+// selfScope is the dry run of revokeSelf.
+func selfScope(rq *request.Context) (fsm.Scope, error) {
+	if rq.Caller.Type == token.Batch {
+		return fsm.Scope{}, errBatchRevoked
+	}
+	return fsm.Scope{Accessor: rq.Caller.Accessor}, nil
+}
+
+// accessorScope is the dry run of revokeAccessor.
+func accessorScope(rq *request.Context) (fsm.Scope, error) {
+	rec, err := rq.FindAccessor()
+	if err == apierror.ErrInvalidAccessor {
+		rq.Warn("No token found with this accessor")
+		return fsm.Scope{}, nil
+	}
+	return fsm.Scope{Accessor: rec.Accessor}, err
+}
+
+// orphanScope is the dry run of revokeOrphan.
+func orphanScope(rq *request.Context) (fsm.Scope, error) {
+	scope, err := tokenScope(rq)
+	if err == nil && scope.Accessor == "" {
+		return scope, apierror.BadRequest("token to revoke not found")
+	}
+	scope.KeepChildren = true
+	return scope, err
+}
+
 // Tidy does nothing and exists for compatibility. Tokens and their indexes are updated together, so
 // there is nothing to clean up.
 func Tidy(*request.Context) (*wire.Response, error) {

@@ -18,7 +18,9 @@ func Routes() []request.Route {
 		}},
 		{Path: "auth/token/create", Ops: request.Ops{acl.Update: request.WriteWithReplay(createFields, createToken, showCreated)}},
 		{Path: "auth/token/renew-self", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewSelf, showRenewed)}},
-		{Path: "auth/token/revoke", Ops: request.Ops{acl.Update: request.WriteWithReplay(tokenField, revokeToken, showRevoked)}},
+		{Path: "auth/token/revoke", Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(tokenField, revokeToken, showRevoked).WithDryRun(tokenScope),
+		}},
 		{Path: "auth/token/lookup", Ops: request.Ops{
 			acl.Read:   request.Query(tokenField, lookupToken),
 			acl.Update: request.Query(tokenField, lookupToken),
@@ -28,16 +30,18 @@ func Routes() []request.Route {
 			acl.Update: request.WriteWithReplay(createFields, createWithRole, showCreated),
 		}},
 		{Path: "auth/token/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewToken, showRenewed)}},
-		{Path: "auth/token/revoke-self", Ops: request.Ops{acl.Update: request.WriteWithReplay(nil, revokeSelf, showRevoked)}},
+		{Path: "auth/token/revoke-self", Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(nil, revokeSelf, showRevoked).WithDryRun(selfScope),
+		}},
 		{Path: "auth/token/lookup-accessor", Ops: request.Ops{acl.Update: request.Query(accessorField, lookupAccessor)}},
 		{Path: "auth/token/renew-accessor", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(renewAccessorFields, renewAccessor, showRenewed),
 		}},
 		{Path: "auth/token/revoke-accessor", Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(accessorField, revokeAccessor, showRevokedAccessor),
+			acl.Update: request.WriteWithReplay(accessorField, revokeAccessor, showRevokedAccessor).WithDryRun(accessorScope),
 		}},
 		{Path: "auth/token/revoke-orphan", Sudo: true, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(tokenField, revokeOrphan, showRevokedOrphan),
+			acl.Update: request.WriteWithReplay(tokenField, revokeOrphan, showRevokedOrphan).WithDryRun(orphanScope),
 		}},
 		{Path: "auth/token/accessors" + request.OptionalSlash, Sudo: true, LargeList: true, Ops: request.Ops{
 			acl.List: request.Read(listAccessors),
