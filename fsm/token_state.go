@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/token"
@@ -145,24 +146,12 @@ const MaxBranches = 10_000
 // TreeStats counts the live tokens of all trees. A path selects only the trees that RevokePrefix
 // would revoke. The result has at most limit branches, largest first.
 func (f *Frozen) TreeStats(path string, limit int, now token.Instant) forest.TreeStats {
-	c := f.forest.LiveView(max(f.header.At, now))
-	var tops []forest.Ref
+	scope := Scope{Prefixes: []string{path}}
 	if path == "" {
-		for ref := range c.Tokens {
-			if c.Parent(ref) == 0 {
-				tops = append(tops, ref)
-			}
-		}
-		return c.TreeStats(tops, limit)
+		scope = Scope{Filter: new(filter.Filter)}
 	}
-	for p, refs := range c.Paths(path) {
-		if p == path || strings.HasPrefix(p, path+"/") {
-			for ref := range refs {
-				tops = append(tops, ref)
-			}
-		}
-	}
-	return c.TreeStats(tops, limit)
+	stats, _ := f.Search(now).TreeStats(scope, limit, limit) // only regular expressions can fail
+	return stats
 }
 
 // TokenTreeStats is TreeStats for the tree of one token. It returns false if the token is not

@@ -320,8 +320,13 @@ func (c *LiveView) FindAccessor(a token.Accessor) (found Ref) {
 
 // Children returns the number of live children of the live token r.
 func (c *LiveView) Children(r Ref) uint64 {
+	c.ensureScanned()
+	return c.children.get(uint32(r))
+}
+
+// ensureScanned completes the sets of living tokens and the numbers of children.
+func (c *LiveView) ensureScanned() {
 	if c.children == nil {
 		c.scan(func(block, uint64) {})
 	}
-	return c.children.get(uint32(r))
 }

@@ -161,45 +161,100 @@ type ListEntry struct {
 
 // List returns a page and the number of matches on all pages, in one scan.
 func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, err error) {
-	best := smallest[ListEntry]{limit: q.Limit, compare: func(a, b ListEntry) int { return q.compare(a.Position, b.Position) }}
+	p := pageBuilder{view: c, query: &q}
+	p.best = smallest[ListEntry]{limit: q.Limit, compare: func(a, b ListEntry) int { return q.compare(a.Position, b.Position) }}
+	add := p.addByNumber
+	if q.Sort == filter.DisplayName || q.Sort == filter.Path {
+		add, p.texts = p.addByText, make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
+	}
 	err = c.scanMatches(q.Filter, env, func(b block, matches uint64) {
 		count += bits.OnesCount64(matches)
 		for ; matches != 0 && q.Limit > 0; matches &= matches - 1 {
 			i := bits.TrailingZeros64(matches)
-			r, n := b.first+Ref(i), &b.nodes[i]
-			number, text := c.sortKey(q.Sort, r, n)
-			if best.cutoff != nil && q.precedes(best.cutoff.Position.Number, number) || q.After != nil && q.precedes(number, q.After.Number) {
-				continue
-			}
-			if q.Sort == filter.Accessor {
-				text = string(c.Accessor(r)) // allocates, so only for the few tokens that remain
-			}
-			if at := (Position{number, text[:min(len(text), maxSortText)], n.seq}); q.After == nil || q.compare(*q.After, at) < 0 {
-				best.add(ListEntry{r, at})
-			}
+			add(b.first+Ref(i), &b.nodes[i])
 		}
 	})
-	return best.sorted(), count, err
+	return p.best.sorted(), count, err
 }
 
-// sortKey returns the number and text of a token's position, but not the text of an accessor.
-func (c *LiveView) sortKey(field filter.Field, r Ref, n *node) (int64, string) {
-	switch field {
+// pageBuilder collects the tokens of a page. It rejects most tokens without reading a text.
+type pageBuilder struct {
+	view  *LiveView
+	query *Query
+	best  smallest[ListEntry]
+	texts []textRank // by the index of the properties or the path
+}
+
+// textRank is what a pageBuilder has learned about an interned text. It remains true, because the
+// cut-off only moves towards the cursor.
+type textRank uint8
+
+const (
+	outsidePage textRank = 1 << iota // before the cursor or behind the cut-off
+	atCursor                         // equal to the text of the cursor
+	atCutoff                         // equal to the text of the cut-off, or behind it
+)
+
+func (p *pageBuilder) add(r Ref, at Position) {
+	if q := p.query; q.After == nil || q.compare(*q.After, at) < 0 {
+		p.best.add(ListEntry{r, at})
+	}
+}
+
+func (p *pageBuilder) addByNumber(r Ref, n *node) {
+	q, at := p.query, Position{Number: int64(n.terms.created), Seq: n.seq}
+	switch q.Sort {
 	case filter.Expires:
-		return filter.Expiry(n.terms.deadline), ""
+		at.Number = filter.Expiry(n.terms.deadline)
 	case filter.LastUsed:
-		return int64(c.LastUsed(r)), ""
-	case filter.DisplayName:
-		d := c.properties.at(n.properties).afterPolicies()
-		return 0, d.text()
-	case filter.Path:
-		return 0, c.paths.at(n.source.path).name
+		at.Number = int64(p.view.LastUsed(r))
 	case filter.Accessor:
 		a := n.accessor[:3]
 		if n.accessLen == longAccessor {
-			a = []byte(c.Accessor(r)[:3])
+			a = []byte(p.view.Accessor(r)[:3])
 		}
-		return int64(a[0])<<16 | int64(a[1])<<8 | int64(a[2]), ""
+		at.Number = int64(a[0])<<16 | int64(a[1])<<8 | int64(a[2])
 	}
-	return int64(n.terms.created), ""
+	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) || q.After != nil && q.precedes(at.Number, q.After.Number) {
+		return
+	}
+	if q.Sort == filter.Accessor {
+		at.Text = string(p.view.Accessor(r))
+	}
+	p.add(r, at)
+}
+
+func (p *pageBuilder) addByText(r Ref, n *node) {
+	q, cutoff, rank := p.query, p.best.cutoff, &p.texts[n.properties]
+	if q.Sort == filter.Path {
+		rank = &p.texts[n.source.path]
+	}
+	if *rank&outsidePage != 0 || *rank&atCursor != 0 && q.precedes(int64(n.seq), int64(q.After.Seq)) ||
+		*rank&atCutoff != 0 && q.precedes(int64(cutoff.Position.Seq), int64(n.seq)) {
+		return
+	}
+	text := p.view.paths.at(n.source.path).name
+	if q.Sort == filter.DisplayName {
+		d := p.view.properties.at(n.properties).afterPolicies()
+		text = d.text()
+	}
+	at := Position{Text: text[:min(len(text), maxSortText)], Seq: n.seq}
+	if q.After != nil {
+		*rank |= q.rank(at, *q.After, atCursor)
+	}
+	if cutoff != nil {
+		*rank |= q.rank(cutoff.Position, at, atCutoff)
+	}
+	p.add(r, at)
+}
+
+// rank returns tie for equal texts, and outsidePage if the text of a precedes that of b.
+func (q *Query) rank(a, b Position, tie textRank) textRank {
+	switch {
+	case a.Text == b.Text:
+		return tie
+	case q.compare(a, b) < 0:
+		return outsidePage
+	}
+	return 0
 }

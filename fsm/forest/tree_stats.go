@@ -3,6 +3,7 @@ package forest
 import (
 	"cmp"
 	"container/heap"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -23,13 +24,14 @@ type TreeStats struct {
 }
 
 // TreeStats measures the trees of tops, which must be alive and may be nested, and describes at
-// most limit branches. Its cost is linear in their live tokens.
+// most limit branches. It scans all tokens.
 func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
 	return c.TreeStatsToDepth(tops, limit, limit)
 }
 
 // TreeStatsToDepth is TreeStats for the branches that are at most depth levels below their top.
 func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
+	c.ensureScanned()
 	m := &treeCounter{view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.known))}
 	for _, r := range tops {
 		if m.tokens[r] == 0 {
@@ -50,8 +52,11 @@ func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
 	levels := map[Ref]int{} // of the described branches; 1 for a top
 	for len(s.Branches) < limit && len(m.open) > 0 {
 		r := heap.Pop(m).(Ref)
-		levels[r] = levels[c.Parent(r)] + 1
-		s.Branches = append(s.Branches, m.branch(r, levels[r] <= depth))
+		children := limit
+		if levels[r] = levels[c.Parent(r)] + 1; levels[r] > depth {
+			children = 0
+		}
+		s.Branches = append(s.Branches, m.branch(r, children))
 	}
 	return s
 }
@@ -93,22 +98,32 @@ func (m *treeCounter) tree(root Ref) {
 
 func (m *treeCounter) links(r Ref) treeLinks { return m.view.nodes.at(uint32(r)).links }
 
-// next returns the first live token among r and its older siblings. Their parent must be alive.
+// next returns the first live token among r and its older siblings.
 func (m *treeCounter) next(r Ref) Ref {
-	for r != 0 && !m.view.aliveItself(r) {
+	for r != 0 && !m.view.living.has(r) {
 		r = m.links(r).older
 	}
 	return r
 }
 
-// branch describes a token. If descend is set, it pushes the children on the heap.
-func (m *treeCounter) branch(r Ref, descend bool) Branch {
-	b := Branch{Record: m.view.Record(r), Tokens: uint64(m.tokens[r])}
+// branch describes a token and pushes at most limit of its largest children on the heap.
+func (m *treeCounter) branch(r Ref, limit int) Branch {
+	b := Branch{Record: m.view.Record(r), Tokens: uint64(m.tokens[r]), Children: m.view.Children(r)}
+	if limit == 0 {
+		return b
+	}
+	children := make([]Ref, 0, b.Children) // newest first
 	for child := m.next(m.links(r).child); child != 0; child = m.next(m.links(child).older) {
-		b.Children++
-		if descend {
-			heap.Push(m, child)
-		}
+		children = append(children, child)
+	}
+	largest := smallest[int]{limit: limit, compare: func(i, j int) int {
+		return cmp.Or(cmp.Compare(m.tokens[children[j]], m.tokens[children[i]]), j-i)
+	}}
+	for i := range slices.Backward(children) {
+		largest.add(i)
+	}
+	for _, i := range largest.sorted() {
+		heap.Push(m, children[i])
 	}
 	return b
 }

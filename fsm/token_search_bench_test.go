@@ -1,0 +1,91 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// millionOwnedTokens returns a machine whose root token has a million children. They belong to
+// 50,000 owners in random order, and a fifth of them has the policy "ci".
+func millionOwnedTokens(b *testing.B) *Machine {
+	m, random := New(), rand.New(rand.NewPCG(1, 2))
+	m.meta.version, m.meta.at = ClusterVersion, token.InstantOf(time.Unix(1_800_000_000, 0))
+	root, err := m.tokens.forest.Insert(&token.Record{Hash: token.Hash{1}, Accessor: "root"}, 0)
+	for i, n := range random.Perm(million) {
+		if err != nil {
+			b.Fatal(err)
+		}
+		owner := fmt.Sprint("team-", n%50_000)
+		_, err = m.tokens.forest.Insert(&token.Record{
+			Hash: nthHash(i), Accessor: token.Accessor(nthHash(i).String()[:token.AccessorLength]), Type: token.Service,
+			DisplayName: owner, Meta: map[string]string{"owner": owner}, Path: "auth/token/create",
+			Policies: []string{[]string{"ci", "app", "build", "cron", "db"}[n%5], "default"},
+			Created:  m.meta.at.Add(time.Duration(i - million)), Deadline: m.meta.at.Add(time.Duration(1+n) * time.Second),
+		}, root)
+	}
+	runtime.GC()
+	return m
+}
+
+// BenchmarkSearch reads the first page of 100 and counts all matches, including the freeze.
+func BenchmarkSearch(b *testing.B) {
+	m := millionOwnedTokens(b)
+	for _, tc := range []struct {
+		name, filter string
+		sort         filter.Field
+		descending   bool
+	}{
+		{"owner-policy-expiry", `meta.owner == "team-5" and "ci" in policies and expires < "24h"`, filter.Created, false},
+		{"pattern", `meta.owner matches "^team-5.*7$"`, filter.Created, false},
+		{"unused", `last_used > "30d"`, filter.Created, false},
+		{"orphans", `orphan == true`, filter.Created, false},
+		{"children", `parent == "root"`, filter.Created, false},
+		{"newest", "", filter.Created, true},
+		{"by-expiry", "", filter.Expires, false},
+		{"by-last-use", "", filter.LastUsed, true},
+		{"by-name", "", filter.DisplayName, false},
+		{"by-path", "", filter.Path, true},
+		{"by-accessor", "", filter.Accessor, false},
+	} {
+		b.Run(tc.name, func(b *testing.B) {
+			for b.Loop() {
+				q := forest.Query{Filter: mustParseFilter(b, tc.filter), Sort: tc.sort, Descending: tc.descending, Limit: 100}
+				if _, err := m.Freeze().Search(0).List(q); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+	b.Run("tree", func(b *testing.B) {
+		for b.Loop() {
+			if _, err := m.Freeze().Search(0).TreeStats(Scope{Accessor: "root"}, 100, 1); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+}
+
+// BenchmarkRevokeByFilter applies the entry that revokes 200,000 tokens. Lookups wait meanwhile.
+func BenchmarkRevokeByFilter(b *testing.B) {
+	kind, body, err := EncodeCommand(&RevokeByFilter{Filter: `"ci" in policies`})
+	if err != nil {
+		b.Fatal(err)
+	}
+	entry := AppendEntry(nil, Entry{Groups: []Group{{Items: []Item{{Kind: kind, Body: body}}}}})
+	for b.Loop() {
+		b.StopTimer()
+		m := millionOwnedTokens(b)
+		m.Freeze() // as a dry run does
+		b.StartTimer()
+		if rs, err := m.Apply(1, entry); err != nil || rs[0].Count != million/5 {
+			b.Fatalf("results %+v, error %v, want 200,000 matches", rs, err)
+		}
+	}
+}
