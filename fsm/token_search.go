@@ -20,13 +20,16 @@ type Search struct {
 	index  uint64
 	leases *lease.Frozen
 	mounts []mount.Mount
+	locks  lockTable
+	// ancestry caches the tests of locks on ancestors, so that deep trees are walked once.
+	ancestry map[*filter.Filter]func(forest.Ref) bool
 }
 
 // Search returns a search of the tokens that are alive at now.
 func (f *Frozen) Search(now token.Instant) *Search {
 	now = max(f.header.At, now)
 	return &Search{
-		view: f.forest.LiveView(now), index: f.Index(), leases: f.leases.table, mounts: f.mounts.mounts,
+		view: f.forest.LiveView(now), index: f.Index(), leases: f.leases.table, mounts: f.mounts.mounts, locks: f.tokens.locks,
 		env: forest.Environment{Now: now, TrackedSince: f.tokens.trackedSince, Locks: f.tokens.locks.filters(now)},
 	}
 }
@@ -35,7 +38,7 @@ func (f *Frozen) Search(now token.Instant) *Search {
 func searchInPlace(m *Machine) *Search {
 	return &Search{
 		view: forest.NewLiveView(m.tokens.forest, m.meta.at), index: m.meta.index,
-		leases: m.leases.table.Freeze(), mounts: sortedValues(m.mounts.byPath),
+		leases: m.leases.table.Freeze(), mounts: sortedValues(m.mounts.byPath), locks: m.tokens.locks,
 		env: forest.Environment{Now: m.meta.at, TrackedSince: m.tokens.trackedSince, Locks: m.tokens.locks.filters(m.meta.at)},
 	}
 }
@@ -63,9 +66,23 @@ type ListedToken struct {
 
 func (s *Search) describe(ref forest.Ref) ListedToken {
 	t := ListedToken{Record: s.view.Record(ref), Children: s.view.Children(ref), LastUsed: s.view.LastUsed(ref)}
+	detached := filter.Token{Record: &t.Record, LastUsed: t.LastUsed, TrackedSince: s.env.TrackedSince}
 	if parent := s.view.Parent(ref); parent != 0 {
 		t.Parent = s.view.Accessor(parent)
+		detached.Ancestors = []token.Accessor{t.Parent}
 	}
+	t.Locks = LockNames(s.locks.matching(s.env.Now, func(f *filter.Filter) bool {
+		if !f.Uses(filter.Ancestor) {
+			return f.Match(&detached, s.env.Now)
+		}
+		if s.ancestry == nil {
+			s.ancestry = map[*filter.Filter]func(forest.Ref) bool{}
+		}
+		if s.ancestry[f] == nil {
+			s.ancestry[f] = s.view.Matcher(f, s.env)
+		}
+		return s.ancestry[f](ref)
+	}))
 	return t
 }
 

@@ -94,6 +94,7 @@ func newRandomForest(t *testing.T, seed uint64) *randomForest {
 	secrets := c.enableLeaseMount("db/")
 	c.followers[0].enableLeaseMount("db/")
 	c.replicate(&PutLock{Lock: Lock{Name: "l", Filter: `meta.owner == "b" and role == "a"`}})
+	c.replicate(&PutLock{Lock: Lock{Name: "m", Filter: `meta.owner == "b" and role == "a" and ancestor == "root"`}})
 	steps := c.rand.IntN(400)
 	for i := range steps {
 		c.at = c.at.Add(time.Duration(c.rand.IntN(2)) * time.Second)

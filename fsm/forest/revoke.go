@@ -116,14 +116,40 @@ func (s *revokedSets) freeze() revokedSets {
 func (s SetRevocations) Add(selection *Selection) {
 	f := s.forest
 	tokens := make([]numbered, 0, selection.Len())
-	for r := range selection.All {
-		tokens = append(tokens, numbered{f.nodes.get(r).seq, uint32(r)})
-		f.revoked.add(r)
+	for batch := range selection.batches {
+		for _, t := range batch {
+			tokens = append(tokens, t.token)
+			f.revoked.add(Ref(t.token.ref))
+		}
 	}
 	if len(tokens) > 0 {
-		slices.SortFunc(tokens, compareNumbers)
-		f.revoked.queue = append(f.revoked.queue, revokedSet{tokens, f.queue.requests.current})
+		f.revoked.queue = append(f.revoked.queue, revokedSet{radixSort(tokens, f.nextSeq), f.queue.requests.current})
 	}
+}
+
+// radixSort sorts tokens by their creation numbers, which are below bound. It takes linear time,
+// because all requests wait for it.
+func radixSort(tokens []numbered, bound uint64) []numbered {
+	if slices.IsSortedFunc(tokens, compareNumbers) {
+		return tokens // no slot was reused
+	}
+	sorted := make([]numbered, len(tokens))
+	for shift := 0; bound>>shift != 0; shift += 8 {
+		var next [256]int
+		for _, t := range tokens {
+			next[byte(t.seq>>shift)]++
+		}
+		start := 0
+		for digit, n := range next {
+			next[digit], start = start, start+n
+		}
+		for _, t := range tokens {
+			sorted[next[byte(t.seq>>shift)]] = t
+			next[byte(t.seq>>shift)]++
+		}
+		tokens, sorted = sorted, tokens
+	}
+	return tokens
 }
 
 // Pending reports whether tokens wait to be marked.

@@ -30,6 +30,32 @@ func (s *Selection) Len() int { return s.members.count() }
 // All yields the tokens in the order of memory, which differs between replicas.
 func (s *Selection) All(yield func(Ref) bool) { s.members.all(yield) }
 
+// member is a copy of some fields of a selected token.
+type member struct {
+	token            numbered
+	path, properties uint32
+}
+
+// batches yields the tokens in groups, each valid until the next. Selected nodes are scattered. A
+// loop that only copies their fields lets the processor wait for many cache misses at once.
+func (s *Selection) batches(yield func([]member) bool) {
+	var batch []member
+	for word := 0; word < len(s.members); word += 32 {
+		batch = batch[:0]
+		for r := range s.members[word:min(word+32, len(s.members))].all {
+			batch = append(batch, member{token: numbered{ref: uint32(word*64) + uint32(r)}})
+		}
+		for i := range batch {
+			t := &batch[i]
+			n := s.view.nodes.at(t.token.ref)
+			t.token.seq, t.path, t.properties = n.seq, n.source.path, n.properties
+		}
+		if !yield(batch) {
+			return
+		}
+	}
+}
+
 // WithDescendants returns the selected tokens and their live descendants.
 func (s *Selection) WithDescendants() *Selection {
 	v := s.view
@@ -70,11 +96,12 @@ func (s *Selection) Summarize(names, tokens int) Summary {
 	v := s.view
 	byPath, byProperties := make(counters, len(v.paths.pages)), make(counters, len(v.properties.pages))
 	oldest := smallest[numbered]{limit: tokens, compare: compareNumbers}
-	for r := range s.All {
-		n := v.nodes.at(uint32(r))
-		byPath.increment(n.source.path)
-		byProperties.increment(n.properties)
-		oldest.add(numbered{n.seq, uint32(r)})
+	for batch := range s.batches {
+		for _, t := range batch {
+			byPath.increment(t.path)
+			byProperties.increment(t.properties)
+			oldest.add(t.token)
+		}
 	}
 	paths := smallest[NameCount]{limit: names, compare: func(a, b NameCount) int {
 		return cmp.Or(cmp.Compare(b.Tokens, a.Tokens), strings.Compare(a.Name, b.Name))
