@@ -74,7 +74,9 @@ func TestLockFromDryRunToExpiry(t *testing.T) {
 	s := newLockServer(t)
 	id, other := s.teamToken(), s.teamToken(obj{"meta": obj{"team": "b"}})
 	s.lockTeam(obj{"dry_run": true}).want(200).is("data.tokens", 1).is("data.dry_run", true)
-	s.post(rootID, teamLockPath+"?dry_run=true", obj{"filter": teamFilter}).want(200).is("data.dry_run", true)
+	for range 2 {
+		s.call("POST", rootID, teamLockPath+"?dry_run=true", obj{"filter": teamFilter}, "Idempotency-Key", "k").is("data.dry_run", true)
+	}
 	s.list(rootID, "sys/grove/locks").want(404)
 
 	s.lockTeam(obj{"ttl": 60}).want(200).is("data.expire_time", s.clock.Add(time.Minute)).warns()

@@ -119,16 +119,21 @@ func writeLock(rq *request.Context) (*wire.Response, error) {
 	dryRun := rq.Fields.Boolean("dry_run")
 	d.DryRun = &dryRun
 	rs := &wire.Response{Data: d, MountType: "system"}
-	if dryRun {
+	var command fsm.Command = &fsm.PutLock{Caller: rq.CommandCaller(), Lock: l}
+	switch {
+	case dryRun && rq.Idempotency == nil:
 		return rs, nil
-	}
-	if err := requireFilterVersion(rq, "a lock"); err != nil {
-		return nil, err
+	case dryRun:
+		command = &fsm.UseToken{Caller: rq.CommandCaller()} // only stores the response for a retry
+	default:
+		if err := requireFilterVersion(rq, "a lock"); err != nil {
+			return nil, err
+		}
 	}
 	if rs, err = rq.Prerender(rs); err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.PutLock{Caller: rq.CommandCaller(), Lock: l})
+	_, err = rq.Propose(command)
 	return rs, err
 }
 
