@@ -12,9 +12,6 @@ import (
 
 // TestLockHoldsOnEveryNodeThroughALeaderKill: the leader dies while a follower writes a lock.
 func TestLockHoldsOnEveryNodeThroughALeaderKill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for an election")
-	}
 	t.Parallel()
 	c, root := startAPI(t, httpapi.Limits{})
 	leader, followers := c.Lineup()
