@@ -278,3 +278,18 @@ func TestEventStreamEnds(t *testing.T) {
 		})
 	}
 }
+
+func TestEventPagesAndNoticeSecretsAreHashedInAudit(t *testing.T) {
+	t.Parallel()
+	s := newAuditedServer(t)
+	s.store.events = event.NewBuffer(8)
+	s.configure(func(c *Config) { c.Audit, c.Events = s.trail, s.store.events })
+	s.raiseClusterVersion()
+	s.token(obj{"display_name": "private"})
+	s.enable("f", s.file)
+	s.get(rootID, "sys/grove/events?follow=false").want(200)
+	secret := s.post(rootID, noticePath, obj{"before": "1h", "url": "https://hooks.invalid"}).want(200).text("data.secret")
+	if log := fmt.Sprint(s.lines()); strings.Contains(log, "token-private") || strings.Contains(log, secret) {
+		t.Errorf("the audit log has an event or the secret in clear: %s", log)
+	}
+}
