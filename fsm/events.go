@@ -64,7 +64,7 @@ type Event struct {
 type EventDetail struct {
 	Prefix string `json:"prefix,omitempty"`
 	Filter string `json:"filter,omitempty"`
-	Count  uint64 `json:"count,omitempty"` // see Result.Count
+	Count  uint64 `json:"count,omitempty"` // tokens; for a prefix, without descendants
 	Lock   string `json:"lock,omitempty"`
 	Lease  string `json:"lease_id,omitempty"`
 	Policy string `json:"policy,omitempty"`
