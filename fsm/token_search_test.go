@@ -353,7 +353,7 @@ func TestRevokeByFilterRefusals(t *testing.T) {
 	if _, err := b.m.tokens.forest.Insert(&large, 0); err != nil {
 		t.Fatal(err)
 	}
-	b.wantRefused(Invalid, "too much text", &RevokeByFilter{Filter: `role not matches "b{400}"`})
+	b.wantRefused(Invalid, "too expensive", &RevokeByFilter{Filter: `role not matches "b{400}"`})
 	b.wantAlive(true, b.root, large.Hash)
 }
 

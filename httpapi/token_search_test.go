@@ -112,6 +112,17 @@ func TestRevokeByFilter(t *testing.T) {
 	}
 }
 
+func TestRevokeByFilterCountsLeasesOutsideOfApply(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a large state")
+	}
+	s := newTeamServer(t)
+	for range 10_000 {
+		s.get(s.child, "bank/creds/amy").want(200)
+	}
+	s.post(rootID, revokeByFilterPath, obj{"filter": `meta.team == "a"`}).want(200).is("data.leases", 10_001)
+}
+
 func TestRevokeByFilterWaitsForTheUpgrade(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

@@ -8,13 +8,13 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maxScanCost limits the work of regular expressions in one scan; see filter.Condition.Cost. It
-// suffices for a short pattern on a million distinct names.
+// maxScanCost limits the work of one scan: a step for each condition on each token, plus
+// filter.Condition.Cost. It suffices for a short pattern on a million distinct names.
 const maxScanCost = 1 << 28
 
 // ErrTooExpensive is the error of a scan that exceeds maxScanCost. The cost depends only on the
 // tokens and not on their order in memory, so all replicas agree. The text must not change.
-var ErrTooExpensive = errors.New("the filter's regular expressions would read too much text: simplify them, or put a narrower condition before them")
+var ErrTooExpensive = errors.New("the filter is too expensive for these tokens: simplify its regular expressions, or start with a narrower condition")
 
 // scanStride is the distance of the pages that a scan visits first. This sample gives a sorted list
 // a good cut-off early, even if memory is in the opposite order.
@@ -145,7 +145,12 @@ func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 		tests = append(tests, m.compileCondition(c, env))
 	}
 	return func(b block, candidates uint64) uint64 {
-		return f.Select(candidates, func(c *filter.Condition, open uint64) uint64 { return tests[c.Index](b, open) })
+		return f.Select(candidates, func(c *filter.Condition, open uint64) uint64 {
+			if m.cost += int64(bits.OnesCount64(open)); m.cost > maxScanCost {
+				return 0
+			}
+			return tests[c.Index](b, open)
+		})
 	}
 }
 
