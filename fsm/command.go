@@ -118,7 +118,7 @@ const (
 	Replayed  Code = 7
 	KeyReused Code = 8 // the idempotency key was used for another request
 	TooMany   Code = 9 // the caller has too many idempotency keys; nothing was applied
-	// Conflict: the state differs from what the client expected. Nothing was changed.
+	// Conflict: the state differs from the client's expectation. Nothing was changed.
 	Conflict Code = 11
 )
 

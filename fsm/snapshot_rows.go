@@ -57,7 +57,7 @@ const (
 
 	RowSessionResult        RowKind = 120
 	RowPathPrefixRevocation RowKind = 121 // revoked source paths that are not marked yet
-	RowRevokedToken         RowKind = 150 // token that was revoked by a filter and is not marked yet
+	RowRevokedToken         RowKind = 150 // revoked by a filter and not marked yet
 
 	RowUseTracking RowKind = 152 // time from which the uses of tokens are recorded
 	RowLock        RowKind = 153

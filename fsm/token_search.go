@@ -131,7 +131,7 @@ func (s *Search) Lineage(a token.Accessor, limit int) (tokens []ListedToken) {
 	return tokens
 }
 
-// Scope names the direct targets of a revocation: the union of what its fields select.
+// Scope names the direct targets of a revocation. The targets of its fields add up.
 type Scope struct {
 	Filter   *filter.Filter // nil selects nothing
 	Accessor token.Accessor

@@ -11,25 +11,25 @@ type Field uint8
 
 // The fields. A condition on "ttl" reads Expires.
 const (
-	Accessor Field = iota
-	DisplayName
-	Path
-	Policies
-	Role
-	MetaValue
-	MetaKeys
-	Type
-	BoundCIDRs
-	Entity
-	Renewable
-	Orphan
-	Parent
-	Ancestor
-	Created
-	Expires
-	NumUses
-	LastUsed
-	Locked
+	Accessor    Field = 0
+	DisplayName Field = 1
+	Path        Field = 2
+	Policies    Field = 3
+	Role        Field = 4
+	MetaValue   Field = 5
+	MetaKeys    Field = 6
+	Type        Field = 7
+	BoundCIDRs  Field = 8
+	Entity      Field = 9
+	Renewable   Field = 10
+	Orphan      Field = 11
+	Parent      Field = 12
+	Ancestor    Field = 13
+	Created     Field = 14
+	Expires     Field = 15
+	NumUses     Field = 16
+	LastUsed    Field = 17
+	Locked      Field = 18
 )
 
 // The operators of a Condition, besides the comparisons of order. Negations are not part of it.

@@ -30,9 +30,9 @@ func (r Range) Contains(v int64) bool { return r.Min <= v && v <= r.Max }
 type origin uint8
 
 const (
-	absolute origin = iota
-	fromNow
-	fromMidnight // UTC
+	absolute     origin = 0
+	fromNow      origin = 1
+	fromMidnight origin = 2 // UTC
 )
 
 // Range returns the values of a time or number field that satisfy the condition at now.

@@ -14,15 +14,13 @@ import (
 type LiveView struct {
 	*Frozen
 	now      token.Instant
-	known    refSet   // tokens with a cached result
-	living   refSet   // subset of known that is alive
+	alive    resultCache
 	children counters // live children of each token; nil before the first scan
 }
 
 // LiveView returns a view of the tokens that are alive at now.
 func (z *Frozen) LiveView(now token.Instant) *LiveView {
-	words := len(z.nodes.pages) * pageSize / 64
-	return &LiveView{Frozen: z, now: now, known: make(refSet, words), living: make(refSet, words)}
+	return &LiveView{Frozen: z, now: now, alive: newResultCache(len(z.nodes.pages))}
 }
 
 // NewLiveView returns a view of f without freezing it. The view is valid until f changes.
@@ -36,18 +34,15 @@ func NewLiveView(f *Forest, now token.Instant) *LiveView {
 // Alive is Forest.Alive for a token of the frozen copy.
 func (c *LiveView) Alive(r Ref) bool {
 	top := r // becomes the first ancestor that is cached, dead itself, or the root
-	for !c.known.has(top) && c.aliveItself(top) && c.Parent(top) != 0 {
+	for !c.alive.known.has(top) && c.aliveItself(top) && c.Parent(top) != 0 {
 		top = c.Parent(top)
 	}
 	alive := c.aliveItself(top)
-	if c.known.has(top) {
-		alive = c.living.has(top)
+	if c.alive.known.has(top) {
+		alive = c.alive.holds.has(top)
 	}
 	for ; ; r = c.Parent(r) {
-		c.known.add(r)
-		if alive {
-			c.living.add(r)
-		}
+		c.alive.set(r, alive)
 		if r == top {
 			return alive
 		}

@@ -58,7 +58,7 @@ func (c *LiveView) scan(visit func(b block, alive uint64)) {
 				if first {
 					c.findLiving(b)
 				}
-				visit(b, c.living[r/64])
+				visit(b, c.alive.holds[r/64])
 			}
 		}
 	}
@@ -81,13 +81,13 @@ func (c *LiveView) findLiving(b block) {
 	for i := range b.nodes {
 		switch parent := b.nodes[i].links.parent; {
 		case parent == 0 || alive&(1<<i) == 0:
-		case c.living.has(parent) || c.Alive(b.first+Ref(i)):
+		case c.alive.holds.has(parent) || c.Alive(b.first+Ref(i)):
 			c.children.increment(uint32(parent))
 		default:
 			alive &^= 1 << i
 		}
 	}
-	c.known[b.first/64], c.living[b.first/64] = ^uint64(0), alive
+	c.alive.known[b.first/64], c.alive.holds[b.first/64] = ^uint64(0), alive
 }
 
 // counters holds a number for each item of an arena. Pages of zeros are not allocated.
@@ -166,7 +166,7 @@ func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTe
 	case filter.Orphan:
 		// The parent of a live token is dead only if it has orphaned its children.
 		return func(b block, open uint64) uint64 {
-			return b.where(open, func(_ Ref, n *node) bool { return !v.living.has(n.links.parent) })
+			return b.where(open, func(_ Ref, n *node) bool { return !v.alive.holds.has(n.links.parent) })
 		}
 	case filter.Created:
 		return func(b block, open uint64) uint64 {

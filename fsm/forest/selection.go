@@ -68,7 +68,7 @@ func (s *Selection) WithDescendants() *Selection {
 	}
 	for i := 0; i < len(parents); i++ {
 		for r := v.nodes.at(uint32(parents[i])).links.child; r != 0; r = v.nodes.at(uint32(r)).links.older {
-			if v.living.has(r) && !trees.Has(r) {
+			if v.alive.holds.has(r) && !trees.Has(r) {
 				trees.Add(r)
 				if v.Children(r) > 0 {
 					parents = append(parents, r)
@@ -212,14 +212,14 @@ type pageBuilder struct {
 	texts []textRank // by the index of the properties or the path
 }
 
-// textRank is what a pageBuilder has learned about an interned text. It remains true, because the
+// textRank is the place of an interned text relative to the page. It remains true, because the
 // cut-off only moves towards the cursor.
 type textRank uint8
 
 const (
-	outsidePage textRank = 1 << iota // before the cursor or behind the cut-off
-	atCursor                         // equal to the text of the cursor
-	atCutoff                         // equal to the text of the cut-off, or behind it
+	outsidePage textRank = 1 // before the cursor or behind the cut-off
+	atCursor    textRank = 2 // equal to the text of the cursor
+	atCutoff    textRank = 4 // equal to the text of the cut-off, or behind it
 )
 
 func (p *pageBuilder) add(r Ref, at Position) {

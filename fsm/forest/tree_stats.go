@@ -32,7 +32,7 @@ func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
 // TreeStatsToDepth is TreeStats for the branches that are at most depth levels below their top.
 func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
 	c.ensureScanned()
-	m := &treeCounter{view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.known))}
+	m := &treeCounter{view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.alive.known))}
 	for _, r := range tops {
 		if m.tokens[r] == 0 {
 			m.tree(r)
@@ -100,7 +100,7 @@ func (m *treeCounter) links(r Ref) treeLinks { return m.view.nodes.at(uint32(r))
 
 // next returns the first live token among r and its older siblings.
 func (m *treeCounter) next(r Ref) Ref {
-	for r != 0 && !m.view.living.has(r) {
+	for r != 0 && !m.view.alive.holds.has(r) {
 		r = m.links(r).older
 	}
 	return r

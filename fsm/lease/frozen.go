@@ -62,7 +62,7 @@ func (t *Table) Restore(row any) error {
 		}
 		t.next = row
 	case Lease:
-		if t.has(row.ID) || row.State < Intended || row.State > Revoking {
+		if hasRow(t, row.ID) || row.State < Intended || row.State > Revoking {
 			return fmt.Errorf("lease %s twice, or in state %d", row.ID, row.State)
 		}
 		t.insertRow(&row)
@@ -107,7 +107,7 @@ func (t *Table) BuildIndexes() error {
 // with its mount. A restore uses it to revoke the resources issued after the snapshot.
 func (t *Table) RevokeUnknown(now *Table, at token.Instant, added func(mount string)) {
 	now.rows.walk("", "", func(id string, l *Lease) bool {
-		if t.has(id) {
+		if hasRow(t, id) {
 			return true
 		}
 		next := *l
