@@ -50,7 +50,7 @@ func decodeRequest(rq *request.Context, rt *request.Route) error {
 	if rq.Input.Path = rq.Path; rt != nil && rt.Canonicalize != nil {
 		rq.CanonicalizeSystemPath()
 	}
-	if err := checkConsistencyHeader(rq); err != nil {
+	if err := checkConsistencyHeader(rq, rt); err != nil {
 		return err
 	}
 	return readWrapTTL(rq)
