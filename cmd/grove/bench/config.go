@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -44,8 +45,9 @@ type Load struct {
 
 // Tokens configures the tokens that a run creates.
 type Tokens struct {
-	PoolSize int           // tokens created in advance; 0: 1000, or 10000 for revoke
+	PoolSize int           // tokens created in advance; 0: the workload's default
 	TTL      time.Duration // 0: one hour
+	FillOnly bool          // search: only create the tokens, and keep them
 }
 
 // Tree configures the tree workload: a parent, a chain of Depth tokens below it, and Children
@@ -136,6 +138,8 @@ func (c *Config) validateShape() error {
 		return fmt.Errorf("-tokens=%d: must not be negative", c.Tokens.PoolSize)
 	case c.Tokens.TTL < 0 || c.Tokens.TTL > 0 && c.Tokens.TTL < time.Second:
 		return fmt.Errorf("-ttl=%s: at least 1s", c.Tokens.TTL)
+	case c.Tokens.FillOnly && !slices.Contains(c.Workloads, "search"):
+		return errors.New("-fill-only needs the workload search")
 	case c.Tree.Children < 0 || c.Tree.Depth < 0:
 		return errors.New("-children and -depth must not be negative")
 	case c.Failover.KillPID < 0 || c.Failover.KillAfter < 0:

@@ -57,6 +57,7 @@ type Figures struct {
 	ErrorsByClass map[string]int64 `json:"errors_by_status,omitempty"` // see failure
 	FirstError    string           `json:"first_error,omitempty"`
 	Unsent        int64            `json:"unsent"` // due, but no client was free
+	Search        *SearchFigures   `json:"search,omitempty"`
 }
 
 // Latency is a distribution in milliseconds.

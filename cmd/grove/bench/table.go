@@ -75,6 +75,9 @@ func (r *Result) notes() []string {
 	if f := r.Failover; f != nil {
 		notes = append(notes, f.notes()...)
 	}
+	if f := r.Figures.Search; f != nil {
+		notes = append(notes, f.notes(r.Latency)...)
+	}
 	if r.Figures.Unsent > 0 {
 		notes = append(notes, fmt.Sprintf("%d requests were due and not sent: the servers or the clients did not keep up with the rate", r.Figures.Unsent))
 	}

@@ -20,6 +20,7 @@ var workloads = []workload{
 	{"revoke", "revoke tokens created in advance, until none is left", true, steady("revoke", revokePlan)},
 	{"mixed", "90 % lookup, 5 % use, 3 % create, 1 % renew, 1 % revoke", true, steady("mixed", mixedPlan)},
 	{"tree", "revoke a large tree during lookups, and check that none of its tokens survives", false, runTree},
+	{"search", "create tokens of many owners, then list and revoke by filter during lookups (Grove only)", false, runSearch},
 	{"fill", "create tokens that remain after the run", true, runFill},
 	{"failover", "create tokens while a node is killed, and check that no acknowledged token is lost", false, runFailover},
 }

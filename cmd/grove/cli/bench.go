@@ -74,8 +74,9 @@ func (f *benchFlags) register(c *cobra.Command) {
 	fl.Float64Var(&f.cfg.Load.Rate, "rate", 0, "total requests per second; latency counts from a request's scheduled time (default: as fast as possible)")
 	fl.DurationVar(&f.cfg.Load.Warmup, "warmup", bench.DefaultWarmup, "length of the unmeasured warm-up")
 	fl.DurationVar(&f.cfg.Load.Timeout, "timeout", 0, "timeout of one request (default 10s)")
-	fl.IntVar(&f.cfg.Tokens.PoolSize, "tokens", 0, "number of tokens to create in advance (default 1000; revoke: 10000, or as many as -count or -rate need)")
-	fl.DurationVar(&f.cfg.Tokens.TTL, "ttl", 0, "TTL of the tokens (default 1h)")
+	fl.IntVar(&f.cfg.Tokens.PoolSize, "tokens", 0, "number of tokens to create in advance (default 1000; search: 1000000, 20 per owner; revoke: 10000, or as many as -count or -rate need)")
+	fl.DurationVar(&f.cfg.Tokens.TTL, "ttl", 0, "TTL of the tokens (default 1h; search: always 2h to 72h)")
+	fl.BoolVar(&f.cfg.Tokens.FillOnly, "fill-only", false, "search: only create the tokens, and keep them")
 	fl.IntVar(&f.cfg.Tree.Children, "children", 0, "tree: children of the parent, or of the end of the chain (default 1000, unless -depth is given)")
 	fl.IntVar(&f.cfg.Tree.Depth, "depth", 0, "tree: length of a chain below the parent")
 	fl.IntVar(&f.cfg.Failover.KillPID, "kill-pid", 0, "failover: ID of the process to kill (default: you kill a node yourself)")
@@ -94,7 +95,7 @@ func benchHelp() string {
 	for _, name := range bench.Workloads() {
 		fmt.Fprintf(&b, "  %-9s %s\n", name, bench.Describe(name))
 	}
-	b.WriteString("\nCreated tokens are revoked at the end, except with fill or -keep.")
+	b.WriteString("\nCreated tokens are revoked at the end, except with fill, -fill-only or -keep.")
 	return b.String()
 }
 
