@@ -78,6 +78,10 @@ var libraries = map[string][]string{
 	"github.com/spf13/pflag": {"cmd"},
 	// Large files on a terminal.
 	"github.com/schollz/progressbar": {"cmd"},
+	// The screen of `grove top`. It does not touch the terminal until it is asked to.
+	"github.com/gdamore/tcell": {"cmd/grove/top"},
+	// The width of text on a terminal.
+	"github.com/rivo/uniseg": {"cmd/grove/output"},
 	// Trees of text.
 	"github.com/xlab/treeprint": {"cmd"},
 	// Positions in JSON configurations.

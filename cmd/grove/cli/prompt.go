@@ -62,3 +62,28 @@ func readLine(r io.Reader) (string, error) {
 	}
 	return string(line), nil
 }
+
+// canConfirm reports whether a person can answer a question.
+func (s *session) canConfirm() bool {
+	f, ok := s.env.Stdin.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd())) && !s.nonInteractive
+}
+
+// confirm asks a question and reports whether the answer is yes.
+func (s *session) confirm(question string) bool {
+	fmt.Fprint(s.env.Stderr, question+" [y/N] ")
+	// Ctrl-C does not interrupt the read, so the goroutine may last until the process exits.
+	yes := make(chan bool, 1)
+	go func() {
+		line, err := readLine(s.env.Stdin)
+		line = strings.ToLower(strings.TrimSpace(line))
+		yes <- err == nil && (line == "y" || line == "yes")
+	}()
+	select {
+	case answer := <-yes:
+		return answer
+	case <-s.ctx.Done():
+		fmt.Fprintln(s.env.Stderr)
+		return false
+	}
+}

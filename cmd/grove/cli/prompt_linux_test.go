@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
@@ -65,5 +66,28 @@ func TestPasswordIsNotShown(t *testing.T) {
 	}
 	if !echoEnabled(t, program) {
 		t.Error("the terminal does not show what is typed afterwards")
+	}
+}
+
+// TestRevokeAsksOnATerminal checks that only a yes revokes, and only the number that was shown.
+func TestRevokeAsksOnATerminal(t *testing.T) {
+	t.Parallel()
+	const preview, revocation = `{"dry_run":true,"filter":"f"}`, `{"expect":7,"filter":"f"}`
+	for answer, want := range map[string]string{"y": revocation, "": preview, "no": preview} {
+		f := newFakeServer(t, respondWith(200, `{"data":{"dry_run":true,"matched":2,"tokens":7},"warnings":["your own token"]}`))
+		keyboard, program := newTerminal(t)
+		if _, err := keyboard.WriteString(answer + "\n"); err != nil {
+			t.Fatal(err)
+		}
+		var shown bytes.Buffer
+		env := cmdtest.Env(map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"})
+		env.Stdin, env.Stderr = program, &shown
+		code := Run(t.Context(), []string{"token", "revoke", "-filter=f", "-format=json"}, env)
+		if last, _ := f.requests(); last.body != want || (code == 0) != (want == revocation) {
+			t.Errorf("answer %q: got code %d after %s, want %s", answer, code, last.body, want)
+		}
+		if !strings.Contains(shown.String(), "your own token\n\nRevoke 7 tokens?") {
+			t.Errorf("got %q, want the warning and the question", &shown)
+		}
 	}
 }

@@ -70,11 +70,17 @@ func newRoot(env *process.Env) *cobra.Command {
 func addClientCommands(root *cobra.Command, env *process.Env) {
 	root.AddCommand(
 		newStatus(env),
+		newEvents(env),
+		newTop(env),
 		newLogin(env),
 		newUnwrap(env),
-		group("token", "Create, look up, renew and revoke tokens",
+		group("token", "Create, find, renew, lock and revoke tokens",
 			newTokenCreate(env),
 			newTokenLookup(env),
+			newTokenList(env),
+			newTokenLock(env),
+			newTokenLocks(env),
+			newTokenUnlock(env),
 			newTokenRenew(env),
 			newTokenRevoke(env),
 			newTokenCapabilities(env),

@@ -2,12 +2,17 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"maps"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/top"
+	"github.com/tokengrove/grove/cmd/grove/view"
 )
 
 // newStatus uses Vault's exit codes: 0 for a cluster member, 2 before init or join, 1 on errors.
@@ -101,4 +106,51 @@ func orNone(v any) any {
 		return "<none>"
 	}
 	return v
+}
+
+func newEvents(env *process.Env) *cobra.Command {
+	var filter, types, after string
+	c := clientCommand(env, "events", "Follow the events of tokens, leases and leaders", cobra.NoArgs, func(s *session, _ []string) error {
+		return s.client.Subscribe(s.ctx, client.Subscription{
+			Query:   queryOf(map[string]string{"filter": filter, "types": types, "after": after}),
+			OnEvent: s.printEvent,
+			OnState: func(lost error) {
+				if lost != nil {
+					fmt.Fprintln(env.Stderr, "Reconnecting:", output.SingleLine(lost.Error()))
+				} else {
+					fmt.Fprintln(env.Stderr, "Waiting for events")
+				}
+			},
+		})
+	})
+	c.Long = "Print events as they happen; JSON has one event per line. After a lost connection, the command resumes where it stopped. It fails if the server no longer has the missed events."
+	c.Flags().StringVar(&filter, "filter", "", filterUsage)
+	c.Flags().StringVar(&types, "types", "", "event types, separated by commas (default: all)")
+	c.Flags().StringVar(&after, "after", "", "start after this event ID or log index (default: now)")
+	return c
+}
+
+func (s *session) printEvent(e client.Event) error {
+	if !s.print.ForHumans() {
+		return s.print.Record(e.Data)
+	}
+	line, err := view.Event(e.Data)
+	if err != nil {
+		return err
+	}
+	return s.print.Lines(line)
+}
+
+func newTop(env *process.Env) *cobra.Command {
+	var cfg top.Config
+	c := clientCommand(env, "top", "Watch nodes, rates, queues and events", cobra.NoArgs, func(s *session, _ []string) error {
+		if s.print.Width == 0 || !s.print.ForHumans() {
+			return top.PrintOnce(s.ctx, s.client, cfg, s.print)
+		}
+		return top.Run(s.ctx, s.client, cfg)
+	})
+	c.Long = "Watch nodes, rates, queues and recent events. Space pauses and q quits. Without a terminal, or with -format or -field, the command prints the figures of one interval."
+	c.Flags().DurationVar(&cfg.Interval, "interval", time.Second, "time between updates")
+	c.Flags().StringVar(&cfg.Filter, "filter", "", "show only the events of these tokens; see grove token list -help")
+	return c
 }

@@ -73,15 +73,24 @@ func newTokenRenew(env *process.Env) *cobra.Command {
 // revokeFlags are the flags of `grove token revoke`.
 type revokeFlags struct {
 	self, accessor bool
-	mode           string
+	mode, filter   string
+	dryRun, yes    bool
+	expect         uint64
+	changed        func(flag string) bool
 }
 
 func newTokenRevoke(env *process.Env) *cobra.Command {
 	f := &revokeFlags{}
-	c := clientCommand(env, "revoke [TOKEN | ACCESSOR]", "Revoke a token and its descendants", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, "revoke [TOKEN | ACCESSOR]", "Revoke a token, or all that match a filter, with their descendants", cobra.MaximumNArgs(1), func(s *session, args []string) error {
+		if f.changed("filter") {
+			return f.revokeByFilter(s, args)
+		}
 		path, body, err := f.request(args)
 		if err != nil {
 			return err
+		}
+		if f.dryRun {
+			return s.printDryRun(path, body)
 		}
 		a, err := s.put("revoking token", path, body)
 		if err != nil {
@@ -93,6 +102,11 @@ func newTokenRevoke(env *process.Env) *cobra.Command {
 	fl.BoolVar(&f.self, "self", false, "revoke the token in use")
 	fl.BoolVar(&f.accessor, "accessor", false, "the argument is an accessor")
 	fl.StringVar(&f.mode, "mode", "", "orphan: keep the token's children; path: revoke every token issued below a path")
+	fl.StringVar(&f.filter, "filter", "", filterUsage)
+	fl.BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
+	fl.BoolVar(&f.yes, "yes", false, "with -filter: do not ask for confirmation")
+	fl.Uint64Var(&f.expect, "expect", 0, "with -filter and -yes: revoke nothing unless this is the number of tokens, with descendants")
+	f.changed = fl.Changed
 	return c
 }
 
@@ -100,6 +114,8 @@ func newTokenRevoke(env *process.Env) *cobra.Command {
 func (f *revokeFlags) request(args []string) (string, map[string]any, error) {
 	id := tokenArg(args)
 	switch {
+	case f.changed("expect"):
+		return "", nil, errors.New("-expect needs -filter")
 	case f.self && (f.accessor || f.mode != ""):
 		return "", nil, errors.New("-self cannot be combined with -accessor or -mode")
 	case f.self && len(args) > 0:
@@ -107,7 +123,7 @@ func (f *revokeFlags) request(args []string) (string, map[string]any, error) {
 	case f.self:
 		return "auth/token/revoke-self", nil, nil
 	case id == "":
-		return "", nil, errors.New("want a token, an accessor with -accessor, a path with -mode=path, or -self alone")
+		return "", nil, errors.New("want a token, an accessor with -accessor, a path with -mode=path, or -filter or -self alone")
 	case f.accessor && f.mode != "":
 		return "", nil, errors.New("-accessor and -mode are mutually exclusive")
 	case f.accessor:

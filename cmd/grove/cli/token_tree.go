@@ -41,16 +41,17 @@ type branch struct {
 
 // treeFlags are the flags of `grove token tree`.
 type treeFlags struct {
-	path, plot string
-	limit      int
+	path, filter, plot string
+	limit              int
 }
 
 func newTokenTree(env *process.Env) *cobra.Command {
 	f := &treeFlags{}
 	c := clientCommand(env, "tree [ACCESSOR]", "Show all token trees, or the descendants of one token", cobra.MaximumNArgs(1), f.run)
-	c.Long = "Show the number of live tokens and the largest branches. An accessor limits the output to that token's tree. -path limits it to the trees that revoking the path would revoke."
+	c.Long = "Show the number of live tokens and the largest branches. An accessor limits the output to that token's tree. -path and -filter limit it to the trees that the same revocation would revoke."
 	fl := c.Flags()
 	fl.StringVar(&f.path, "path", "", "only trees that were issued at this path or below it, such as auth/ci")
+	fl.StringVar(&f.filter, "filter", "", filterUsage)
 	fl.IntVar(&f.limit, "limit", 50, "number of branches to show; the largest are selected")
 	fl.StringVar(&f.plot, "plot", "", "plot the branches in this .svg or .png file, with widths proportional to their token counts")
 	return c
@@ -87,6 +88,9 @@ func (f *treeFlags) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+	if f.filter != "" && a.Data()["filter"] == nil {
+		return process.Exit(2, errors.New("this server is too old for -filter: upgrade it"))
+	}
 	v, err := parseTreeStats(a)
 	if err != nil {
 		return err
@@ -106,6 +110,10 @@ func (f *treeFlags) run(s *session, args []string) error {
 func (f *treeFlags) query(s *session, args []string) (url.Values, error) {
 	query := url.Values{"limit": {strconv.Itoa(f.limit)}}
 	switch {
+	case f.filter != "" && (f.path != "" || tokenArg(args) != ""):
+		return nil, errors.New("-filter cannot be combined with -path or an accessor")
+	case f.filter != "":
+		query.Set("filter", f.filter)
 	case f.path != "" && tokenArg(args) != "":
 		return nil, errors.New("-path cannot be combined with an accessor")
 	case f.path != "":

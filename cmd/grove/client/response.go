@@ -72,6 +72,14 @@ func (a *Response) Data() map[string]any {
 	return data
 }
 
+// DecodeData decodes the object "data" into the value that v points to.
+func (a *Response) DecodeData(v any) error {
+	if err := json.Unmarshal(a.Body, &struct{ Data any }{v}); err != nil {
+		return fmt.Errorf("decoding the response: %w", err)
+	}
+	return nil
+}
+
 func retryAfter(h http.Header) time.Duration {
 	n, err := strconv.Atoi(h.Get("Retry-After"))
 	if err != nil || n < 0 {

@@ -19,6 +19,10 @@ func (c *Client) Stream(ctx context.Context, method, path string, body func() (i
 	if err != nil {
 		return nil, err
 	}
+	return c.streamURL(ctx, method, target, body, size)
+}
+
+func (c *Client) streamURL(ctx context.Context, method, target string, body func() (io.ReadCloser, error), size int64) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, target, nil)
 	if err != nil {
 		return nil, fmt.Errorf("request: %w", err)

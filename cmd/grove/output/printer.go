@@ -22,11 +22,14 @@ type Printer struct {
 	format   string // table, json or yaml
 	Field    string // if set, only this field is printed
 	terminal bool   // out is a terminal
+	Width    int    // of that terminal; 0: unlimited
+	color    bool
 }
 
 // NewPrinter returns a printer for the values of the flags -format and -field.
 func NewPrinter(env *process.Env, format, field string) (*Printer, error) {
 	p := &Printer{out: env.Stdout, err: env.Stderr, terminal: env.StdoutIsTerminal, format: strings.ToLower(env.Setting(format, "FORMAT")), Field: field}
+	p.Width, p.color = measureTerminal(env)
 	switch p.format {
 	case "":
 		p.format = "table"

@@ -1,0 +1,220 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/view"
+	"github.com/tokengrove/grove/fsm/filter"
+)
+
+const (
+	revokeByFilterPath = "sys/grove/tokens/revoke"
+	maxPageSize        = 1000 // the server's limit
+	filterUsage        = `select tokens, such as '"ci" in policies and meta.owner == "team-a"'; see grove token list -help`
+	dryRunUsage        = "show the effect and change nothing"
+)
+
+// queryOf returns the parameters that are not empty.
+func queryOf(parameters map[string]string) url.Values {
+	query := url.Values{}
+	for name, value := range parameters {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	return query
+}
+
+// listFlags are the flags of `grove token list`.
+type listFlags struct {
+	filter, sort, after string
+	limit               int
+	all                 bool
+}
+
+func newTokenList(env *process.Env) *cobra.Command {
+	f := &listFlags{}
+	c := clientCommand(env, "list", "List and count the tokens that match a filter", cobra.NoArgs, f.run)
+	c.Long = filterHelp()
+	fl := c.Flags()
+	fl.StringVar(&f.filter, "filter", "", "select tokens (default: all)")
+	fl.StringVar(&f.sort, "sort", "", "created (default), expires, last_used, display_name, path or accessor; a leading - reverses")
+	fl.IntVar(&f.limit, "limit", 100, "number of tokens to show, at most 1000; 0 only counts")
+	fl.StringVar(&f.after, "after", "", "continue after this cursor of an earlier list")
+	fl.BoolVar(&f.all, "all", false, "show all matching tokens")
+	c.MarkFlagsMutuallyExclusive("all", "limit")
+	return c
+}
+
+func filterHelp() string {
+	var b strings.Builder
+	b.WriteString(`List and count the tokens that match a filter, such as
+
+  "ci" in policies and meta.owner == "team-a" and not expires < "24h"
+
+Operators: == != < <= > >= in, contains, matches, is empty; and, or, not. Fields:
+`)
+	for _, f := range filter.Fields() {
+		fmt.Fprintf(&b, "\n  %-13s %s", f.Name, f.Help)
+	}
+	return b.String()
+}
+
+func (f *listFlags) run(s *session, _ []string) error {
+	a, err := f.readPages(s)
+	if err != nil {
+		return err
+	}
+	if !s.print.ForHumans() {
+		return s.print.Response(a)
+	}
+	var page struct {
+		Tokens []view.Token
+		Count  int64
+		Next   string
+	}
+	if err := a.DecodeData(&page); err != nil {
+		return err
+	}
+	summary := pluralize(page.Count, "token")
+	if len(page.Tokens) == 0 {
+		return s.printLine("%s", summary)
+	}
+	if page.Next != "" {
+		summary = fmt.Sprintf("%d of %s. For more, add -all or -after=%s", len(page.Tokens), summary, page.Next)
+	}
+	err = s.print.Lines(view.Tokens(page.Tokens, time.Now(), s.print.Width)...)
+	fmt.Fprintf(s.env.Stderr, "\n%s\n", output.SingleLine(summary))
+	return err
+}
+
+// readPages returns one page or, with -all, the last page with the tokens of all pages.
+func (f *listFlags) readPages(s *session) (*client.Response, error) {
+	query := queryOf(map[string]string{"filter": f.filter, "sort": f.sort, "after": f.after, "limit": strconv.Itoa(f.limit)})
+	if f.all {
+		query.Set("limit", strconv.Itoa(maxPageSize))
+	}
+	lists := map[string][]any{"tokens": {}, "keys": {}}
+	for {
+		a, err := s.do(request{action: "listing tokens", method: http.MethodGet, path: "sys/grove/tokens", query: query})
+		if err != nil || !f.all || a.Data() == nil {
+			return a, err
+		}
+		for name := range lists {
+			more, _ := a.Data()[name].([]any)
+			lists[name] = append(lists[name], more...)
+			a.Data()[name] = lists[name]
+		}
+		next, _ := a.Data()["next"].(string)
+		if next == "" {
+			a.Body, err = json.Marshal(a.Fields)
+			return a, err
+		}
+		query.Set("after", next)
+	}
+}
+
+// revokeByFilter runs `grove token revoke -filter`.
+func (f *revokeFlags) revokeByFilter(s *session, args []string) error {
+	body := map[string]any{"filter": f.filter}
+	if f.changed("expect") {
+		body["expect"] = f.expect
+	}
+	switch {
+	case len(args) > 0 || f.self || f.accessor || f.mode != "":
+		return errors.New("-filter cannot be combined with an argument, -self, -accessor or -mode; is the filter in quotes?")
+	case strings.TrimSpace(f.filter) == "":
+		return errors.New("-filter is empty")
+	case f.changed("expect") && !f.yes:
+		return errors.New("-expect needs -yes")
+	case f.dryRun:
+		return s.printDryRun(revokeByFilterPath, body)
+	case !f.yes:
+		confirmed, err := s.confirmRevocation(body)
+		if err != nil {
+			return err
+		}
+		body["expect"] = confirmed
+	}
+	a, err := s.put("revoking tokens", revokeByFilterPath, body)
+	if err != nil {
+		return err
+	}
+	return printReport(s.print, a, f.yes)
+}
+
+// confirmRevocation shows a dry run, and returns the number of tokens that the user confirmed.
+func (s *session) confirmRevocation(body map[string]any) (int64, error) {
+	if !s.canConfirm() {
+		return 0, errors.New("cannot ask for confirmation without a terminal: preview with -dry-run, and revoke with -yes")
+	}
+	a, err := s.client.DryRun(s.ctx, revokeByFilterPath, body)
+	if err != nil {
+		return 0, err
+	}
+	var r view.Report
+	if err := a.DecodeData(&r); err != nil || r.Tokens == 0 {
+		return 0, err
+	}
+	// The preview belongs to the question, so it must be visible if standard output is redirected.
+	terminal := *s.env
+	terminal.Stdout = terminal.Stderr
+	p, err := output.NewPrinter(&terminal, "table", "")
+	if err != nil {
+		return 0, err
+	}
+	if err := errors.Join(printReport(p, a, true), p.Warnings(a.Fields)); err != nil {
+		return 0, err
+	}
+	if !s.confirm("Revoke " + pluralize(r.Tokens, "token") + "?") {
+		return 0, errors.New("nothing was revoked")
+	}
+	return r.Tokens, nil
+}
+
+// printDryRun shows the effect that a request to a revocation endpoint would have.
+func (s *session) printDryRun(path string, body map[string]any) error {
+	a, err := s.client.DryRun(s.ctx, path, body)
+	if err != nil {
+		return err
+	}
+	return errors.Join(printReport(s.print, a, true), s.print.Warnings(a.Fields))
+}
+
+// printReport prints the response to a dry run or to a revocation by filter.
+func printReport(p *output.Printer, a *client.Response, withTables bool) error {
+	if !p.ForHumans() {
+		return p.Response(a)
+	}
+	var r view.Report
+	if err := a.DecodeData(&r); err != nil {
+		return err
+	}
+	effect := pluralize(r.Tokens, "token")
+	if r.Tokens > r.Matched {
+		effect += fmt.Sprintf(" (%d selected, %s)", r.Matched, pluralize(r.Tokens-r.Matched, "descendant"))
+	}
+	effect += " and " + pluralize(r.Leases, "lease")
+	summary := output.Line{Text: "Success! Revoked " + effect}
+	if r.DryRun {
+		summary = output.Line{Text: "Would revoke " + effect, Style: output.Bold}
+	} else if r.Tokens == 0 {
+		summary.Text = "No token matches: nothing was revoked"
+	}
+	if !withTables {
+		return p.Lines(summary)
+	}
+	return p.Lines(append(r.Tables(time.Now(), p.Width), summary)...)
+}

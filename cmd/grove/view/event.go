@@ -1,0 +1,65 @@
+package view
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/output"
+)
+
+// Event formats the JSON of an event. Fields that it does not know appear as key=value, so it also
+// shows the events of newer servers.
+func Event(data []byte) (output.Line, error) {
+	var e struct {
+		ID    string
+		Time  time.Time
+		Type  string
+		Token Token
+	}
+	var details map[string]any
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	if err := errors.Join(json.Unmarshal(data, &e), d.Decode(&details)); err != nil {
+		return output.Line{}, fmt.Errorf("decoding an event: %w", err)
+	}
+	for _, shown := range []string{"id", "index", "time", "type", "token"} {
+		delete(details, shown)
+	}
+	parts := []string{
+		fmt.Sprintf("%s  %-8s %-14s", e.Time.Local().Format(time.TimeOnly), e.ID, e.Type),
+		e.Token.Accessor, e.Token.DisplayName, output.Pairs(flatten("", details)), output.Pairs(flatten("meta.", e.Token.Meta)),
+	}
+	parts = slices.DeleteFunc(parts, func(p string) bool { return p == "" })
+	return output.Line{Text: strings.Join(parts, "  "), Style: eventStyle(e.Type)}, nil
+}
+
+// flatten replaces nested objects with keys such as "lease.id".
+func flatten(prefix string, object map[string]any) map[string]any {
+	flat := map[string]any{}
+	for key, v := range object {
+		if nested, ok := v.(map[string]any); ok {
+			maps.Copy(flat, flatten(prefix+key+".", nested))
+		} else {
+			flat[prefix+key] = v
+		}
+	}
+	return flat
+}
+
+func eventStyle(eventType string) output.Style {
+	switch eventType {
+	case "token.created", "token.unlocked":
+		return output.Green
+	case "token.revoked":
+		return output.Red
+	case "token.locked", "leader.changed":
+		return output.Yellow
+	}
+	return output.Plain
+}

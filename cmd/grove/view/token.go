@@ -1,0 +1,132 @@
+// Package view lays out token lists, revocation reports, locks and events for people. Its types
+// decode the API's responses. It does no I/O; a width of 0 means that lines may have any length.
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/output"
+)
+
+// Token is a token in a list, a report or an event.
+type Token struct {
+	Accessor    string
+	DisplayName string `json:"display_name"`
+	Path        string
+	Policies    []string
+	Meta        map[string]any
+	ExpireTime  time.Time `json:"expire_time"`
+	LastUsed    time.Time `json:"last_used"`
+	Locks       []string
+}
+
+// Tokens returns a table of tokens.
+func Tokens(tokens []Token, now time.Time, width int) []output.Line {
+	rows := make([][]string, len(tokens))
+	for i, t := range tokens {
+		if len(t.Locks) > 0 {
+			t.DisplayName = "(locked) " + t.DisplayName
+		}
+		rows[i] = []string{
+			t.Accessor, t.DisplayName, relativeTime(t.ExpireTime, now, "never"), relativeTime(t.LastUsed, now, "n/a"),
+			cmp.Or(output.Pairs(t.Meta), "n/a"), strings.Join(t.Policies, ","), t.Path,
+		}
+	}
+	lines := output.FitTable(width, []string{"Accessor", "Name", "Expires", "Last Used", "Metadata", "Policies", "Path"}, rows)
+	for i, t := range tokens {
+		if len(t.Locks) > 0 {
+			lines[i+1].Style = output.Yellow
+		}
+	}
+	return lines
+}
+
+// relativeTime formats t like "in 3h" or "40d ago". It returns zero for the zero time.
+func relativeTime(t, now time.Time, zero string) string {
+	if t.IsZero() {
+		return zero
+	}
+	format := "%.0f%s ago"
+	if t.After(now) {
+		format = "in %.0f%s"
+	}
+	switch d := t.Sub(now).Abs(); {
+	case d >= 72*time.Hour:
+		return fmt.Sprintf(format, d.Hours()/24, "d")
+	case d >= 2*time.Hour:
+		return fmt.Sprintf(format, d.Hours(), "h")
+	case d >= 2*time.Minute:
+		return fmt.Sprintf(format, d.Minutes(), "m")
+	default:
+		return fmt.Sprintf(format, d.Seconds(), "s")
+	}
+}
+
+// Report is the effect of a revocation or of its dry run.
+type Report struct {
+	DryRun                  bool `json:"dry_run"`
+	Matched, Tokens, Leases int64
+	ByPath                  map[string]int64 `json:"by_path"`
+	ByPolicy                map[string]int64 `json:"by_policy"`
+	LeasesByEngine          map[string]int64 `json:"leases_by_engine"`
+	Sample                  []Token
+}
+
+// Tables returns the counts and the sample, each followed by an empty line.
+func (r *Report) Tables(now time.Time, width int) []output.Line {
+	lines := slices.Concat(
+		countTable(r.ByPath, width, "Tokens", "Path"),
+		countTable(r.ByPolicy, width, "Tokens", "Policy"),
+		countTable(r.LeasesByEngine, width, "Leases", "Engine"))
+	if len(r.Sample) == 0 {
+		return lines
+	}
+	lines = append(lines, Tokens(r.Sample, now, width)...)
+	return append(lines, tableEnd(r.Tokens-int64(len(r.Sample)))...)
+}
+
+const maxCountRows = 10
+
+// countTable lists the largest counts.
+func countTable(counts map[string]int64, width int, heads ...string) []output.Line {
+	if len(counts) == 0 {
+		return nil
+	}
+	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
+	})
+	var rows [][]string
+	for _, name := range names[:min(len(names), maxCountRows)] {
+		rows = append(rows, []string{fmt.Sprint(counts[name]), name})
+	}
+	return append(output.FitTable(width, heads, rows), tableEnd(int64(len(names)-len(rows)))...)
+}
+
+func tableEnd(omitted int64) []output.Line {
+	if omitted <= 0 {
+		return []output.Line{{}}
+	}
+	return []output.Line{{Text: fmt.Sprintf("… and %d more", omitted)}, {}}
+}
+
+// Lock is a lock and the number of tokens that it suspends.
+type Lock struct {
+	Filter, Reason string
+	ExpireTime     time.Time `json:"expire_time"`
+	Tokens         int64
+}
+
+// Locks returns a table of locks, sorted by name.
+func Locks(locks map[string]Lock, now time.Time, width int) []output.Line {
+	var rows [][]string
+	for _, name := range slices.Sorted(maps.Keys(locks)) {
+		l := locks[name]
+		rows = append(rows, []string{name, relativeTime(l.ExpireTime, now, "never"), l.Filter, l.Reason})
+	}
+	return output.FitTable(width, []string{"Name", "Expires", "Filter", "Reason"}, rows)
+}
