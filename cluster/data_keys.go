@@ -96,8 +96,8 @@ func (kr *dataKeyRotator) monitorSealKey() {
 	}
 }
 
-// warnOfUnusedSealKey logs a warning if the configured seal key is not the cluster's. An operator
-// who keeps only that key cannot decrypt the backups.
+// warnOfUnusedSealKey logs a warning if the configured seal key is not the cluster's. That key
+// cannot decrypt the backups.
 func (kr *dataKeyRotator) warnOfUnusedSealKey() {
 	if given := kr.cfg.SealKey; !given.IsZero() && given != kr.peers.tls.SealKey() {
 		kr.cfg.Logger.Warn("seal_key_file has no effect: the cluster was initialized with another seal key, and its snapshots need that key. " +
