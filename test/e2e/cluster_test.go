@@ -53,6 +53,12 @@ func newCluster(t *testing.T, n int, options ...string) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return newClusterOf(t, bin, n, options...)
+}
+
+// newClusterOf is newCluster with another binary.
+func newClusterOf(t *testing.T, bin string, n int, options ...string) *cluster {
+	t.Helper()
 	o := grovetest.Options{Server: append(options, `audit_directory = "/"`)}
 	if os.Getenv("GROVE_FAILOVERS") == "" { // measurements use the default time-outs
 		// the processes share the machine with other tests

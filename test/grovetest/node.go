@@ -17,6 +17,8 @@ type Node struct {
 	URL string
 	// Output receives the log of the next process; nil: the file that Log returns.
 	Output *os.File
+	// Env holds additional variables of the next process, as NAME=VALUE.
+	Env []string
 
 	bin, dir string
 	port     int
@@ -50,6 +52,7 @@ func (n *Node) Start() error {
 	}
 	cmd, exited := exec.Command(n.bin, "server", "-config="+n.config()), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Env = append(os.Environ(), n.Env...)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err := cmd.Start(); err != nil {

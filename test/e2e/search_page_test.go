@@ -1,0 +1,145 @@
+package e2e
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/grovetest"
+)
+
+// startAt starts one node whose clock runs from the given time. setClock moves the clock forward.
+func startAt(t *testing.T, at time.Time) (c *cluster, setClock func(time.Time)) {
+	t.Helper()
+	dir := t.TempDir()
+	bin, err := grovetest.Build(dir, "-tags=chaos", "-ldflags=-s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	offset := filepath.Join(dir, "offset")
+	writeOffset := func(to time.Time) {
+		cmdtest.WriteFile(t, offset+".new", time.Until(to).String())
+		if err := os.Rename(offset+".new", offset); err != nil { // never an empty file
+			t.Fatal(err)
+		}
+	}
+	writeOffset(at)
+	c = newClusterOf(t, bin, 1)
+	c.Nodes[0].Env = []string{"GROVE_TEST_CLOCK_OFFSET_FILE=" + offset}
+	c.restart(c.Nodes...)
+	c.initialize()
+	return c, func(to time.Time) {
+		writeOffset(to)
+		c.await("the clock has moved", func() bool {
+			a, _ := call(c.Nodes[0], "GET", "sys/health", "", nil) // no body after an error
+			now, _ := a.Body["server_time_utc"].(float64)
+			return int64(now) >= to.Unix()
+		})
+	}
+}
+
+// awaitFilterVersion waits until the cluster accepts writes with filters.
+func (c *cluster) awaitFilterVersion() {
+	c.t.Helper()
+	c.awaitStatus(200, c.Nodes[0], "POST", "sys/grove/tokens/revoke", c.Root, map[string]any{"filter": `role == "none"`})
+}
+
+// TestSearchPage runs every command of docs/search.md and checks its effect.
+func TestSearchPage(t *testing.T) {
+	t.Parallel()
+	// The server's time is yesterday noon: its "tomorrow" is stable, and Monday is in its future.
+	noon := time.Now().Truncate(24 * time.Hour).Add(-12 * time.Hour)
+	c, setClock := startAt(t, noon.Add(-31*24*time.Hour))
+	c.awaitFilterVersion()
+	node := c.Nodes[0]
+
+	type issued struct{ id, accessor string }
+	issue := func(path string, body map[string]any) issued {
+		a := c.write(path, body)
+		return issued{a.Text("auth", "client_token"), a.Text("auth", "accessor")}
+	}
+	create := func(policy, ttl, key, value string) issued {
+		return issue("auth/token/create", map[string]any{"policies": []string{policy}, "ttl": ttl, "meta": map[string]string{key: value}})
+	}
+	use := func(status int, token issued) string {
+		t.Helper()
+		return c.expect(status, node, "GET", "auth/token/lookup-self", token.id, nil).Raw
+	}
+	contains := func(got string, want ...string) {
+		t.Helper()
+		for _, w := range want {
+			if !strings.Contains(got, w) {
+				t.Errorf("got\n%s\nwant %q in it", got, w)
+			}
+		}
+	}
+
+	job := map[string]any{"role_id": "job"}
+	for _, mount := range []string{"ci", "ci2"} {
+		c.write("sys/auth/"+mount, map[string]any{"type": "approle"})
+		c.write("auth/"+mount+"/role/job", map[string]any{"role_id": "job", "bind_secret_id": false, "secret_id_bound_cidrs": "127.0.0.1/32"})
+	}
+	unused := issue("auth/ci/login", job)
+	issue("auth/ci2/login", job)
+	setClock(noon.Add(-29 * 24 * time.Hour))
+	issue("auth/ci/login", job)
+	setClock(noon)
+	acme1, acme2 := create("app", "24h", "customer", "acme"), create("app", "24h", "customer", "acme")
+	otherCustomer := create("prod", "6h", "customer", "acme2")
+	teamA, teamB := create("prod", "24h", "team", "a"), create("prod", "100h", "team", "b")
+
+	notices := &cmdtest.Buffer{}
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { io.Copy(notices, r.Body) }))
+	defer hook.Close()
+	p := c.openPage("docs/search.md", "https://hooks.example", hook.URL)
+	p.run("sys/grove/notices")
+
+	for example, want := range map[string][]string{
+		"All tokens of one customer": {acme1.accessor, acme2.accessor},
+		"unused for 30 days":         {unused.accessor},
+		"expiring tomorrow":          {teamA.accessor},
+	} {
+		table := p.run(example)
+		contains(table, want...)
+		if rows := strings.Count(table, "\n") - 1; rows != len(want) {
+			t.Errorf("%s: got %d tokens, want %d:\n%s", example, rows, len(want), table)
+		}
+	}
+
+	events := p.start("grove events")
+	c.await("the stream is ready", func() bool { return strings.Contains(events.String(), "Waiting for events") })
+
+	contains(p.run("Suspend a team"), "Locked 1 token until Monday", "00:00 UTC")
+	contains(use(403, teamA), "team-a", "audit")
+	use(200, teamB)
+	contains(p.run("token unlock"), `meta.team == "a"`)
+	use(200, teamA)
+
+	hidden, acme3 := create("app", "1h", "customer", "b"), create("app", "1h", "customer", "acme")
+	contains(p.run("# Preview"), "Would revoke 3 tokens", acme1.accessor)
+	use(200, acme1)
+	contains(p.run("# Revoke"), "Revoked 3 tokens")
+	for _, revoked := range []issued{acme1, acme2, acme3} {
+		use(403, revoked)
+	}
+	use(200, otherCustomer)
+
+	c.await("the event of the revocation", func() bool { return strings.Contains(events.String(), "token.revoked") })
+	contains(events.String(), acme3.accessor, "token.locked", "token.unlocked")
+	if strings.Contains(events.String(), hidden.accessor) {
+		t.Error("got an event of another customer")
+	}
+	c.awaitStatus(200, node, "GET", "sys/storage/raft/autopilot/state", c.Root, nil)
+	contains(p.run("grove top"), "Grove on "+node.Name, "Node requests", "token.revoked")
+
+	c.await("the notice", func() bool { return strings.Contains(notices.String(), teamA.accessor) })
+	if strings.Contains(notices.String(), teamB.accessor) {
+		t.Error("got a notice 100 hours before the expiry")
+	}
+}
