@@ -8,13 +8,15 @@ import (
 
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/setting"
 )
 
 // Rules holds the policies and roles, which decide the permissions and properties of tokens. It
-// also tracks the changes that make an authorisation stale.
+// also holds the settings, and tracks the changes that make an authorisation stale.
 type Rules struct {
 	policies map[string]policy.Policy
 	roles    map[string]role.Role
+	settings setting.Table
 	epoch    uint64 // of the last change of a policy, role, mount or audit device
 	changes  changes
 }
@@ -46,10 +48,11 @@ type frozenRules struct {
 	policies []policy.Policy
 	roles    []role.Role
 	changes  []Change
+	settings setting.Table
 }
 
 func (r *Rules) freeze() frozenRules {
-	return frozenRules{sortedValues(r.policies), sortedValues(r.roles), r.changes.rows()}
+	return frozenRules{sortedValues(r.policies), sortedValues(r.roles), r.changes.rows(), r.settings}
 }
 
 // PutPolicy writes a policy and increments the authorisation epoch.
@@ -136,6 +139,48 @@ func (c *DeleteRole) apply(m *Machine, _ *applyContext) Result {
 	}
 	delete(m.rules.roles, c.Name)
 	return m.rules.bumpEpoch(roleKey(c.Name))
+}
+
+// Settings returns the configuration of built-in features.
+func (r *Rules) Settings() setting.Table { return r.settings }
+
+// PutSetting writes a setting, or deletes it if the value is empty. The result is Stale if one of
+// Reads has changed.
+type PutSetting struct {
+	Caller Caller         `cbor:"1,keyasint,omitzero"`
+	Entry  setting.Entry  `cbor:"2,keyasint"`
+	Reads  []setting.Read `cbor:"3,keyasint,omitempty"`
+}
+
+func (*PutSetting) Kind() Kind       { return KindPutSetting }
+func (c *PutSetting) caller() Caller { return c.Caller }
+
+func (c *PutSetting) conflicts(m *Machine) bool {
+	return slices.ContainsFunc(c.Reads, func(r setting.Read) bool { return m.rules.settings.Read(r.Key) != r })
+}
+
+func (c *PutSetting) apply(m *Machine, _ *applyContext) Result {
+	if m.meta.version < FilterVersion {
+		return refuse(Invalid, "a setting needs cluster version %d", FilterVersion)
+	}
+	if err := m.rules.putSetting(c.Entry); err != nil {
+		return refuse(Invalid, "%v", err)
+	}
+	return Result{}
+}
+
+func (r *Rules) putSetting(e setting.Entry) (err error) {
+	r.settings, err = r.settings.With(e)
+	return err
+}
+
+func (fr *frozenRules) settingRows(yield func(RowKind, any) error) error {
+	for key, value := range fr.settings.Below("") {
+		if err := yield(RowSetting, setting.Entry{Key: key, Value: value}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // maxChanges is the number of policies, roles and mounts whose last change is remembered.

@@ -216,6 +216,8 @@ const (
 	KindPutNotice     Kind = 156
 	KindDeleteNotice  Kind = 157
 	KindRecordNotices Kind = 158
+
+	KindPutSetting Kind = 165
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -296,4 +298,6 @@ var commandTypes = map[Kind]func() Command{
 	KindPutNotice:     func() Command { return new(PutNotice) },
 	KindDeleteNotice:  func() Command { return new(DeleteNotice) },
 	KindRecordNotices: func() Command { return new(RecordNotices) },
+
+	KindPutSetting: func() Command { return new(PutSetting) },
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -143,6 +144,9 @@ var workCases = []workCase{
 	}},
 	{KindRecordNotices, func(*largeState) Command { return &RecordNotices{Name: "n", Sent: []Expiry{{"a", 1}}} }},
 	{KindDeleteNotice, func(c *largeState) Command { return &DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
+	{KindPutSetting, func(c *largeState) Command {
+		return &PutSetting{Caller: c.as(c.root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
+	}},
 	{KindWriteCubbyhole, func(c *largeState) Command {
 		return &WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")}
 	}},

@@ -64,6 +64,8 @@ const (
 
 	RowNotice     RowKind = 156
 	RowSentExpiry RowKind = 157
+
+	RowSetting RowKind = 165
 )
 
 // HeaderRow is the first row. It holds the identity, time and counters.
@@ -251,7 +253,10 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := unmarkedRows(f.forest, yield); err != nil {
 		return err
 	}
-	return f.tokens.rows(yield)
+	if err := f.tokens.rows(yield); err != nil {
+		return err
+	}
+	return f.rules.settingRows(yield)
 }
 
 // unmarkedRows yields the revocations whose paths or tokens are not marked yet.
@@ -408,6 +413,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decMode.Unmarshal(body, &m.tokens.trackedSince)
 	case RowNotice, RowSentExpiry:
 		return m.tokens.notices.restore(kind, body)
+	case RowSetting:
+		return decodeRow(body, m.rules.putSetting)
 	case RowSessionResult:
 		return decodeRow(body, m.dedup.restoreSessionResult)
 	}

@@ -158,6 +158,7 @@ var kindNames = map[fsm.RowKind]string{
 	fsm.RowSchedule:              "automatic_snapshots",
 	fsm.RowNotice:                "notices",
 	fsm.RowSentExpiry:            "sent_notices",
+	fsm.RowSetting:               "settings",
 	fsm.RowCubbyhole:             "cubbyhole_entries",
 	fsm.RowAnswer:                "idempotent_answers",
 	fsm.RowKeyring:               "keyring",

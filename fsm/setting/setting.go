@@ -1,0 +1,108 @@
+// Package setting holds the configuration of built-in features that have no mount, such as gateways
+// and signing keys. The values are opaque.
+//
+// Contract: a Table and its entries are immutable, so a reader needs the machine's lock only to
+// copy the Table. Error texts reach replicated results and must not change.
+package setting
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/ordered"
+)
+
+// Bounds of a Table.
+const (
+	MaxEntries = 4096
+	MaxKey     = 256
+	MaxValue   = 128 << 10
+	MaxBytes   = 32 << 20
+)
+
+// Entry is one setting. The CBOR keys are on disk: never reuse one.
+type Entry struct {
+	Key   string `cbor:"1,keyasint"`
+	Value []byte `cbor:"2,keyasint,omitempty"`
+}
+
+// Version identifies the content of settings, and is 0 for none. It is a digest, because a counter
+// would repeat after a restore.
+type Version uint64
+
+type versionedValue struct {
+	value   []byte
+	version Version
+}
+
+// Table maps keys to values. The zero Table is empty.
+type Table struct{ entries ordered.Map[versionedValue] }
+
+// Get returns the value at key, or nil. The caller must not modify it.
+func (t Table) Get(key string) ([]byte, Version) {
+	e, _ := t.entries.Get(key)
+	return e.value, e.version
+}
+
+// Below yields the values whose keys start with prefix, sorted, with the rest of each key.
+func (t Table) Below(prefix string) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		t.entries.From(prefix, func(key string, e versionedValue) bool {
+			name, below := strings.CutPrefix(key, prefix)
+			return below && yield(name, e.value)
+		})
+	}
+}
+
+// Names returns the names that Below yields.
+func (t Table) Names(prefix string) (names []string) {
+	for name := range t.Below(prefix) {
+		names = append(names, name)
+	}
+	return names
+}
+
+// Read is the version of a key, or of all keys below one that ends with a slash. The CBOR keys are
+// on disk: never reuse one.
+type Read struct {
+	Key     string  `cbor:"1,keyasint"`
+	Version Version `cbor:"2,keyasint,omitempty"`
+}
+
+// Read returns the current version of key.
+func (t Table) Read(key string) Read {
+	r := Read{Key: key}
+	if !strings.HasSuffix(key, "/") {
+		_, r.Version = t.Get(key)
+		return r
+	}
+	t.entries.From(key, func(k string, e versionedValue) bool {
+		if !strings.HasPrefix(k, key) {
+			return false
+		}
+		r.Version ^= e.version
+		return true
+	})
+	return r
+}
+
+// With returns a Table with e. An empty value deletes the key.
+func (t Table) With(e Entry) (Table, error) {
+	switch {
+	case len(e.Value) == 0:
+		return Table{t.entries.Delete(e.Key)}, nil
+	case e.Key == "" || len(e.Key) > MaxKey:
+		return t, fmt.Errorf("the key of a setting has 1 to %d bytes, this one has %d", MaxKey, len(e.Key))
+	case len(e.Value) > MaxValue:
+		return t, fmt.Errorf("%q has %d bytes, at most %d are allowed", e.Key, len(e.Value), MaxValue)
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s%s", len(e.Key), e.Key, e.Value))
+	after := t.entries.Put(e.Key, versionedValue{e.Value, Version(binary.BigEndian.Uint64(sum[:]))}, len(e.Value))
+	if after.Len() > MaxEntries || after.Weight() > MaxBytes {
+		return t, fmt.Errorf("the built-in configuration is limited to %d entries and %d bytes: delete some first", MaxEntries, MaxBytes)
+	}
+	return Table{after}, nil
+}

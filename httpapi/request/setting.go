@@ -1,0 +1,22 @@
+package request
+
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/setting"
+)
+
+// Settings returns the built-in configuration of the local replica.
+func (n *Node) Settings() (t setting.Table) {
+	n.Store.View(func(m *fsm.Machine) { t = m.Rules().Settings() })
+	return t
+}
+
+// PutSetting proposes a value, or the deletion of key if value is empty. The request starts over if
+// one of reads has changed.
+func (rq *Context) PutSetting(key string, value []byte, reads ...setting.Read) error {
+	if !rq.Node.SupportsVersion(fsm.FilterVersion) {
+		return fsm.Errorf(fsm.Invalid, "%s needs cluster version %d: finish the upgrade of all servers first", rq.Path, fsm.FilterVersion)
+	}
+	_, err := rq.Propose(&fsm.PutSetting{Caller: rq.CommandCaller(), Entry: setting.Entry{Key: key, Value: value}, Reads: reads})
+	return err
+}
