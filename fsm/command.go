@@ -217,6 +217,8 @@ const (
 	KindDeleteNotice  Kind = 157
 	KindRecordNotices Kind = 158
 
+	KindChargeToken Kind = 160
+
 	KindPutSetting Kind = 165
 )
 
@@ -298,6 +300,8 @@ var commandTypes = map[Kind]func() Command{
 	KindPutNotice:     func() Command { return new(PutNotice) },
 	KindDeleteNotice:  func() Command { return new(DeleteNotice) },
 	KindRecordNotices: func() Command { return new(RecordNotices) },
+
+	KindChargeToken: func() Command { return new(ChargeToken) },
 
 	KindPutSetting: func() Command { return new(PutSetting) },
 }

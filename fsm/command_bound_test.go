@@ -98,6 +98,7 @@ var workCases = []workCase{
 	{KindAdmitNode, func(*largeState) Command { return &AdmitNode{Incarnation{"n1", "b"}} }},
 	{KindCreateToken, func(c *largeState) Command { return c.createCommand(c.root, nil) }},
 	{KindUseToken, func(c *largeState) Command { return &UseToken{Caller: c.as(nthHash(1))} }},
+	{KindChargeToken, func(c *largeState) Command { return &ChargeToken{Caller: c.as(nthHash(1))} }},
 	{KindRenewToken, func(c *largeState) Command {
 		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	}},

@@ -207,6 +207,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	m.meta.events.reset()
 	m.meta.index, m.meta.at = index, max(m.meta.at, e.At)
 	m.dedup.answers.DropExpired(m.meta.at, sweepStep)
+	m.tokens.receipts.DropExpired(m.meta.at, sweepStep)
 	m.tokens.expireLocks()
 	results := make([]Result, 0, len(commands))
 	for _, g := range e.Groups {

@@ -64,6 +64,7 @@ const (
 
 	RowNotice     RowKind = 156
 	RowSentExpiry RowKind = 157
+	RowReceipt    RowKind = 160
 
 	RowSetting RowKind = 165
 )
@@ -411,6 +412,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decodeRow(body, m.tokens.locks.restore)
 	case RowUseTracking:
 		return decMode.Unmarshal(body, &m.tokens.trackedSince)
+	case RowReceipt:
+		return decodeRow(body, m.tokens.receipts.Restore)
 	case RowNotice, RowSentExpiry:
 		return m.tokens.notices.restore(kind, body)
 	case RowSetting:

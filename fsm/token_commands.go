@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -210,6 +211,59 @@ func (c *UseToken) caller() Caller { return c.Caller }
 
 // apply has nothing to do: Machine.authorizeCaller has charged the caller.
 func (*UseToken) apply(*Machine, *applyContext) Result { return Result{} }
+
+// ChargeToken is UseToken with a receipt. While the receipt for Key is valid, the command charges
+// nothing and returns Replayed. That result does not imply that the token is alive.
+type ChargeToken struct {
+	Caller Caller      `cbor:"1,keyasint"`
+	Key    receipt.Key `cbor:"2,keyasint"`
+}
+
+func (*ChargeToken) Kind() Kind { return KindChargeToken }
+
+func (c *ChargeToken) apply(m *Machine, x *applyContext) Result {
+	ts := &m.tokens
+	ref := ts.findLive(Target{Token: c.Caller.Token})
+	switch {
+	case m.meta.version < FilterVersion:
+		return refuse(Invalid, "a receipt needs cluster version %d", FilterVersion)
+	case ts.receipts.Has(c.Key, x.at):
+		return Result{Code: Replayed}
+	case ref == 0:
+		return refuse(Forbidden, "permission denied")
+	}
+	var usedUp *receipt.UsedUp
+	if rec := ts.forest.Record(ref); rec.UsesLeft == 1 {
+		rec.UsesLeft = 0
+		usedUp = &receipt.UsedUp{Record: rec, Parent: m.dedup.afterDeathOf(ref, &rec).Parent}
+	}
+	r := m.applyCommand(&UseToken{Caller: c.Caller})
+	if r.Caller != nil {
+		ts.receipts.Add(c.Key, x.at, usedUp)
+	}
+	return r
+}
+
+// HasReceipt reports whether a repeat of the charge k is free at now.
+func (ts *Tokens) HasReceipt(k receipt.Key, now token.Instant) bool {
+	return ts.receipts.Has(k, ts.meta.now(now))
+}
+
+// UsedUp returns the read-only record of a token whose last use was a recent ChargeToken. It
+// returns nil if the token would be expired, revoked or locked by now.
+func (ts *Tokens) UsedUp(h token.Hash, now token.Instant) *token.Record {
+	u, now := ts.receipts.UsedUp(h), ts.meta.now(now)
+	if u == nil || u.Record.Deadline != 0 && u.Record.Deadline <= now {
+		return nil
+	}
+	if parent := ts.forest.FindAccessor(u.Parent); u.Parent != "" && (parent == 0 || !ts.forest.Alive(parent, now)) {
+		return nil
+	}
+	if len(ts.locks.matching(now, ts.recordMatcher(&u.Record, u.Parent, now))) > 0 {
+		return nil
+	}
+	return &u.Record
+}
 
 // UseResolution is the time after a recorded use in which further uses of the token are ignored.
 const UseResolution = 2 * time.Minute

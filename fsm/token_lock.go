@@ -206,10 +206,15 @@ func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
 // recorded, so it never counts as idle.
 func (ts *Tokens) batchMatcher(b *BatchToken, now token.Instant) func(*filter.Filter) bool {
 	rec := b.Record(token.Hash{})
-	t := filter.Token{Record: &rec, LastUsed: now}
+	return ts.recordMatcher(&rec, b.Parent, now)
+}
+
+// recordMatcher returns a function that evaluates filters for a token that is not in the forest.
+func (ts *Tokens) recordMatcher(rec *token.Record, parent token.Accessor, now token.Instant) func(*filter.Filter) bool {
+	t := filter.Token{Record: rec, LastUsed: now}
 	return func(f *filter.Filter) bool {
 		if t.Ancestors == nil && (f.Uses(filter.Parent) || f.Uses(filter.Ancestor)) {
-			for ref := ts.forest.FindAccessor(b.Parent); ref != 0; ref = ts.forest.Parent(ref) {
+			for ref := ts.forest.FindAccessor(parent); ref != 0; ref = ts.forest.Parent(ref) {
 				t.Ancestors = append(t.Ancestors, ts.forest.Record(ref).Accessor)
 			}
 		}

@@ -23,6 +23,7 @@ func (c *RevokeToken) apply(m *Machine, _ *applyContext) Result {
 	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
 		m.dedup.answers.DropDeadCaller(c.Target.Token, c.Target.Accessor)
+		m.tokens.receipts.Revoke(c.Target.Token, c.Target.Accessor)
 		return Result{}
 	}
 	m.tokens.endTree(ref, EventTokenRevoked, causeRequest)
@@ -92,6 +93,7 @@ func (c *RevokeForce) apply(m *Machine, _ *applyContext) Result {
 // issued at path or below it. It also makes the idempotency records of used-up tokens inaccessible.
 func (m *Machine) revokeTokensBelow(path string) (count uint64) {
 	m.dedup.answers.DropDeadCallersBelow(path)
+	m.tokens.receipts.RevokeAll()
 	m.keys.revokeBatchTokens(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.meta.at}, m.meta.version)
 	if m.meta.version >= 1 {
 		count = m.tokens.forest.RevokeBelowWithin(path, reclaimStep)

@@ -325,6 +325,7 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
 	}
 	m.tokens.forest.SetRevocations().Add(targets)
+	m.tokens.receipts.RevokeAll()
 	if report.Matched > 0 {
 		m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causeFilter, More: true, Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens}})
 	}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -21,6 +23,7 @@ type Tokens struct {
 	trackedSince token.Instant
 	locks        lockTable
 	notices      Notices
+	receipts     receipt.Table
 	charges      uint64 // for monitoring only: a snapshot does not contain it
 
 	meta  *metadata
@@ -29,6 +32,7 @@ type Tokens struct {
 
 // frozenTokens is an immutable copy of the state that Tokens holds besides the forest.
 type frozenTokens struct {
+	receipts     iter.Seq[receipt.Receipt]
 	locks        lockTable
 	notices      Notices
 	trackedSince token.Instant
@@ -36,6 +40,7 @@ type frozenTokens struct {
 
 func (ts *Tokens) freeze() frozenTokens {
 	return frozenTokens{
+		receipts:     ts.receipts.Freeze(),
 		locks:        ts.locks,
 		notices:      ts.notices,
 		trackedSince: ts.trackedSince,
@@ -53,7 +58,15 @@ func (ft *frozenTokens) rows(yield func(RowKind, any) error) error {
 			return err
 		}
 	}
-	return ft.notices.rows(yield)
+	if err := ft.notices.rows(yield); err != nil {
+		return err
+	}
+	for r := range ft.receipts {
+		if err := yield(RowReceipt, r); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // startTracking notes the time from which uses are recorded. Tokens are not known to be idle before

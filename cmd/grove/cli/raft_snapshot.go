@@ -161,6 +161,7 @@ var kindNames = map[fsm.RowKind]string{
 	fsm.RowSetting:               "settings",
 	fsm.RowCubbyhole:             "cubbyhole_entries",
 	fsm.RowAnswer:                "idempotent_answers",
+	fsm.RowReceipt:               "charge_receipts",
 	fsm.RowKeyring:               "keyring",
 	fsm.RowRevokedPath:           "revoked_paths",
 	fsm.RowLostRange:             "lost_ranges",

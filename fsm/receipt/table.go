@@ -1,0 +1,151 @@
+// Package receipt remembers recent charges, so that a repeated authorization check costs no second
+// use. Unlike idempotency records, receipts are small, short-lived and not limited per token.
+//
+// Contract: a Table has no clock, lock or goroutine. Losing a receipt never grants access: the
+// repeat is charged again or refused. A full table therefore evicts its oldest receipts.
+package receipt
+
+import (
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Lifetime is the time in which a repeat is free. It outlasts a leader election.
+const Lifetime = 30 * time.Second
+
+// Estimated memory of a table, of a receipt, and of a used-up token without its texts.
+const (
+	maxBytes     = 64 << 20
+	receiptBytes = 128
+	usedUpBytes  = 640
+)
+
+// Key is the hash of a token's accessor, a request ID and the questions.
+type Key [32]byte
+
+// Receipt is one charge. The CBOR keys are on disk: never renumber or reuse one.
+type Receipt struct {
+	Key    Key           `cbor:"1,keyasint"`
+	At     token.Instant `cbor:"2,keyasint"`
+	Bytes  int           `cbor:"3,keyasint"`           // stays the same when UsedUp is revoked
+	UsedUp *UsedUp       `cbor:"4,keyasint,omitempty"` // set if the charge was the last use
+}
+
+// UsedUp is a token after its last use. It is immutable.
+type UsedUp struct {
+	Record token.Record   `cbor:"1,keyasint"`
+	Parent token.Accessor `cbor:"2,keyasint,omitempty"`
+}
+
+// Table holds the receipts of all tokens. The zero value is empty.
+type Table struct {
+	queue  []Receipt // in time order; frozen copies share the elements
+	times  map[Key]token.Instant
+	usedUp ordered.Map[*UsedUp] // tokens that are not revoked, by hashKey and by accessorKey
+	bytes  int
+}
+
+func hashKey(h token.Hash) string         { return "h" + string(h[:]) }
+func accessorKey(a token.Accessor) string { return "a" + string(a) }
+
+// Has reports whether there is a valid receipt for k.
+func (t *Table) Has(k Key, now token.Instant) bool {
+	at, ok := t.times[k]
+	return ok && now < at.Add(Lifetime)
+}
+
+// UsedUp returns the token h if its last use has a receipt, and nil otherwise.
+func (t *Table) UsedUp(h token.Hash) *UsedUp {
+	u, _ := t.usedUp.Get(hashKey(h))
+	return u
+}
+
+// Add stores the receipt of a charge. usedUp is nil unless the charge was the token's last use.
+func (t *Table) Add(k Key, at token.Instant, usedUp *UsedUp) {
+	r := Receipt{Key: k, At: at, Bytes: receiptBytes, UsedUp: usedUp}
+	if usedUp != nil {
+		r.Bytes += usedUpBytes + usedUp.Record.Size()
+	}
+	t.push(r)
+	for t.bytes > maxBytes {
+		t.dropOldest()
+	}
+}
+
+// Restore adds the next receipt of a snapshot.
+func (t *Table) Restore(r Receipt) error {
+	if r.Bytes < receiptBytes || r.Bytes > maxBytes-t.bytes {
+		return fmt.Errorf("a receipt of %d bytes after others of %d bytes", r.Bytes, t.bytes)
+	}
+	t.push(r)
+	return nil
+}
+
+func (t *Table) push(r Receipt) {
+	if t.times == nil {
+		t.times = map[Key]token.Instant{}
+	}
+	t.queue, t.times[r.Key] = append(t.queue, r), r.At
+	t.bytes += r.Bytes
+	if u := r.UsedUp; u != nil {
+		t.Revoke(u.Record.Hash, "") // an earlier token with the same ID
+		t.usedUp = t.usedUp.Put(hashKey(u.Record.Hash), u, 0).Put(accessorKey(u.Record.Accessor), u, 0)
+	}
+}
+
+// Revoke ends the repeats of a used-up token, which is named by its hash or its accessor.
+func (t *Table) Revoke(h token.Hash, a token.Accessor) {
+	if t.usedUp.Len() == 0 {
+		return
+	}
+	key := hashKey(h)
+	if h.IsZero() {
+		key = accessorKey(a)
+	}
+	if u, ok := t.usedUp.Get(key); ok {
+		t.usedUp = t.usedUp.Delete(hashKey(u.Record.Hash)).Delete(accessorKey(u.Record.Accessor))
+	}
+}
+
+// RevokeAll ends the repeats of all used-up tokens. Bulk revocations call it to avoid a scan.
+func (t *Table) RevokeAll() { t.usedUp = ordered.Map[*UsedUp]{} }
+
+// DropExpired deletes at most limit expired receipts.
+func (t *Table) DropExpired(now token.Instant, limit int) {
+	for ; limit > 0 && len(t.queue) > 0 && t.queue[0].At.Add(Lifetime) <= now; limit-- {
+		t.dropOldest()
+	}
+}
+
+func (t *Table) dropOldest() {
+	r := &t.queue[0]
+	if t.times[r.Key] == r.At { // an expired key may have been charged again
+		delete(t.times, r.Key)
+	}
+	if r.UsedUp != nil {
+		t.Revoke(token.Hash{}, r.UsedUp.Record.Accessor)
+	}
+	t.bytes -= r.Bytes
+	if t.queue = t.queue[1:]; len(t.queue) == 0 {
+		*t = Table{}
+	}
+}
+
+// Freeze returns the receipts in time order. They may be read while the table changes.
+func (t *Table) Freeze() iter.Seq[Receipt] {
+	frozen := Table{queue: t.queue, usedUp: t.usedUp}
+	return func(yield func(Receipt) bool) {
+		for _, r := range frozen.queue {
+			if r.UsedUp != nil && frozen.UsedUp(r.UsedUp.Record.Hash) != r.UsedUp {
+				r.UsedUp = nil
+			}
+			if !yield(r) {
+				return
+			}
+		}
+	}
+}

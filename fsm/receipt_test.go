@@ -1,0 +1,49 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+func TestReceiptsSurviveASnapshotAndExpire(t *testing.T) {
+	b := newFixture(t)
+	oneUse := func(r *token.Record) { r.NumUses = 1 }
+	kept, revoked := b.createToken(b.root, oneUse), b.createToken(b.root, oneUse)
+	charge := &ChargeToken{Caller: b.as(kept), Key: receipt.Key{1}}
+	b.wantRefused(Invalid, "cluster version", charge)
+	b.upgradeCluster()
+	b.mustApply(&PutLock{Lock: Lock{Name: "l", Filter: `role == ""`}})
+	b.wantStale(charge)
+	b.mustApply(&DeleteLock{Name: "l"})
+	b.mustApply(charge)
+	b.mustApply(&ChargeToken{Caller: b.as(revoked), Key: receipt.Key{2}})
+	b.mustApply(&RevokeToken{Target: Target{Token: revoked}})
+
+	b.snapshotAndRestore()
+	b.wantRefused(Replayed, "", charge)
+	if k, r := b.m.Tokens().UsedUp(kept, b.at), b.m.Tokens().UsedUp(revoked, b.at); k == nil || r != nil {
+		t.Errorf("got the used-up tokens %v and %v, want only the first", k, r)
+	}
+	b.at = b.at.Add(receipt.Lifetime)
+	b.wantRefused(Forbidden, "permission denied", charge)
+	if left := slices.Collect(b.m.tokens.receipts.Freeze()); len(left) > 0 {
+		t.Errorf("%d receipts are left, want none", len(left))
+	}
+}
+
+func TestReceiptsAreEvictedOldestFirst(t *testing.T) {
+	var table receipt.Table
+	large := strings.Repeat("x", 1<<20)
+	for i := byte(1); i <= 100; i++ {
+		table.Add(receipt.Key{i}, 1, &receipt.UsedUp{Record: token.Record{Hash: token.Hash{i}, Accessor: token.Accessor(rune(i)), DisplayName: large}})
+	}
+	for i, want := range map[byte]bool{1: false, 100: true} {
+		if has, usedUp := table.Has(receipt.Key{i}, 1), table.UsedUp(token.Hash{i}) != nil; has != want || usedUp != want {
+			t.Errorf("charge %d: receipt %t, token %t, want %t", i, has, usedUp, want)
+		}
+	}
+}
