@@ -16,8 +16,10 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -35,6 +37,8 @@ type auditTrail struct {
 	recordedEvaluation int           // rq.Auth.Evaluations at the time of requestRecord
 	usesLeft           uint32        // of the caller, before this request was charged
 	declaredErr        error         // of enableDeclaredDevices; final for this request
+
+	check *gatewayapi.Check // nil unless the request is an authorization check
 }
 
 // enableDeclaredDevices ensures that the devices of the node's configuration record this request.
@@ -138,6 +142,9 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 		ID: rq.ID(), Mount: auditedMount(rq.Node, &mt), Namespace: &audit.Namespace{ID: "root"},
 		Operation: auditOperation(rq.Op), Path: rq.Path,
 	}
+	if t.check != nil {
+		r.Request.Data, r.PlainRequest = t.check.AuditData()
+	}
 	host, port, _ := net.SplitHostPort(rq.Input.HTTP.RemoteAddr)
 	r.Request.RemoteAddress, r.Request.WrapTTL = host, wire.Seconds(rq.Input.WrapTTL)
 	r.Request.RemotePort, _ = strconv.Atoi(port)
@@ -166,7 +173,7 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 	}
 	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL), c.Type.String()
 	if allowed {
-		out.PolicyResults.GrantingPolicies = grantingPolicies(rq)
+		out.PolicyResults.GrantingPolicies = t.grantingPolicies()
 	}
 	return out
 }
@@ -185,15 +192,23 @@ func auditError(err error) (plain string, data map[string]any) {
 }
 
 // grantingPolicies returns each policy of the caller that allows the request on its own.
-func grantingPolicies(rq *request.Context) (out []audit.Policy) {
+func (t *auditTrail) grantingPolicies() (out []audit.Policy) {
+	rq := t.rq
 	for _, name := range rq.Caller.Policies {
 		one := rq.Caller
 		one.Policies = []string{name}
-		if name == policy.Root || rq.Node.TokenACL(&one, rq.Auth.CaseInsensitiveFrom).Allowed(rq.ACLRequest()).Allowed {
+		if name == policy.Root || t.grants(one) {
 			out = append(out, audit.Policy{Name: name, NamespaceID: "root", Type: "acl"})
 		}
 	}
 	return out
+}
+
+func (t *auditTrail) grants(rec token.Record) bool {
+	if t.check != nil {
+		return t.check.GrantsAny(&rec)
+	}
+	return t.rq.Node.TokenACL(&rec, t.rq.Auth.CaseInsensitiveFrom).Allowed(t.rq.ACLRequest()).Allowed
 }
 
 // clientID derives a client ID from the caller's policies, as Vault does for tokens without an

@@ -98,22 +98,27 @@ func benchmarkHandler(b *testing.B, file string) {
 		return a.text("auth.client_token")
 	}
 	id, limited := issue(body), issue(`{"policies":["default"],"ttl":"1h","num_uses":100000000}`)
+	shopper := s.openShop().shopToken()
 	for _, c := range []struct {
 		name, method, id, path, body string
 		status                       int
 	}{
-		{"lookup-self", "GET", id, "lookup-self", "", 200},
-		{"use", "GET", limited, "lookup-self", "", 200},
-		{"create", "POST", rootID, "create", body, 200},
-		{"renew-self", "POST", id, "renew-self", "{}", 200},
-		{"revoke", "POST", rootID, "revoke", `{"token":"` + issue(body) + `"}`, 204},
+		{"lookup-self", "GET", id, "auth/token/lookup-self", "", 200},
+		{"authorize", "GET", shopper, readOrder, "", 200},
+		{"gateway", "GET", shopper, authorizePath + "/shop", "", 200},
+		{"use", "GET", limited, "auth/token/lookup-self", "", 200},
+		{"create", "POST", rootID, "auth/token/create", body, 200},
+		{"renew-self", "POST", id, "auth/token/renew-self", "{}", 200},
+		{"revoke", "POST", rootID, "auth/token/revoke", `{"token":"` + issue(body) + `"}`, 204},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			store.still = false
-			r := httptest.NewRequest(c.method, "/v1/auth/token/"+c.path, nil)
+			r := httptest.NewRequest(c.method, "/v1/"+c.path, nil)
 			r.Header.Set("X-Vault-Token", c.id)
 			r.Header.Set("X-Vault-Request", "true")
 			r.Header.Set("Content-Type", "application/json")
+			r.Header.Set("X-Original-Method", "GET")
+			r.Header.Set("X-Original-URI", "/orders/7")
 			r.ContentLength = int64(len(c.body))
 			var sent reusableBody
 			w := &discardResponse{header: http.Header{}}

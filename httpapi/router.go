@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
@@ -33,6 +34,7 @@ type router struct {
 	// static holds the paths without variables, which avoids the linear search of patterns.
 	static   map[string]staticRoute
 	patterns *mux.Router
+	checks   http.Handler // sys/grove/authorize and the paths below it
 }
 
 type staticRoute struct {
@@ -69,7 +71,7 @@ func New(cfg Config) (http.Handler, error) {
 
 // routeTable returns all routes except those of mounted engines, in matching order.
 func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
-	return slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes())
+	return slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), gatewayapi.Routes())
 }
 
 func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
@@ -84,6 +86,7 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 		}
 	}
 	ro.patterns.PathPrefix("/v1/").Handler(ro.routeHandler(nil, metrics))
+	ro.checks = ro.checkHandler(metrics)
 	ro.patterns.NotFoundHandler = http.NotFoundHandler()
 }
 
@@ -101,6 +104,10 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer ro.recoverPanic(w, r)
 	if !printable(r.URL.Path) {
 		ro.writeError(w, errUnprintable)
+		return
+	}
+	if isCheckPath(r.URL.Path) {
+		ro.checks.ServeHTTP(w, r)
 		return
 	}
 	if to := cleanRedirect(r.URL); to != "" {

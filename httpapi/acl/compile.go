@@ -13,6 +13,8 @@ type ACL struct {
 	root  bool
 	exact map[string]*permission
 	wild  wildcards
+
+	upperCase bool // see HasUpperCase
 }
 
 // permission is the merged rule of all policies for one pattern.
@@ -22,6 +24,7 @@ type permission struct {
 	allowed                constraints
 	denied                 constraints
 	required               []string
+	globSegments           int // 0 unless the pattern ends with "*"
 }
 
 // Compile merges the rules of all policies for the same pattern. The order of ps does not matter:
@@ -43,6 +46,7 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 		}
 		for j := range ps[i].Rules {
 			r := lowerPathFrom(&ps[i].Rules[j], anyCase)
+			a.upperCase = a.upperCase || strings.ToLower(r.Path) != r.Path
 			switch {
 			// a template never matches, because Grove has no identities
 			case strings.Contains(r.Path, "{{"):
@@ -145,5 +149,6 @@ func (d *permissionBuilder) permission() *permission {
 	return &permission{
 		bits: d.Capabilities, minWrapTTL: d.MinWrappingTTL, maxWrapTTL: d.MaxWrappingTTL,
 		allowed: newConstraints(d.allowed), denied: newConstraints(d.denied), required: d.RequiredParameters,
+		globSegments: globSegments(patternText(&d.Rule)),
 	}
 }

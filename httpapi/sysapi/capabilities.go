@@ -75,6 +75,12 @@ func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, err
 	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
 }
 
+// PolicyPath returns a path of the API as policies see it, and its first case-insensitive segment.
+func PolicyPath(rq *request.Context, path string) (canonical string, anyCase int) {
+	at := requestForPath(rq, path)
+	return at.Path, at.Auth.CaseInsensitiveFrom
+}
+
 // resultantACL reports whether the caller is root, and otherwise lists its rules. UIs use it.
 func resultantACL(rq *request.Context) (*wire.Response, error) {
 	data := map[string]any{"root": rq.Auth.Decision.Root}

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/mounts"
@@ -143,6 +144,9 @@ func enableAuth(rq *request.Context) (*wire.Response, error) {
 func enableSecret(rq *request.Context) (*wire.Response, error) {
 	if strings.HasPrefix(mountPath(rq, &secretMounts), "auth/") {
 		return nil, apierror.BadRequest("login methods are enabled at sys/auth, and nothing else is mounted below auth/")
+	}
+	if strings.HasPrefix(mountPath(rq, &secretMounts), acl.ExternalPrefix) {
+		rq.Warn("paths below %s describe resources outside Grove: policies for gateways also apply to this mount", acl.ExternalPrefix)
 	}
 	return enableMount(rq, &secretMounts, "")
 }

@@ -1,0 +1,78 @@
+package httpapi
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// checkRoute describes sys/grove/authorize to the decoder. The route is not in the table: it needs
+// no policy, consumes a use only on request, and gateways call it with any method.
+var checkRoute = request.Route{Path: gatewayapi.Path, Unauthenticated: true}
+
+// isCheckPath reports whether a URL path is sys/grove/authorize or below it.
+func isCheckPath(path string) bool {
+	rest, ok := strings.CutPrefix(path, "/v1/"+gatewayapi.Path)
+	return ok && (rest == "" || rest[0] == '/')
+}
+
+// checkHandler returns the handler that serves and times authorization checks.
+func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
+	timer, gateways := metrics.RouteTimer(gatewayapi.Path), new(gatewayapi.Cache)
+	return func(w http.ResponseWriter, r *http.Request) {
+		begin := time.Now()
+		rq := newContext(ro.node, w, r)
+		check := gatewayapi.NewCheck(rq, gateways)
+		p := pipeline{router: ro, rq: rq, audit: auditTrail{rq: rq, check: check}}
+		rs, err := p.serveCheck(check)
+		check.SetHeaders(w.Header(), err)
+		timer.Observe(p.respond(w, rs, err), time.Since(begin))
+	}
+}
+
+// serveCheck runs the stages of an authorization check. The request of a gateway is not decoded,
+// because its method, query, body and most of its headers come from the gateway's client.
+func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
+	if !check.FromGateway() {
+		if err := decodeRequest(p.rq, &checkRoute); err != nil {
+			return nil, err
+		}
+		if err := check.ReadFields(); err != nil {
+			return nil, err
+		}
+	}
+	slots, err := p.acquireSlot(false)
+	if err != nil {
+		return nil, err
+	}
+	defer slots.Release()
+	for range maxAttempts {
+		if rs, err := p.attemptCheck(check); !errors.Is(err, apierror.ErrStale) {
+			return p.audit.recordResponse(rs, err)
+		}
+	}
+	return p.audit.recordResponse(nil, errTooManyAttempts)
+}
+
+func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error) {
+	if err := p.rq.Barrier(); err != nil {
+		return nil, err
+	}
+	if err := check.Decide(); err != nil {
+		return nil, err
+	}
+	if err := p.audit.recordRequest(nil); err != nil {
+		return nil, err
+	}
+	if err := check.Charge(); err != nil {
+		return nil, err
+	}
+	return check.Response(), nil
+}

@@ -1,0 +1,175 @@
+package gatewayapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+const (
+	settingPrefix = "gateway/"
+	hostVariable  = "{host}"
+	presetEnvoy   = "envoy"
+)
+
+// Bounds of a configuration.
+const (
+	maxName    = 64
+	maxText    = 255
+	maxEntries = 64
+)
+
+var (
+	namePattern   = regexp.MustCompile(`^[\w-]+$`)
+	sourcePattern = regexp.MustCompile(`^(bearer|(header|cookie|query):[\w.-]+)$`)
+	fieldPattern  = regexp.MustCompile(`^(display_name|accessor|policies|meta\.[\w.-]+)$`)
+)
+
+// gateway is the configuration of a gateway. Its JSON form is stored: never rename a key. In the
+// stored form, an empty header name stands for that of the preset.
+type gateway struct {
+	Preset              string   `json:"preset"`
+	PathPrefix          string   `json:"path_prefix"`
+	MethodHeader        string   `json:"method_header"`
+	HostHeader          string   `json:"host_header"`
+	URIHeader           string   `json:"uri_header"`
+	RequestIDHeader     string   `json:"request_id_header"`
+	ClientAddressHeader string   `json:"client_address_header"`
+	TrustedAddresses    []string `json:"trusted_addresses"`
+	TokenFrom           []string `json:"token_from"`
+	ResponseHeaders     []string `json:"response_headers"`
+	Charge              bool     `json:"charge"`
+
+	headers []responseHeader // of ResponseHeaders
+}
+
+// presets holds default header names in the order of headerFields. The HTTP presets have none for
+// the request ID and the client's address: unless the gateway overwrites these, a client sets them.
+var presets = map[string][5]string{
+	"":          {},
+	"nginx":     {"X-Original-Method", "X-Original-Host", "X-Original-URI"},
+	"haproxy":   {"X-Original-Method", "X-Original-Host", "X-Original-URI"},
+	"traefik":   {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
+	"caddy":     {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
+	presetEnvoy: {EnvoyMethod, EnvoyHost, EnvoyURI, EnvoyRequestID, EnvoySource},
+}
+
+var headerFields = [5]string{"method_header", "host_header", "uri_header", "request_id_header", "client_address_header"}
+
+// headerNames returns the fields of g in the order of headerFields.
+func (g *gateway) headerNames() [5]*string {
+	return [5]*string{&g.MethodHeader, &g.HostHeader, &g.URIHeader, &g.RequestIDHeader, &g.ClientAddressHeader}
+}
+
+// CheckName returns an error if name cannot be the name of a gateway.
+func CheckName(name string) error {
+	if len(name) > maxName || !namePattern.MatchString(name) {
+		return fmt.Errorf("gateway %.64q: a name has 1 to %d letters, digits, hyphens and underscores", name, maxName)
+	}
+	return nil
+}
+
+// decodeGateway decodes a stored configuration, and fills in the defaults of its preset.
+func decodeGateway(stored []byte) (*gateway, error) {
+	g := new(gateway)
+	if err := json.Unmarshal(stored, g); err != nil {
+		return nil, fmt.Errorf("decoding a gateway: %w", err)
+	}
+	for i, name := range g.headerNames() {
+		*name = http.CanonicalHeaderKey(cmp.Or(*name, presets[g.Preset][i]))
+	}
+	for _, field := range g.ResponseHeaders {
+		g.headers = append(g.headers, newResponseHeader(field))
+	}
+	return g, nil
+}
+
+// validate checks the stored form of a configuration.
+func (g *gateway) validate() error {
+	for i, name := range g.headerNames() {
+		if *name != "" && (len(*name) > maxText || !namePattern.MatchString(*name)) {
+			return fmt.Errorf("%s %.64q is not the name of a header", headerFields[i], *name)
+		}
+	}
+	_, known := presets[g.Preset]
+	prefix := strings.ReplaceAll(g.PathPrefix, hostVariable, "host") + "/"
+	switch {
+	case !known:
+		return fmt.Errorf("preset %.64q: want nginx, haproxy, traefik, caddy or envoy", g.Preset)
+	case g.Preset == "" && (g.MethodHeader == "" || g.URIHeader == "" || g.HostHeader == "" && strings.Contains(g.PathPrefix, hostVariable)):
+		return errors.New("set preset (nginx, haproxy, traefik, caddy or envoy), or method_header, uri_header and, for {host}, host_header")
+	case g.Preset == presetEnvoy && g.MethodHeader+g.HostHeader+g.URIHeader != "":
+		return errors.New("the preset envoy takes no method_header, host_header or uri_header: Envoy's message has these values")
+	case !strings.HasPrefix(prefix, acl.ExternalPrefix) || len(prefix) > maxText || checkPath(prefix) != nil || strings.ContainsAny(prefix, "{}*+"):
+		return fmt.Errorf("path_prefix %.64q: want a path below app/ without wildcards and under %d bytes, such as app/shop or app/{host}", g.PathPrefix, maxText)
+	case g.ClientAddressHeader != "" && len(g.TrustedAddresses) == 0:
+		return errors.New("client_address_header needs trusted_addresses, the addresses of the gateway")
+	}
+	return g.validateLists()
+}
+
+func (g *gateway) validateLists() error {
+	if len(g.TokenFrom) == 0 || max(len(g.TokenFrom), len(g.ResponseHeaders), len(g.TrustedAddresses)) > maxEntries {
+		return fmt.Errorf("token_from needs an entry, and no list may have more than %d", maxEntries)
+	}
+	if _, err := engine.ParseCIDRs(g.TrustedAddresses); err != nil {
+		return fmt.Errorf("trusted_addresses: %w", err)
+	}
+	for _, source := range g.TokenFrom {
+		if len(source) > maxText || !sourcePattern.MatchString(source) {
+			return fmt.Errorf("token_from %.64q: want bearer, header:NAME, cookie:NAME or query:NAME", source)
+		}
+	}
+	var names []string
+	for _, field := range g.ResponseHeaders {
+		name := newResponseHeader(field).name
+		switch {
+		case len(field) > maxText || !fieldPattern.MatchString(field):
+			return fmt.Errorf("response_headers %.64q: want display_name, accessor, policies or meta.KEY", field)
+		case slices.Contains(names, name):
+			return fmt.Errorf("response_headers: two entries set the header %s", name)
+		}
+		names = append(names, name)
+	}
+	return nil
+}
+
+// maxCached is the number of decoded configurations after which a Cache is emptied.
+const maxCached = 8192
+
+// Cache holds decoded configurations. The zero value is empty. It is safe for concurrent use.
+type Cache struct {
+	byVersion sync.Map // the version of a setting is a digest of its value
+	added     atomic.Int64
+}
+
+// get returns the current configuration of a gateway, nil if there is none. It is read-only.
+func (c *Cache) get(node *request.Node, name string) (*gateway, error) {
+	stored, version := node.Settings().Get(settingPrefix + name)
+	if stored == nil {
+		return nil, nil
+	}
+	if g, ok := c.byVersion.Load(version); ok {
+		return g.(*gateway), nil
+	}
+	g, err := decodeGateway(stored)
+	if err != nil {
+		return nil, err
+	}
+	if c.added.Add(1)%maxCached == 0 {
+		c.byVersion.Clear()
+	}
+	c.byVersion.Store(version, g)
+	return g, nil
+}

@@ -1,0 +1,56 @@
+package gatewayapi
+
+import (
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var pathParameters = regexp.MustCompile(`;[^/]*`)
+
+// lenientPath returns the resource of a URI for a server that applies every common normalization.
+func lenientPath(uri string) string {
+	for range 3 {
+		uri = uri[:strings.IndexAny(uri+"?", "?#\x00")]
+		if decoded, err := url.PathUnescape(uri); err == nil {
+			uri = decoded
+		}
+	}
+	segments := strings.Split(path.Clean(pathParameters.ReplaceAllString(strings.ReplaceAll(uri, `\`, "/"), "")), "/")
+	for i := range segments {
+		segments[i] = strings.TrimRight(strings.TrimSpace(segments[i]), ".")
+	}
+	return strings.Join(segments, "/")
+}
+
+// FuzzOriginalRequest: an accepted request names the same resource for Grove and for any server.
+func FuzzOriginalRequest(f *testing.F) {
+	for _, uri := range []string{"/", "/a/b/?key=t", "/a%20b", "/a/../b", "/%252e%252e/", "/a;b/c", `/a\b`, "/a%2Fb", "//a", "/a.#"} {
+		f.Add("GET", "Shop.example:443", uri, "sid=t")
+	}
+	g, err := decodeGateway([]byte(`{"preset":"nginx","path_prefix":"app/{host}/v1","token_from":["bearer","cookie:sid","query:key"]}`))
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Fuzz(func(t *testing.T, method, host, uri, text string) {
+		encoded := percentEncode(text)
+		if decoded, _ := url.PathUnescape(encoded); decoded != text || strings.ContainsAny(encoded, "\r\n\x00 ,+\"<") {
+			t.Errorf("%q is encoded as %q", text, encoded)
+		}
+		h := http.Header{g.MethodHeader: {method}, g.HostHeader: {host}, g.URIHeader: {uri}, "Cookie": {text}, "Authorization": {text}}
+		q, query, err := g.question(h)
+		if err != nil {
+			return
+		}
+		want := path.Join("app", strings.Split(q.Path, "/")[1], "v1", lenientPath(uri))
+		if strings.TrimSuffix(q.Path, "/") != want || capabilities[q.Capability] == 0 {
+			t.Errorf("%q %q %q: got %+v, want the path %q", method, host, uri, q, want)
+		}
+		if id, err := g.findToken(&http.Request{Header: h}, query); err != nil && id != "" {
+			t.Errorf("got the token %q with the error %v", id, err)
+		}
+	})
+}

@@ -1,0 +1,100 @@
+package gatewayapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var gatewayFields = engine.Fields{
+	"preset": engine.Text, "path_prefix": engine.Text, "charge": engine.Boolean,
+	"method_header": engine.Text, "host_header": engine.Text, "uri_header": engine.Text,
+	"request_id_header": engine.Text, "client_address_header": engine.Text,
+	"trusted_addresses": engine.Strings, "token_from": engine.Strings, "response_headers": engine.Strings,
+}
+
+// Routes returns the routes that configure gateways.
+func Routes() []request.Route {
+	return []request.Route{
+		{Path: "sys/grove/gateways/", Sudo: true, Ops: request.Ops{acl.List: request.Read(listGateways)}},
+		{Path: "sys/grove/gateways/{name}", Sudo: true, Ops: request.Ops{
+			acl.Read: request.Read(readGateway), acl.Update: request.Write(gatewayFields, writeGateway), acl.Delete: request.Write(nil, deleteGateway),
+		}},
+	}
+}
+
+func listGateways(rq *request.Context) (*wire.Response, error) {
+	return wire.List(rq.Node.Settings().Names(settingPrefix), "system")
+}
+
+func readGateway(rq *request.Context) (*wire.Response, error) {
+	stored, _ := rq.Node.Settings().Get(settingPrefix + rq.Fields.Text("name"))
+	if stored == nil {
+		return nil, apierror.ErrNotFound
+	}
+	g, err := decodeGateway(stored)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Response{Data: g, MountType: "system"}, nil
+}
+
+// writeGateway creates a gateway or changes the given fields.
+func writeGateway(rq *request.Context) (*wire.Response, error) {
+	name, settings := rq.Fields.Text("name"), rq.Node.Settings()
+	g := gateway{
+		PathPrefix: acl.ExternalPrefix + name, TrustedAddresses: []string{},
+		TokenFrom: []string{"header:X-Vault-Token", "bearer"}, ResponseHeaders: []string{"display_name", "accessor"},
+	}
+	if stored, _ := settings.Get(settingPrefix + name); stored != nil {
+		if err := json.Unmarshal(stored, &g); err != nil {
+			return nil, err
+		}
+	}
+	g.update(rq.Fields)
+	if err := cmp.Or(refuseUnknownFields(rq), CheckName(name), g.validate()); err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	value, err := json.Marshal(&g)
+	if err != nil {
+		return nil, err
+	}
+	return nil, rq.PutSetting(settingPrefix+name, value, settings.Read(settingPrefix+name))
+}
+
+// refuseUnknownFields keeps a misspelled restriction from being stored as no restriction.
+func refuseUnknownFields(rq *request.Context) error {
+	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
+		return apierror.BadRequest("unknown field %.64q: want %s", unknown[0], strings.Join(slices.Sorted(maps.Keys(gatewayFields)), ", "))
+	}
+	return nil
+}
+
+func (g *gateway) update(fields engine.Values) {
+	engine.Set(fields, "preset", &g.Preset)
+	engine.Set(fields, "path_prefix", &g.PathPrefix)
+	engine.Set(fields, "charge", &g.Charge)
+	engine.Set(fields, "trusted_addresses", &g.TrustedAddresses)
+	engine.Set(fields, "token_from", &g.TokenFrom)
+	engine.Set(fields, "response_headers", &g.ResponseHeaders)
+	g.PathPrefix = strings.TrimSuffix(g.PathPrefix, "/")
+	for i, name := range g.headerNames() {
+		engine.Set(fields, headerFields[i], name)
+		// A read shows the defaults. Written back, they must not outlast a change of the preset.
+		if strings.EqualFold(*name, presets[g.Preset][i]) {
+			*name = ""
+		}
+	}
+}
+
+func deleteGateway(rq *request.Context) (*wire.Response, error) {
+	return nil, rq.PutSetting(settingPrefix+rq.Fields.Text("name"), nil)
+}
