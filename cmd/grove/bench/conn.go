@@ -30,6 +30,7 @@ var errMalformed = errors.New("the response is not valid HTTP")
 type request struct {
 	method, path string // path starts with /v1/
 	token        string
+	headers      string // further header lines, each preceded by CRLF
 	body         []byte
 }
 
@@ -153,6 +154,7 @@ func (q *request) appendTo(b []byte, n *node) []byte {
 	b = append(b, n.host...)
 	b = append(b, "\r\nUser-Agent: grove-bench\r\nX-Vault-Request: true\r\nX-Vault-Token: "...)
 	b = append(b, q.token...)
+	b = append(b, q.headers...)
 	if len(q.body) > 0 {
 		b = append(b, "\r\nContent-Type: application/json"...)
 	}

@@ -22,6 +22,8 @@ var workloads = []workload{
 	{"tree", "revoke a large tree during lookups, and check that none of its tokens survives", false, runTree},
 	{"fill", "create tokens that remain after the run", true, runFill},
 	{"failover", "create tokens while a node is killed, and check that no acknowledged token is lost", false, runFailover},
+	{"authorize", "ask sys/grove/authorize with random tokens; writes a temporary policy", false, runAuthorize},
+	{"gateway", "the same as nginx asks; also writes a temporary gateway", false, runGateway},
 }
 
 // Workloads returns the names of all workloads.

@@ -27,9 +27,9 @@ func TestBench(t *testing.T) {
 	s := startDevServer(t, "-dev-nodes=3")
 	vars := map[string]string{"VAULT_ADDR": strings.Join(s.addrs, ","), "VAULT_TOKEN": s.root}
 	plot := filepath.Join(t.TempDir(), "plot.svg")
-	workloads := []string{"create", "lookup", "use", "renew", "revoke", "mixed", "tree", "fill", "failover"}
+	workloads := []string{"create", "lookup", "use", "renew", "revoke", "mixed", "tree", "fill", "failover", "authorize", "gateway"}
 	r := runCLI(t.Context(), vars, "", "bench", "-format=json", "-clients=4", "-rate=100", "-count=20", "-tokens=20", "-warmup=10ms", "-depth=5", "-children=10", "-timeout=1m",
-		"-plot="+plot, "create,lookup,use", "renew", "revoke", "mixed", "tree", "fill", "failover")
+		"-plot="+plot, "create,lookup,use", "renew", "revoke", "mixed", "tree", "fill", "failover", "authorize", "gateway")
 	if r.code != 0 || r.errOut != "" {
 		t.Fatalf("code %d: %s", r.code, r.errOut)
 	}
@@ -67,7 +67,7 @@ func TestBenchRefuses(t *testing.T) {
 	vars := map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}
 	for args, want := range map[string]string{
 		"":                            "Name at least one workload: create, lookup",
-		"lookup,none":                 `Workload "none": create, lookup, use, renew, revoke, mixed, tree, fill, failover are allowed`,
+		"lookup,none":                 `Workload "none": create, lookup, use, renew, revoke, mixed, tree, fill, failover, authorize, gateway are allowed`,
 		"lookup -address=localhost:1": `Address "localhost:1": want http://`,
 		"lookup -format=yaml":         `Format "yaml": table and json are allowed`,
 		"lookup -plot=x.gif":          "-plot=x.gif: want a name that ends with .svg or .png",
