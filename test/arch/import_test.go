@@ -54,6 +54,9 @@ var libraries = map[string][]string{
 	"github.com/edsrzf/mmap-go": {"cluster"},
 	// Patterns with variables.
 	"github.com/gorilla/mux": {"httpapi"},
+	// Envoy's ext_authz protocol.
+	"github.com/envoyproxy/go-control-plane": {"httpapi/extauthz"},
+	"google.golang.org/grpc":                 {"httpapi/extauthz"},
 	// The logger of raft.
 	"github.com/hashicorp/go-hclog": {"cmd", "cluster", "httpapi"},
 	// Policies and configurations are written in it.

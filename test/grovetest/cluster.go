@@ -109,6 +109,15 @@ log_level    = "info"
 	return os.WriteFile(n.config(), []byte(text), 0o600)
 }
 
+// PrependConfig adds text to the start of the configuration of one node, until the next Configure.
+func (n *Node) PrependConfig(text string) error {
+	old, err := os.ReadFile(n.config())
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(n.config(), append([]byte(text), old...), 0o600)
+}
+
 // Move assigns new ports to a node, which must be down.
 func (c *Cluster) Move(n *Node) error {
 	return errors.Join(n.takePorts(), c.Configure(n, c.options.Storage...))

@@ -54,13 +54,19 @@ const defaultMaxStaleAge = 10 * time.Second
 // joinSecrets are the credentials for joining a cluster, and the seal key for initializing one.
 type joinSecrets struct{ Key, KeyFile, Token, SealKeyFile string }
 
-// listenerBlock is `listener "tcp"`.
+// listenerBlock is `listener "tcp"` or `listener "ext_authz"`.
 type listenerBlock struct {
 	Address, ClusterAddress string
 	TLS                     tlsBlock
 	Timeouts                timeouts
 	Connections             connectionLimits
 	Proxies                 httpapi.Proxies
+	ExtAuthz                *extAuthzOptions // nil for a listener of the API
+}
+
+// extAuthzOptions holds the options that only `listener "ext_authz"` has.
+type extAuthzOptions struct {
+	Gateway string // for messages that name none
 }
 
 // tlsBlock holds a listener's tls_* options.
@@ -205,7 +211,7 @@ func (c *config) validate() error {
 		return fmt.Errorf("max_stale_age = %s: want 0, which turns stale reads off, or more", c.Limits.StaleAge)
 	case c.Storage.Path == "":
 		return errors.New(`storage "raft" needs a path`)
-	case len(c.Listeners) == 0:
+	case len(c.Listeners) == 0 || c.Listeners[0].ExtAuthz != nil:
 		return errors.New(`a listener "tcp" block is needed`)
 	case c.Storage.Multiplier < 0 || c.Storage.Multiplier > 100:
 		return fmt.Errorf("performance_multiplier = %v: want 0 to 100", c.Storage.Multiplier)

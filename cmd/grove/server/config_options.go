@@ -2,9 +2,13 @@ package server
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/gatewayapi"
 )
 
 // Vault and OpenBao options that have no effect in Grove. They are accepted with a warning.
@@ -70,8 +74,8 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 }
 
 func (c *config) decodeListener(it item, warnings *[]string) error {
-	if it.label() != "tcp" {
-		return it.errorf("listener %q: only listener \"tcp\" is supported", it.label())
+	if it.label() != "tcp" && it.label() != "ext_authz" {
+		return it.errorf("listener %q: only listener \"tcp\" is supported, and \"ext_authz\" for Envoy", it.label())
 	}
 	l := listenerBlock{Address: "127.0.0.1:8200", Proxies: httpapi.Proxies{RejectNotPresent: true, RejectNotAuthorized: true}}
 	d := &decoder{where: `listener "tcp"`, ignored: ignoredListener, warnings: warnings, values: map[string]any{
@@ -86,6 +90,13 @@ func (c *config) decodeListener(it item, warnings *[]string) error {
 		"x_forwarded_for_authorized_addrs": &l.Proxies.Addresses, "x_forwarded_for_hop_skips": &l.Proxies.HopSkips,
 		"x_forwarded_for_reject_not_present": &l.Proxies.RejectNotPresent, "x_forwarded_for_reject_not_authorized": &l.Proxies.RejectNotAuthorized,
 	}, blocks: map[string]func(item) error{"proxy_protocol_behavior": rejectProxyProtocol}}
+	if it.label() == "ext_authz" {
+		l.Address, l.ExtAuthz = "127.0.0.1:9191", new(extAuthzOptions)
+		d.where, d.ignored, d.values["gateway"] = `listener "ext_authz"`, nil, &l.ExtAuthz.Gateway
+		maps.DeleteFunc(d.values, func(name string, _ any) bool {
+			return name == "cluster_address" || strings.HasPrefix(name, "x_forwarded_for_")
+		})
+	}
 	if err := d.decodeBlock(it); err != nil {
 		return err
 	}
@@ -95,7 +106,12 @@ func (c *config) decodeListener(it item, warnings *[]string) error {
 	if err := l.validate(); err != nil {
 		return it.errorf("%v", err)
 	}
-	c.Listeners = append(c.Listeners, l)
+	// API listeners come first, because the node's default addresses derive from the first one.
+	at := len(c.Listeners)
+	for l.ExtAuthz == nil && at > 0 && c.Listeners[at-1].ExtAuthz != nil {
+		at--
+	}
+	c.Listeners = slices.Insert(c.Listeners, at, l)
 	return nil
 }
 
@@ -105,6 +121,11 @@ func (l *listenerBlock) validate() error {
 	}
 	if err := checkAddress(l.ClusterAddress); l.ClusterAddress != "" && err != nil {
 		return fmt.Errorf("listener %s: cluster_%w", l.Address, err)
+	}
+	if l.ExtAuthz != nil && l.ExtAuthz.Gateway != "" {
+		if err := gatewayapi.CheckName(l.ExtAuthz.Gateway); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Address, err)
+		}
 	}
 	if err := l.Connections.validate(); err != nil {
 		return fmt.Errorf("listener %s: %w", l.Address, err)

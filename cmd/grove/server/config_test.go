@@ -124,6 +124,8 @@ func TestBadConfiguration(t *testing.T) {
 		"value for block":     {`listener = 3`, `x.hcl:1:1: listener "": only listener "tcp" is supported`},
 		"other storage":       {`storage "file" { path = "/x" }`, `x.hcl:1:1: storage "file": only storage "raft" is supported`},
 		"two storages":        {cmdtest.RaftStorage + cmdtest.RaftStorage, `x.hcl:4:1: only one storage block is allowed`},
+		"ext_authz gateway":   {`listener "ext_authz" { gateway = "a/b" }`, `gateway "a/b": a name has`},
+		"ext_authz proxy":     {`listener "ext_authz" { x_forwarded_for_hop_skips = 1 }`, `x_forwarded_for_hop_skips`},
 		"other listener":      {`listener "unix" { address = "/x" }`, `x.hcl:1:1: listener "unix": only listener "tcp" is supported`},
 		"no certificate":      {`listener "tcp" {}`, `tls_cert_file and tls_key_file are needed, or tls_disable = true`},
 		"old TLS":             {`listener "tcp" { tls_cert_file = "a", tls_key_file = "b", tls_min_version = "tls10" }`, `tls_min_version "tls10": tls12 and tls13 are allowed`},

@@ -12,15 +12,17 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/extauthz"
 )
 
-// listenerConfig is one API listener.
+// listenerConfig is one listener.
 type listenerConfig struct {
 	address     string
 	tls         *listenerTLS // nil: plain HTTP
 	timeouts    timeouts
 	connections connectionLimits
 	proxies     httpapi.Proxies
+	extAuthz    *extAuthzOptions // nil for a listener of the API
 }
 
 // Defaults of the API's HTTP servers.
@@ -44,8 +46,10 @@ func (in *instance) listen(cs []listenerConfig) ([]net.Listener, error) {
 			}
 			return nil, fmt.Errorf("listener %s: %w", c.address, ExplainStartError(err))
 		}
-		in.addrs = append(in.addrs, l.Addr().String())
-		limited := limitListener(l, c.connections, c.tls == nil, in.log)
+		if c.extAuthz == nil {
+			in.addrs = append(in.addrs, l.Addr().String())
+		}
+		limited := limitListener(l, c.connections, c.tls == nil && c.extAuthz == nil, in.log)
 		limited.proxies, l = c.proxies, limited
 		if c.tls != nil {
 			l = tls.NewListener(l, c.tls.config())
@@ -56,11 +60,18 @@ func (in *instance) listen(cs []listenerConfig) ([]net.Listener, error) {
 	return ls, nil
 }
 
-func (in *instance) serve(l net.Listener, h http.Handler, t timeouts) {
+func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
+	h, t := c.proxies.Handler(api), c.timeouts
 	s := &http.Server{
 		Handler: h, ReadHeaderTimeout: cmp.Or(t.ReadHeader, readHeaderTimeout), ReadTimeout: cmp.Or(t.Read, readTimeout),
 		WriteTimeout: cmp.Or(t.Write, writeTimeout), IdleTimeout: cmp.Or(t.Idle, idleTimeout),
 		MaxHeaderBytes: maxHeaderBytes, ErrorLog: in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+	}
+	if c.extAuthz != nil {
+		s.Handler, s.Protocols = extauthz.NewHandler(api, c.extAuthz.Gateway), new(http.Protocols)
+		s.Protocols.SetHTTP2(true)
+		s.Protocols.SetUnencryptedHTTP2(c.tls == nil)
+		in.log.Info("serving ext_authz", "address", l.Addr(), "gateway", c.extAuthz.Gateway)
 	}
 	in.servers = append(in.servers, s)
 	in.running.Go(func() {

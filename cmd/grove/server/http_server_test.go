@@ -25,7 +25,7 @@ func serveHTTP(t *testing.T, c listenerConfig, h http.HandlerFunc) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	in.serve(ls[0], h, c.timeouts)
+	in.serve(ls[0], h, c)
 	t.Cleanup(func() {
 		in.servers[0].Close()
 		in.running.Wait()

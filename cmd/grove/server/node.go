@@ -85,7 +85,7 @@ func startNode(c nodeConfig) (*instance, error) {
 		return nil, errors.Join(err, in.node.Close())
 	}
 	for i, l := range ls {
-		in.serve(l, c.listeners[i].proxies.Handler(handler), c.listeners[i].timeouts)
+		in.serve(l, handler, c.listeners[i])
 	}
 	in.running.Go(in.watchFailure)
 	in.running.Go(in.syncAuditDevices)

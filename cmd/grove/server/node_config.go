@@ -55,7 +55,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", l.Address, err)
 		}
-		n.listeners = append(n.listeners, listenerConfig{address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies})
+		n.listeners = append(n.listeners, listenerConfig{address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies, extAuthz: l.ExtAuthz})
 	}
 	n.cluster.ClusterAddr, err = c.clusterBind()
 	if err != nil {
