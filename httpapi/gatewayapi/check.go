@@ -133,7 +133,7 @@ func (c *Check) findUsedUp() (t *request.InspectedToken) {
 }
 
 // addressAllowed checks the bound CIDRs. Any holder of the token can report a client address, so
-// it replaces the peer's address only if the peer is trusted. A gateway is never the client itself.
+// that replaces the address of a trusted peer only. A gateway is never the client itself.
 func (c *Check) addressAllowed(cidrs []string) bool {
 	if len(cidrs) == 0 {
 		return true
