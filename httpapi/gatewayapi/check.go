@@ -133,7 +133,7 @@ func (c *Check) findUsedUp() (t *request.InspectedToken) {
 }
 
 // addressAllowed checks the bound CIDRs. Any holder of the token can report a client address, so
-// that replaces the address of a trusted peer only. A gateway is never the client itself.
+// it replaces the address of a trusted peer only. A gateway is never the client itself.
 func (c *Check) addressAllowed(cidrs []string) bool {
 	if len(cidrs) == 0 {
 		return true
@@ -142,7 +142,7 @@ func (c *Check) addressAllowed(cidrs []string) bool {
 	if !c.client.IsValid() {
 		return peerAllowed && c.gateway == nil
 	}
-	peerTrusted := c.gateway != nil && len(c.gateway.TrustedAddresses) > 0 // checked by applyGateway
+	peerTrusted := c.gateway != nil && len(c.gateway.TrustedAddresses) > 0 // see applyGateway
 	return (peerAllowed || peerTrusted) && engine.AddressAllowed(cidrs, netip.AddrPortFrom(c.client, 0).String())
 }
 
