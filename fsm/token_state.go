@@ -137,6 +137,12 @@ func (ts *Tokens) CountWithin(now token.Instant, most int) (uint64, bool) {
 // NextDeadline returns the earliest deadline of all tokens, 0 if there is none.
 func (ts *Tokens) NextDeadline() token.Instant { return ts.forest.NextDeadline() }
 
+// EarliestDeadline returns the earliest deadline of a token and its ancestors. It returns 0 if none
+// has one, or if the token is not stored.
+func (ts *Tokens) EarliestDeadline(h token.Hash) token.Instant {
+	return ts.forest.Token(ts.forest.Find(h)).EarliestDeadline()
+}
+
 // LeaseID returns the ID of the lease of a token that was issued at path.
 func LeaseID(path string, h token.Hash) string { return path + "/h" + h.String() }
 

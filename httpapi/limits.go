@@ -148,7 +148,7 @@ func authorizeBody(rq *request.Context, rt *request.Route) {
 	if !ok {
 		return
 	}
-	if rt != nil && rt.Unauthenticated {
+	if rt != nil && (rt.Unauthenticated || rt.Login) {
 		m.MaxBytes = limit.MaxUnauthenticatedBody
 		return
 	}

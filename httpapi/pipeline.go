@@ -47,6 +47,11 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	if rt != nil && rt.Unauthenticated {
 		return p.serveUnauthenticated()
 	}
+	if p.isOAuth() {
+		if rs, err := p.authenticateOAuthClient(); rs != nil || err != nil {
+			return p.audit.recordResponse(rs, err)
+		}
+	}
 
 	isLogin := rt == nil && isLoginRequest(rq)
 	slots, err := p.acquireSlot(isLogin)
@@ -101,6 +106,9 @@ func (p *pipeline) prepare() error {
 	}
 	if err := parseIdempotencyKey(rq, rt); err != nil {
 		return err
+	}
+	if rq.Input.EphemeralLogin {
+		return nil // the login has passed the barrier
 	}
 	if !rt.Reads(rq.Op) || rt != nil && rt.WithoutQuorum || p.router.allowsStaleRead(rq) || chargedByCommand(rq, rt) {
 		return nil

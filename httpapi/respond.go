@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -21,6 +22,9 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 	e := apierror.From(err)
 	if e.Status == http.StatusInternalServerError {
 		rq.Node.Log.Error("request failed", "path", rq.Path, "error", err)
+	}
+	if p.isOAuth() {
+		return oauthapi.WriteError(w, rq, err)
 	}
 	p.router.writeError(w, e)
 	return e.Status

@@ -172,6 +172,30 @@ var accesses = []access{
 	{"GET sys/internal/counters/tokens", ``, 403, 403, 200},
 	{"LIST sys/version-history", ``, 403, 403, 200},
 
+	// OAuth2 and identity tokens.
+	{"GET sys/grove/oauth2/config", ``, 403, 403, 403},
+	{"POST sys/grove/oauth2/config", `{}`, 403, 403, 403},
+	{"POST sys/grove/oauth2/introspect", `{"token":"TOKEN"}`, 401, 401, 200},
+	{"POST sys/grove/oauth2/revoke", `{"token":"TOKEN"}`, 401, 401, 200},
+	{"POST sys/grove/oauth2/token", `{"grant_type":"client_credentials"}`, 401, 401, 401},
+	{"GET .well-known/oauth-authorization-server", ``, 200, 200, 200},
+	{"GET .well-known/oauth-authorization-server/v1/identity/oidc", ``, 200, 200, 200},
+	{"GET identity/oidc/.well-known/openid-configuration", ``, 200, 200, 200},
+	{"GET identity/oidc/.well-known/keys", ``, 200, 200, 200},
+	{"GET identity/oidc/config", ``, 403, 403, 200},
+	{"POST identity/oidc/config", `{"issuer":""}`, 403, 403, 204},
+	{"LIST identity/oidc/key", ``, 403, 403, 404},
+	{"GET identity/oidc/key/x", ``, 403, 403, 404},
+	{"POST identity/oidc/key/x", `{"algorithm":"EdDSA"}`, 403, 403, 204},
+	{"DELETE identity/oidc/key/x", ``, 403, 403, 204},
+	{"POST identity/oidc/key/x/rotate", ``, 403, 403, 400},
+	{"LIST identity/oidc/role", ``, 403, 403, 404},
+	{"GET identity/oidc/role/x", ``, 403, 403, 404},
+	{"POST identity/oidc/role/x", `{}`, 403, 403, 400},
+	{"DELETE identity/oidc/role/x", ``, 403, 403, 204},
+	{"GET identity/oidc/token/x", ``, 403, 403, 400},
+	{"POST identity/oidc/introspect", `{"token":"x"}`, 403, 403, 200},
+
 	// The audit trail.
 	{"GET sys/audit", ``, 403, 403, 403},
 	{"POST sys/audit/x", `{"type":"file","options":{"file_path":"discard"}}`, 403, 403, 403},
@@ -219,6 +243,7 @@ func accessServer(t *testing.T) (*server, *strings.Replacer) {
 	s.put(rootID, "sys/policies/password/policy", obj{"policy": `length = 20 rule "charset" { charset = "ab" }`}).want(204)
 	s.post(rootID, "sys/auth/users", obj{"type": "userpass"}).want(204)
 	s.post(rootID, "sys/mounts/hook", obj{"type": "webhook"}).want(204)
+	s.post(rootID, "identity/oidc/config", obj{"issuer": "https://grove.example"}).want(200)
 	made := s.post(rootID, "auth/token/create", obj{"ttl": "1h"}).want(200)
 	return s, strings.NewReplacer(
 		"TOKEN", made.text("auth.client_token"), "ACCESSOR", made.text("auth.accessor"), "MOUNT", s.get(rootID, "sys/auth/users").want(200).text("data.accessor"),

@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/sysapi"
@@ -71,7 +72,7 @@ func New(cfg Config) (http.Handler, error) {
 
 // routeTable returns all routes except those of mounted engines, in matching order.
 func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
-	return slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), gatewayapi.Routes())
+	return slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes())
 }
 
 func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
@@ -83,6 +84,9 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 			ro.patterns.Handle(path, h)
 		} else {
 			ro.static[path] = staticRoute{h, rt.Unauthenticated, rt.Streamed}
+		}
+		if strings.HasPrefix(rt.Path, request.WellKnown) {
+			ro.static["/"+rt.Path] = ro.static[path]
 		}
 	}
 	ro.patterns.PathPrefix("/v1/").Handler(ro.routeHandler(nil, metrics))

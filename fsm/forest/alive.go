@@ -43,6 +43,21 @@ func (f *Forest) ancestorsAlive(r Ref, now token.Instant) bool {
 	}
 }
 
+// EarliestDeadline returns the earliest deadline of the token and its ancestors, 0 if none has one.
+func (t Token) EarliestDeadline() (earliest token.Instant) {
+	for r := t.ref; r != 0; {
+		n := t.forest.nodes.get(r)
+		if n.state == Orphaning {
+			break
+		}
+		if d := n.terms.deadline; d != 0 && (earliest == 0 || d < earliest) {
+			earliest = d
+		}
+		r = n.links.parent
+	}
+	return earliest
+}
+
 // CountAlive returns the number of live tokens. Its cost grows with the number of dead tokens that
 // are not reclaimed.
 func (f *Forest) CountAlive(now token.Instant) uint64 {

@@ -73,3 +73,13 @@ func (r *Rate) Allow(mount, remote string, now time.Time) bool {
 	t.fullAt = t.fullAt.Add(r.interval)
 	return true
 }
+
+// Refund returns an attempt that Allow has granted.
+func (r *Rate) Refund(mount, remote string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.clients[rateKey{mount, parseClientNetwork(remote)}]; e != nil {
+		t := e.Value.(*bucket)
+		t.fullAt = t.fullAt.Add(-r.interval)
+	}
+}

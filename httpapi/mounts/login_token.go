@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -17,6 +18,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+// ephemeralTTL outlasts the one request that the token of an ephemeral login serves.
+const ephemeralTTL = time.Minute
+
 // finishLogin issues the token for a login that the auth method has accepted.
 func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
 	rec, err := loginTokenRecord(rq, l)
@@ -25,6 +29,9 @@ func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
 	}
 	if l.CountedAs == "" {
 		l.CountedAs = l.Alias
+	}
+	if rq.Input.EphemeralLogin {
+		rec.Type, rec.NumUses, rec.TTL = token.Batch, 0, ephemeralTTL
 	}
 	if rec.Type == token.Batch {
 		return finishBatchLogin(rq, l, &rec)

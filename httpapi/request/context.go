@@ -48,6 +48,9 @@ type Input struct {
 	Data    map[string]any      // body or query
 	Token   token.ID
 	WrapTTL time.Duration // positive if the response must be wrapped
+	// EphemeralLogin makes a login issue a batch token that serves only this request, and never
+	// reaches the client.
+	EphemeralLogin bool
 }
 
 // Authorization holds the inputs and the result of the ACL check.

@@ -35,6 +35,8 @@ func responseMountType(rq *Context) string {
 		return "system"
 	case strings.HasPrefix(rq.Path, CubbyholeMount):
 		return "cubbyhole"
+	case strings.HasPrefix(rq.Path, "identity/"):
+		return "identity"
 	}
 	return "token"
 }

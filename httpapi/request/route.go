@@ -22,7 +22,7 @@ type Route struct {
 
 	Sudo               bool // requires the sudo capability
 	Unauthenticated    bool // requires no token
-	Login              bool // is a login path of an auth method, and requires no token
+	Login              bool // is a login path or an OAuth2 endpoint, and requires no token
 	TakesWrappingToken bool // takes a wrapping token in the body or as the caller
 	NotAudited         bool // bypasses the audit devices, as in Vault
 	WithoutQuorum      bool // reads local state without a read barrier
@@ -39,6 +39,7 @@ type Route struct {
 const (
 	OptionalSlash = `{_:/?}`
 	PrefixVar     = `{prefix:.+}`
+	WellKnown     = ".well-known/" // starts a path that is also served without /v1/
 )
 
 // Ops holds the operations of a route.

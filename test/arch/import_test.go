@@ -110,7 +110,7 @@ var libraries = map[string][]string{
 	// A password that is typed is not shown.
 	"golang.org/x/term": {"cmd"},
 	// JWS and JWK, with a list of allowed algorithms.
-	"github.com/go-jose/go-jose": {"engine/jwt", "engine/kubernetes"},
+	"github.com/go-jose/go-jose": {"engine/idtoken", "engine/jwt", "engine/kubernetes"},
 	// MySQL and MariaDB.
 	"github.com/go-sql-driver/mysql": {"engine/database/mysql"},
 	// No dependencies, and calls end with their context.

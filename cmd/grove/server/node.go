@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/engine/notifier"
 	"github.com/tokengrove/grove/engine/periodic"
 	"github.com/tokengrove/grove/engine/registry"
@@ -127,6 +128,8 @@ func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config, bro
 		tasks.Go(func() {
 			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now})
 		})
+		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now}
+		tasks.Go(func() { rotator.Run(ctx) })
 		periodicTasks.Run(ctx, n)
 		tasks.Wait()
 	}

@@ -1,0 +1,137 @@
+package idtoken
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	maxClientID  = 256
+	maxClientIDs = 256
+	// maxClaimBytes bounds a template, and the sum of the values that it inserts.
+	maxClaimBytes = 16 << 10
+)
+
+// Role defines the audience, lifetime and additional claims of identity tokens.
+type Role struct {
+	Key      string        `json:"key"`
+	ClientID string        `json:"client_id"`
+	Template string        `json:"template"`
+	TTL      time.Duration `json:"ttl"`
+}
+
+var (
+	reservedClaims = []string{"iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash"}
+	placeholder    = regexp.MustCompile(`\{\{[^{}"]*\}\}`)
+	// entityParameters maps Vault's parameters to the fields of the token.
+	entityParameters = map[string]string{
+		"identity.entity.id": "token.accessor", "identity.entity.name": "token.display_name", "identity.entity.metadata": "token.meta",
+	}
+)
+
+func invalidClientID(id string) bool {
+	return id == "" || len(id) > maxClientID || strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
+// Validate checks the role against its key.
+func (r *Role) Validate(k *Key) error {
+	switch {
+	case invalidClientID(r.ClientID):
+		return engine.Invalid("client_id needs 1 to %d printable ASCII characters", maxClientID)
+	case r.TTL <= 0:
+		return engine.Invalid("ttl must be at least one second")
+	case r.TTL > k.VerificationTTL:
+		return engine.Invalid("a role's token ttl cannot be longer than the verification_ttl of the key it references")
+	case len(r.Template) > maxClaimBytes:
+		return engine.Invalid("the template has %d bytes, at most %d are allowed", len(r.Template), maxClaimBytes)
+	}
+	// The probe is valid only as a complete JSON value: not in a string, as a name, or as the whole
+	// template. The fields of a token therefore cannot change the structure of the claims.
+	claims, err := parseClaims(placeholder.ReplaceAllLiteralString(r.Template, `[""]`))
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(claims)) {
+		// Some JSON decoders ignore case.
+		if slices.ContainsFunc(reservedClaims, func(reserved string) bool { return strings.EqualFold(name, reserved) }) {
+			return engine.Invalid("top level key %q not allowed. Restricted keys: %s", name, strings.Join(reservedClaims, ", "))
+		}
+	}
+	_, err = r.Claims(&token.Record{}, "", 0, 0)
+	return err
+}
+
+// Claims returns the claims of an identity token for rec.
+func (r *Role) Claims(rec *token.Record, issuer string, now, expiry token.Instant) (map[string]any, error) {
+	var failure error
+	size := 0
+	text := placeholder.ReplaceAllStringFunc(r.Template, func(p string) string {
+		if failure != nil {
+			return ""
+		}
+		value, err := parameter(strings.Trim(p, "{} "), rec, now.Time())
+		encoded, _ := json.Marshal(value) // strings and numbers cannot fail
+		if failure, size = err, size+len(encoded); size > maxClaimBytes {
+			failure = engine.Invalid("the template inserts more than %d bytes: select fewer fields of the token", maxClaimBytes)
+		}
+		return string(encoded)
+	})
+	if failure != nil {
+		return nil, failure
+	}
+	custom, err := parseClaims(text)
+	claims := map[string]any{
+		"iss": issuer, "sub": rec.Accessor, "aud": r.ClientID, "iat": now.Time().Unix(), "exp": expiry.Time().Unix(), "namespace": "root",
+	}
+	for name, value := range custom { // order: a copy
+		claims[name] = value
+	}
+	return claims, err
+}
+
+func parseClaims(text string) (claims map[string]json.RawMessage, err error) {
+	if err := json.Unmarshal([]byte(cmp.Or(text, "{}")), &claims); err != nil {
+		return nil, engine.Invalid(`error parsing template JSON: want an object with unquoted parameters as values, such as {"team": {{token.meta.team}}}`)
+	}
+	return claims, nil
+}
+
+// parameter returns the value of a template parameter. Missing values are empty, never null.
+func parameter(name string, rec *token.Record, now time.Time) (any, error) {
+	switch cmp.Or(entityParameters[name], name) {
+	case "token.accessor":
+		return rec.Accessor, nil
+	case "token.display_name":
+		return rec.DisplayName, nil
+	case "token.path":
+		return rec.Path, nil
+	case "token.role":
+		return rec.Role, nil
+	case "token.policies":
+		return append([]string{}, rec.Policies...), nil
+	case "token.meta":
+		return maps.Collect(maps.All(rec.Meta)), nil
+	case "time.now":
+		return now.Unix(), nil
+	}
+	for _, prefix := range []string{"token.meta.", "identity.entity.metadata."} {
+		if key, ok := strings.CutPrefix(name, prefix); ok {
+			return rec.Meta[key], nil
+		}
+	}
+	if offset, ok := strings.CutPrefix(name, "time.now."); ok {
+		if d, err := time.ParseDuration(strings.NewReplacer("plus.", "+", "minus.", "-").Replace(offset)); err == nil {
+			return now.Add(d).Unix(), nil
+		}
+	}
+	return nil, engine.Invalid("unknown template parameter %q: use token.accessor, token.display_name, token.path, token.role, "+
+		"token.policies, token.meta, token.meta.KEY, time.now, time.now.plus.DURATION or time.now.minus.DURATION", name)
+}

@@ -1,0 +1,65 @@
+package oauthapi
+
+import (
+	"github.com/tokengrove/grove/engine/idtoken"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+func (a *api) discoveryRoutes() []request.Route {
+	return []request.Route{
+		publicDocument(identityPath+".well-known/keys", a.publishedKeys),
+		publicDocument(identityPath+".well-known/openid-configuration", metadata(issuerPath)),
+		// RFC 8414 puts the issuer's path behind the well-known one. Clients that know only the
+		// server's address expect that address as the issuer.
+		publicDocument(metadataPath+issuerPath, metadata(issuerPath)),
+		publicDocument(metadataPath, metadata("")),
+	}
+}
+
+// document returns the JSON body of a public route.
+type document func(rq *request.Context) (any, error)
+
+// publicDocument returns a route that needs no token. Its read barrier keeps a lagging node from
+// missing a new key or publishing a withdrawn one.
+func publicDocument(pattern string, body document) request.Route {
+	read := func(rq *request.Context) (*wire.Response, error) {
+		if err := rq.Barrier(); err != nil {
+			return nil, err
+		}
+		rq.Node.Store.View(rq.ReadClock)
+		v, err := body(rq)
+		return &wire.Response{PlainBody: v}, err
+	}
+	return request.Route{Path: pattern, Unauthenticated: true, Ops: request.Ops{acl.Read: request.Read(read)}}
+}
+
+func (a *api) publishedKeys(rq *request.Context) (any, error) {
+	keys, err := a.cache.Keys(rq.Node.Settings())
+	return keys.Published(rq.State.Now), err
+}
+
+// metadata describes the issuer at a path, both for RFC 8414 and for OpenID Connect discovery.
+func metadata(pathOfIssuer string) document {
+	return func(rq *request.Context) (any, error) {
+		base, err := baseURL(rq)
+		endpoints, methods := base+"/v1/"+oauthPath, []string{"client_secret_basic", "client_secret_post"}
+		return map[string]any{
+			"issuer":                 base + pathOfIssuer,
+			"jwks_uri":               base + issuerPath + "/.well-known/keys",
+			"token_endpoint":         endpoints + "token",
+			"introspection_endpoint": endpoints + "introspect",
+			"revocation_endpoint":    endpoints + "revoke",
+
+			"grant_types_supported":    []string{grantType},
+			"response_types_supported": []string{"id_token"},
+			"subject_types_supported":  []string{"public"},
+
+			"id_token_signing_alg_values_supported":         idtoken.Algorithms,
+			"token_endpoint_auth_methods_supported":         methods,
+			"introspection_endpoint_auth_methods_supported": methods,
+			"revocation_endpoint_auth_methods_supported":    methods,
+		}, err
+	}
+}

@@ -1,0 +1,123 @@
+package oauthapi
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+func (a *api) oauthRoutes() []request.Route {
+	fields := engine.Fields{"token": engine.Text, "token_type_hint": engine.Text}
+	introspection := request.Query(fields.With(engine.Fields{"client_address": engine.Text}), linearizable(a.introspect))
+	return []request.Route{
+		{Path: oauthPath + "introspect", Login: true, Ops: request.Ops{acl.Update: introspection}},
+		{Path: oauthPath + "revoke", Login: true, Ops: request.Ops{acl.Update: request.Write(fields, revoke)}},
+		{Path: tokenPath, Login: true, Ops: request.Ops{acl.Update: {}}}, // Authenticate responds
+	}
+}
+
+// inspectField looks up the field "token". It returns nil if that is no live token.
+func inspectField(rq *request.Context) (*request.InspectedToken, error) {
+	id := rq.Fields.Text("token")
+	if id == "" {
+		return nil, apierror.BadRequest("the body needs the parameter token")
+	}
+	t, err := rq.InspectToken(token.ID(id), "")
+	if t == nil && strings.Contains(id, ",") { // the decoder joins repeated parameters
+		return nil, apierror.BadRequest("send one token per request")
+	}
+	return t, err
+}
+
+func looksLikeJWT(text string) bool {
+	return strings.HasPrefix(text, "eyJ") && strings.Count(text, ".") == 2
+}
+
+// introspect implements RFC 7662. It does not tell why a token is inactive.
+func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
+	address := rq.Fields.Text("client_address")
+	if _, err := netip.ParseAddr(address); err != nil && address != "" {
+		return nil, apierror.BadRequest("client_address must be an IP address")
+	}
+	t, err := inspectField(rq)
+	if err != nil {
+		return nil, err
+	}
+	var claims map[string]any
+	if t != nil && isActive(rq, t, address) {
+		claims = describe(rq, &t.Record)
+	} else if looksLikeJWT(rq.Fields.Text("token")) {
+		if claims, err = a.verifyIdentityToken(rq, ""); err != nil && !apierror.IsRefusal(err) {
+			return nil, err
+		}
+	}
+	if claims == nil {
+		return &wire.Response{PlainBody: map[string]any{"active": false}}, nil
+	}
+	claims["active"] = true
+	return &wire.Response{PlainBody: claims}, nil
+}
+
+// isActive reports whether a live token is valid for a bearer at address, and records the use if
+// so. A token with bound CIDRs needs an address, because OAuth2 clients would not check them.
+func isActive(rq *request.Context, t *request.InspectedToken, address string) bool {
+	return !t.Record.HasPolicy(policy.Wrapping) &&
+		engine.AddressAllowed(t.Record.BoundCIDRs, net.JoinHostPort(address, "0")) &&
+		rq.Admit(&t.Record, &t.Status) == nil
+}
+
+// describe returns the members of the introspection response for an active token.
+func describe(rq *request.Context, rec *token.Record) map[string]any {
+	claims := map[string]any{"token_type": "Bearer", "scope": scope(rec.Policies), "username": rec.DisplayName, "iat": rec.Created.Time().Unix()}
+	if rec.Accessor != "" {
+		claims["sub"] = rec.Accessor
+	}
+	if deadline := earliestDeadline(rq, rec); deadline != 0 {
+		claims["exp"] = deadline.Time().Unix()
+	}
+	if len(rec.Meta) > 0 {
+		claims["meta"] = rec.Meta
+	}
+	if rec.Limited() {
+		claims["num_uses"] = rec.UsesLeft
+	}
+	return claims
+}
+
+// scope lists policies as scopes. Percent-encoding keeps a name with a space from becoming two.
+func scope(policies []string) string {
+	scopes := make([]string, len(policies))
+	for i, name := range policies {
+		scopes[i] = strings.ReplaceAll(url.PathEscape(name), "%2F", "/")
+	}
+	return strings.Join(scopes, " ")
+}
+
+// revoke implements RFC 7009. An unknown token is no error.
+func revoke(rq *request.Context) (*wire.Response, error) {
+	id := token.ID(rq.Fields.Text("token"))
+	t, err := inspectField(rq)
+	if err != nil {
+		return nil, err
+	}
+	if request.IsBatchToken(id) || t == nil && looksLikeJWT(string(id)) {
+		return nil, newError(http.StatusBadRequest, "unsupported_token_type", "batch and identity tokens cannot be revoked: revoke the token that issued them")
+	}
+	rs, err := rq.Prerender(&wire.Response{PlainBody: struct{}{}})
+	if err != nil {
+		return nil, err
+	}
+	_, err = rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}})
+	return rs, err
+}

@@ -1,0 +1,73 @@
+package oauthapi
+
+import (
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// oauthError is an API error with an error code of OAuth2.
+type oauthError struct {
+	code  string
+	cause *apierror.Error
+}
+
+func (e *oauthError) Error() string { return e.cause.Error() }
+func (e *oauthError) Unwrap() error { return e.cause }
+
+func newError(status int, code, text string) error {
+	return &oauthError{code, apierror.New(status, text)}
+}
+
+func invalidClient(text string) error {
+	return newError(http.StatusUnauthorized, "invalid_client", text)
+}
+
+var errTwoMethods = apierror.BadRequest("use only one of Basic authentication, client_secret and a bearer token")
+
+// notInDescription matches the frame of apierror.Multi, and the characters that RFC 6749 forbids in
+// error_description.
+var notInDescription = regexp.MustCompile(`^\d errors? occurred:|\t\*|[^ -~]|["\\]`)
+
+// WriteError sends an error in the format of RFC 6749, 5.2, and returns its status.
+func WriteError(w http.ResponseWriter, rq *request.Context, err error) int {
+	status, code := classify(rq, err)
+	switch h := w.Header(); {
+	case code == "invalid_client":
+		h.Set("WWW-Authenticate", `Basic realm="grove"`)
+	case status == http.StatusUnauthorized:
+		h.Set("WWW-Authenticate", `Bearer realm="grove", error="`+code+`"`)
+	case status == http.StatusMethodNotAllowed:
+		h.Set("Allow", http.MethodPost)
+	case code == "temporarily_unavailable":
+		h.Set("Retry-After", "1")
+	}
+	description := strings.TrimSpace(notInDescription.ReplaceAllString(apierror.From(err).Error(), ""))
+	rq.WriteResponse(w, &wire.Response{Status: status, PlainBody: map[string]string{"error": code, "error_description": description}})
+	return status
+}
+
+func classify(rq *request.Context, err error) (status int, code string) {
+	var coded *oauthError
+	switch e := apierror.From(err); {
+	case errors.As(err, &coded):
+		return e.Status, coded.code
+	case e.Status == http.StatusForbidden && rq.Input.EphemeralLogin:
+		return e.Status, "unauthorized_client"
+	case e == apierror.ErrPermissionDenied:
+		return http.StatusUnauthorized, "insufficient_scope" // RFC 7662, 2.3
+	case e.Status == http.StatusForbidden:
+		return http.StatusUnauthorized, "invalid_token"
+	case e.Status == http.StatusServiceUnavailable, e.Status == http.StatusTooManyRequests:
+		return e.Status, "temporarily_unavailable"
+	case e.Status >= http.StatusInternalServerError:
+		return e.Status, "server_error"
+	default:
+		return e.Status, "invalid_request"
+	}
+}

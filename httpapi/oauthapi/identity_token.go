@@ -1,0 +1,109 @@
+package oauthapi
+
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/idtoken"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+func (a *api) identityTokenRoutes() []request.Route {
+	fields := engine.Fields{"token": engine.Text, "client_id": engine.Text}
+	return []request.Route{
+		{Path: identityPath + "token/{name}", Ops: request.Ops{acl.Read: request.ReadThenCharge(linearizable(a.issueIdentityToken))}},
+		{Path: identityPath + "introspect", Ops: request.Ops{acl.Update: request.Query(fields, linearizable(a.introspectIdentityToken))}},
+	}
+}
+
+// issueIdentityToken signs a JWT for the caller. It expires no later than the caller.
+func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
+	if rq.Caller.Type == token.Batch {
+		return nil, apierror.BadRequest("a batch token has no accessor to be the subject: use a service token")
+	}
+	role, key, err := a.roleAndKey(rq)
+	if err != nil {
+		return nil, err
+	}
+	base, err := baseURL(rq)
+	if err != nil {
+		return nil, err
+	}
+	now, expiry := rq.State.Now, rq.State.Now.Add(role.TTL)
+	if deadline := earliestDeadline(rq, &rq.Caller); deadline != 0 {
+		expiry = min(expiry, deadline)
+	}
+	claims, err := role.Claims(&rq.Caller, base+issuerPath, now, expiry)
+	if err != nil {
+		return nil, err
+	}
+	if rq.Caller.UsesLeft == 1 {
+		rq.Warn("this was the token's last use: introspection reports the identity token as inactive")
+	}
+	data := map[string]any{"client_id": role.ClientID, "ttl": expiry.Time().Unix() - now.Time().Unix()}
+	err = withPrivateKeys(rq, func(sealer engine.Sealer) (err error) {
+		data["token"], err = key.Sign(sealer, claims)
+		return err
+	})
+	return identityData(data), err
+}
+
+// roleAndKey returns the role that the request names, and its key if that allows the role.
+func (a *api) roleAndKey(rq *request.Context) (*idtoken.Role, *idtoken.Key, error) {
+	settings, name := rq.Node.Settings(), rq.Fields.Text("name")
+	role, err := idtoken.Load[idtoken.Role](settings, idtoken.RolePrefix+name)
+	if role == nil {
+		return nil, nil, cmp.Or(err, apierror.BadRequest("role %q not found", name))
+	}
+	keys, err := a.cache.Keys(settings)
+	if key := keys[role.Key]; key != nil && key.Allows(role.ClientID) {
+		return role, key, nil
+	}
+	return nil, nil, cmp.Or(err, apierror.BadRequest("the key %q does not list the client ID of the role %q as an allowed client ID", role.Key, name))
+}
+
+// earliestDeadline returns the time at which a token expires, 0 for never. The ancestors of a
+// service token count.
+func earliestDeadline(rq *request.Context, rec *token.Record) (deadline token.Instant) {
+	rq.Node.Store.View(func(m *fsm.Machine) { deadline = m.Tokens().EarliestDeadline(rec.Hash) })
+	return cmp.Or(deadline, rec.Deadline)
+}
+
+func (a *api) introspectIdentityToken(rq *request.Context) (*wire.Response, error) {
+	_, err := a.verifyIdentityToken(rq, rq.Fields.Text("client_id"))
+	if apierror.IsRefusal(err) {
+		return &wire.Response{PlainBody: map[string]any{"active": false, "error": err.Error()}}, nil
+	}
+	return &wire.Response{PlainBody: map[string]any{"active": true}}, err
+}
+
+// verifyIdentityToken returns the claims of the JWT in the field "token". It returns a refusal if
+// the JWT is invalid, or if its subject is dead or locked.
+func (a *api) verifyIdentityToken(rq *request.Context, audience string) (map[string]any, error) {
+	keys, err := a.cache.Keys(rq.Node.Settings())
+	if err != nil {
+		return nil, err
+	}
+	base, err := baseURL(rq)
+	if err != nil {
+		return nil, err
+	}
+	claims, err := keys.Verify(rq.Fields.Text("token"), base+issuerPath, audience, rq.State.Now)
+	if err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	accessor, _ := claims["sub"].(string)
+	subject, err := rq.InspectToken("", token.Accessor(accessor))
+	switch {
+	case subject == nil:
+		return nil, cmp.Or(err, apierror.BadRequest("the subject's token is revoked, expired or used up"))
+	case rq.Admit(&subject.Record, &subject.Status) != nil:
+		return nil, apierror.BadRequest("the subject's token is locked")
+	}
+	return claims, nil
+}
