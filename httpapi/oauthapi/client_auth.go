@@ -34,10 +34,10 @@ func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
 		return nil, err
 	case rq.Input.Token != "" && secret != "":
 		return nil, errTwoMethods
-	case rq.Input.Token != "" && rq.Path != tokenPath:
+	case rq.Input.Token != "":
 		return nil, nil
 	case id == "":
-		return nil, invalidClient("send the role ID and secret ID of an AppRole as client credentials")
+		return nil, errNoCredentials
 	}
 	if err := rq.Barrier(); err != nil {
 		return nil, err

@@ -23,9 +23,13 @@ func (a *api) oauthRoutes() []request.Route {
 	return []request.Route{
 		{Path: oauthPath + "introspect", Login: true, Ops: request.Ops{acl.Update: introspection}},
 		{Path: oauthPath + "revoke", Login: true, Ops: request.Ops{acl.Update: request.Write(fields, revoke)}},
-		{Path: tokenPath, Login: true, Ops: request.Ops{acl.Update: {}}}, // Authenticate responds
+		{Path: tokenPath, Login: true, Ops: request.Ops{acl.Update: request.Read(refuseBearer)}},
 	}
 }
+
+// refuseBearer handles the token endpoint for a caller with a token. Authenticate responds to
+// clients with credentials.
+func refuseBearer(*request.Context) (*wire.Response, error) { return nil, errNoCredentials }
 
 // inspectField looks up the field "token". It returns nil if that is no live token.
 func inspectField(rq *request.Context) (*request.InspectedToken, error) {

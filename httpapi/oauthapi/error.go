@@ -28,6 +28,8 @@ func invalidClient(text string) error {
 	return newError(http.StatusUnauthorized, "invalid_client", text)
 }
 
+var errNoCredentials = invalidClient("send the role ID and secret ID of an AppRole as client credentials")
+
 var errTwoMethods = apierror.BadRequest("use only one of Basic authentication, client_secret and a bearer token")
 
 // notInDescription matches the frame of apierror.Multi, and the characters that RFC 6749 forbids in
