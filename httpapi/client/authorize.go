@@ -1,0 +1,99 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+const (
+	// maxToken is longer than any token.
+	maxToken = 8 << 10
+	// chargeWindow is the time for which Grove charges a request ID only once.
+	chargeWindow = 30 * time.Second
+)
+
+// question is the body of a request to sys/grove/authorize.
+type question struct {
+	Path          string `json:"path"`
+	Capability    string `json:"capability"`
+	ClientAddress string `json:"client_address"`
+	Gateway       string `json:"gateway,omitempty"`
+	Charge        bool   `json:"charge"`
+	RequestID     string `json:"request_id"`
+}
+
+// decision is the data of its answer.
+type decision struct {
+	Allowed bool
+	Token   struct {
+		Accessor, Type string
+		Limited        bool
+		ExpireTime     time.Time `json:"expire_time"`
+	}
+}
+
+// Allowed reports whether a token is valid and has a capability on a path, such as "read" on
+// "app/shop/orders/7". A positive answer consumes one use of a limited token. Tokens that are bound
+// to a network are refused; see AllowedFrom. An error means that Grove has not decided.
+//
+// With a cache, revocations, new locks and changes of policies take effect within a second, also
+// if the network fails. A token's expiry takes effect at once, that of an ancestor when the leader
+// has logged it. An existing lock that begins to match as time passes takes up to ten seconds.
+// Limited, batch and invalid tokens are never cached.
+func (c *Client) Allowed(ctx context.Context, token, capability, path string) (bool, error) {
+	return c.AllowedFrom(ctx, netip.IPv4Unspecified(), token, capability, path)
+}
+
+// AllowedFrom is Allowed for a token that came from an address. The token's bound CIDRs must
+// include that address, and also the service's own unless Config.Gateway trusts the service.
+func (c *Client) AllowedFrom(ctx context.Context, from netip.Addr, token, capability, path string) (bool, error) {
+	if token == "" || len(token) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
+		return false, nil
+	}
+	if !utf8.ValidString(path) { // JSON would turn it into another path
+		return false, fmt.Errorf("grove: path %q: want UTF-8", path)
+	}
+	key := cacheKey(sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s", token, capability, path, from)))
+	entry, found := c.cache.get(key)
+	if found {
+		return entry.allowed, nil
+	}
+	d, err := c.authorize(ctx, token, question{Path: path, Capability: capability, ClientAddress: from.String()})
+	if err != nil {
+		return false, err
+	}
+	// A batch token dies without an event.
+	if d.Token.Type == "service" && !d.Token.Limited {
+		entry.allowed, entry.accessor, entry.expires = d.Allowed, d.Token.Accessor, d.Token.ExpireTime
+		c.cache.put(key, entry)
+	}
+	return d.Allowed, nil
+}
+
+// authorize asks Grove. The decision about an invalid token is the zero value.
+func (c *Client) authorize(ctx context.Context, token string, q question) (d decision, err error) {
+	ctx, cancel := context.WithTimeout(ctx, chargeWindow)
+	defer cancel()
+	q.Gateway, q.Charge, q.RequestID = c.config.Gateway, true, rand.Text()
+	body, _ := json.Marshal(q) // texts and a boolean cannot fail
+	rs, err := c.call(ctx, request{method: http.MethodPost, path: "sys/grove/authorize", header: http.Header{"X-Vault-Token": {token}}, body: body})
+	switch {
+	case statusOf(err) == http.StatusUnauthorized:
+		return d, nil
+	case err != nil:
+		return d, err
+	}
+	if err := json.Unmarshal(rs.Data, &d); err != nil {
+		return d, fmt.Errorf("grove: answer of sys/grove/authorize: %w", err)
+	}
+	return d, nil
+}

@@ -1,0 +1,290 @@
+// Package client calls Grove in the ways that Vault's client cannot: reads that wait for a log
+// index, writes with an idempotency key, and cached checks of other parties' tokens. It imports
+// only the standard library.
+//
+// A request that a node cannot answer is repeated at the next address. After three rounds, or when
+// its context ends, the request fails.
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	rounds          = 3
+	retryPause      = 250 * time.Millisecond
+	defaultTimeout  = 10 * time.Second
+	idleConnections = 64
+	maxResponse     = 64 << 20
+)
+
+// ErrOutcomeUnknown marks a failed write that may have been applied.
+var ErrOutcomeUnknown = errors.New("whether the write was applied is unknown")
+
+// Config configures a Client.
+type Config struct {
+	// Addresses are the URLs of nodes of one cluster, such as "https://grove-1:8200".
+	Addresses []string
+	// Token authorizes reads, writes and the event stream.
+	Token string
+	// CacheSize is the number of decisions that Allowed keeps; 0 turns the cache off. It needs
+	// a Token with read and sudo on sys/grove/events.
+	CacheSize int
+	// Gateway optionally names a gateway whose trusted_addresses include this service; see
+	// AllowedFrom.
+	Gateway string
+	// Timeout limits one attempt at one node; 0 means 10 seconds.
+	Timeout time.Duration
+	// Transport sends the requests; nil trusts the system's certificate authorities.
+	Transport http.RoundTripper
+}
+
+// Validate reports the first invalid field.
+func (c Config) Validate() error {
+	switch {
+	case len(c.Addresses) == 0:
+		return errors.New("grove: Addresses needs at least one URL")
+	case c.CacheSize < 0 || c.Timeout < 0:
+		return errors.New("grove: CacheSize and Timeout must not be negative")
+	case c.CacheSize > 0 && c.Token == "":
+		return errors.New("grove: CacheSize needs a Token that may read sys/grove/events")
+	}
+	for _, address := range c.Addresses {
+		u, err := url.Parse(address)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(address, "?#") {
+			return fmt.Errorf("grove: address %q: want a URL such as https://grove-1:8200", address)
+		}
+	}
+	return nil
+}
+
+// Client calls one cluster. It is safe for concurrent use.
+type Client struct {
+	config    Config
+	transport http.RoundTripper // used directly, so that no token follows a redirect
+	baseURLs  []string
+	preferred atomic.Int64 // the index in baseURLs of the node to try first
+	cache     *cache
+	stop      context.CancelFunc
+	stream    sync.WaitGroup
+}
+
+// New returns a client without waiting for a connection. The caller must close it.
+func New(config Config) (*Client, error) {
+	if err := config.Validate(); err != nil {
+		return nil, err
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	c := &Client{config: config, transport: config.Transport, cache: newCache(config.CacheSize), stop: stop}
+	if c.transport == nil {
+		c.transport = &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: time.Minute}
+	}
+	for _, address := range config.Addresses {
+		c.baseURLs = append(c.baseURLs, strings.TrimSuffix(address, "/")+"/v1/")
+	}
+	if config.CacheSize > 0 {
+		c.stream.Go(func() { c.followEvents(ctx) })
+	}
+	return c, nil
+}
+
+// Close ends the event stream and closes the client's own idle connections.
+func (c *Client) Close() {
+	c.stop()
+	c.stream.Wait()
+	if c.config.Transport == nil {
+		c.transport.(*http.Transport).CloseIdleConnections()
+	}
+}
+
+// Response is a successful answer.
+type Response struct {
+	Data          json.RawMessage `json:"data"`
+	Auth          json.RawMessage `json:"auth"`
+	LeaseID       string          `json:"lease_id"`
+	LeaseDuration int             `json:"lease_duration"` // seconds
+	Warnings      []string        `json:"warnings"`
+	Index         uint64          `json:"-"` // the log index of a write, for ReadAt
+	Replayed      bool            `json:"-"` // an earlier request with the same key had the effect
+}
+
+// Error is an answer with a status other than 2xx.
+type Error struct {
+	Status   int      `json:"-"`
+	Messages []string `json:"errors"`
+}
+
+// Error returns the status and the messages.
+func (e *Error) Error() string {
+	return fmt.Sprintf("status %d: %s", e.Status, cmp.Or(strings.Join(e.Messages, "; "), http.StatusText(e.Status)))
+}
+
+// statusOf returns the HTTP status of an error, or 0 if no answer arrived.
+func statusOf(err error) int {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Status
+	}
+	return 0
+}
+
+// Read is a linearizable read. Like all paths, path is the escaped part of the URL after /v1/.
+func (c *Client) Read(ctx context.Context, path string) (*Response, error) {
+	return c.call(ctx, c.newRequest(http.MethodGet, path, ""))
+}
+
+// ReadAt reads a node's own state, as soon as the node has applied the given log index. It saves
+// the question to the leader, but may miss later writes.
+func (c *Client) ReadAt(ctx context.Context, path string, index uint64) (*Response, error) {
+	rq := c.newRequest(http.MethodGet, path, "")
+	rq.header.Set("X-Grove-Index", strconv.FormatUint(index, 10))
+	rq.header.Set("X-Grove-Consistency", "stale")
+	return c.call(ctx, rq)
+}
+
+// Write posts body as JSON. All attempts and calls with the same idempotency key take effect once.
+// A token can use 1,000 keys a day. Without a key, a write that may have been applied is not
+// repeated. Pass no key with a batch token, for logins, or for requests that bypass the log, such
+// as sys/step-down: Grove keeps none for them.
+func (c *Client) Write(ctx context.Context, path string, body any, key string) (rs *Response, err error) {
+	rq := c.newRequest(http.MethodPost, path, key)
+	if body != nil {
+		if rq.body, err = json.Marshal(body); err != nil {
+			return nil, fmt.Errorf("grove: body for %s: %w", path, err)
+		}
+	}
+	return c.call(ctx, rq)
+}
+
+// Delete deletes path. key is an idempotency key, as for Write.
+func (c *Client) Delete(ctx context.Context, path, key string) (*Response, error) {
+	return c.call(ctx, c.newRequest(http.MethodDelete, path, key))
+}
+
+// request is a request that can be repeated at any node.
+type request struct {
+	method, path string
+	header       http.Header
+	body         []byte
+	writes       bool
+}
+
+func (c *Client) newRequest(method, path, key string) request {
+	header := http.Header{"X-Vault-Token": {c.config.Token}}
+	if key != "" {
+		header.Set("Idempotency-Key", key)
+	}
+	return request{method: method, path: path, header: header, writes: method != http.MethodGet}
+}
+
+// call tries the nodes in turn until one of them decides the request.
+func (c *Client) call(ctx context.Context, rq request) (rs *Response, err error) {
+	first, nodes := int(c.preferred.Load()), len(c.baseURLs)
+	unknown := false
+	for attempt := 0; attempt < rounds*nodes && ctx.Err() == nil; attempt++ {
+		if attempt > 0 && attempt%nodes == 0 && !pause(ctx, retryPause) {
+			break
+		}
+		node := (first + attempt) % nodes
+		if rs, err = c.attempt(ctx, node, rq); err == nil {
+			return rs, nil
+		}
+		if status := statusOf(err); status != 0 && status < http.StatusInternalServerError {
+			break
+		}
+		unknown = unknown || rq.writes && mayHaveApplied(err)
+		c.preferred.CompareAndSwap(int64(node), int64((node+1)%nodes))
+		if unknown && rq.header.Get("Idempotency-Key") == "" {
+			break
+		}
+	}
+	if ended := ctx.Err(); ended != nil && !errors.Is(err, ended) {
+		err = errors.Join(err, ended)
+	}
+	if unknown { // also after a refusal: the first attempt may have revoked the caller
+		err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+	}
+	return nil, fmt.Errorf("grove: %s %s: %w", rq.method, rq.path, err)
+}
+
+// mayHaveApplied reports whether a failed attempt can have had an effect.
+func mayHaveApplied(err error) bool {
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
+		return false
+	}
+	return statusOf(err) != http.StatusServiceUnavailable
+}
+
+// attempt sends a request to one node and decodes the answer.
+func (c *Client) attempt(ctx context.Context, node int, rq request) (*Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.config.Timeout, defaultTimeout))
+	defer cancel()
+	answer, err := c.send(ctx, node, rq)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	rs := &Response{Replayed: answer.Header.Get("Idempotency-Replayed") == "true"}
+	rs.Index, _ = strconv.ParseUint(answer.Header.Get("X-Grove-Index"), 10, 64) // 0 if absent
+	if answer.StatusCode == http.StatusNoContent {
+		return rs, nil
+	}
+	return rs, decodeBody(answer, rs)
+}
+
+// send returns an answer with status 2xx, or an error.
+func (c *Client) send(ctx context.Context, node int, rq request) (*http.Response, error) {
+	body := rq.body
+	if rq.writes && len(body) == 0 {
+		body = []byte("{}")
+	}
+	r, err := http.NewRequestWithContext(ctx, rq.method, c.baseURLs[node]+rq.path, bytes.NewReader(body))
+	if err != nil {
+		return nil, &Error{http.StatusBadRequest, []string{err.Error()}}
+	}
+	r.Header = rq.header
+	if rq.header.Get("Idempotency-Key") != "" {
+		// net/http silently repeats such a request, unless it has a body that cannot be read again.
+		// The repetition would hide an unknown outcome.
+		r.GetBody = nil
+	}
+	answer, err := c.transport.RoundTrip(r)
+	if err != nil || answer.StatusCode/100 == 2 {
+		return answer, err
+	}
+	defer answer.Body.Close()
+	refusal := &Error{Status: answer.StatusCode}
+	decodeBody(answer, refusal) // the error page of a proxy has only its status
+	return nil, refusal
+}
+
+func decodeBody(answer *http.Response, into any) error {
+	body, err := io.ReadAll(http.MaxBytesReader(nil, answer.Body, maxResponse))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}
+
+// pause waits for d, and reports false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
