@@ -119,6 +119,10 @@ var libraries = map[string][]string{
 	"github.com/jackc/pgx": {"engine/database/postgresql"},
 	// A certified provider to log in at.
 	"github.com/zitadel/oidc": {"tests"},
+	// A real gateway, in a module of its own.
+	"github.com/caddyserver/caddy": {"tests"},
+	// Validates the configuration of Envoy.
+	"google.golang.org/protobuf": {"tests"},
 	// Logins with a browser.
 	"github.com/chromedp/chromedp": {"tests"},
 	// Compatibility with the public client.

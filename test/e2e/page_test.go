@@ -72,6 +72,34 @@ func (p *page) example(words string) string {
 	return found[0]
 }
 
+// variable returns the value of a shell variable that is set.
+func (p *page) variable(name string) string {
+	p.t.Helper()
+	for _, pair := range slices.Backward(p.env) {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	p.t.Fatalf("no example has set $%s", name)
+	return ""
+}
+
+// copyFiles copies a folder of the repository to the working directory, with replacements.
+func (p *page) copyFiles(folder string, replacements ...string) {
+	p.t.Helper()
+	target := filepath.Join(p.dir, folder)
+	if err := os.CopyFS(target, os.DirFS(filepath.Join("../..", folder))); err != nil {
+		p.t.Fatal(err)
+	}
+	files, _ := filepath.Glob(filepath.Join(target, "*")) // the pattern is valid
+	for _, file := range files {
+		text := strings.NewReplacer(replacements...).Replace(cmdtest.ReadFile(p.t, file))
+		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+}
+
 // shell returns a command that runs a script. All its processes are killed when ctx ends.
 func (p *page) shell(ctx context.Context, script string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "bash", "-aeu", "-o", "pipefail", "-c", script)

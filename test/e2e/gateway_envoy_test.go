@@ -1,0 +1,74 @@
+package e2e
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	auth "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/freeport"
+	"github.com/tokengrove/grove/test/testservices"
+)
+
+// TestGatewayEnvoy runs no Envoy. A stand-in validates envoy.yaml, and a gRPC client asks the
+// listener of envoy.hcl.
+func TestGatewayEnvoy(t *testing.T) {
+	standIn := buildGatewayProgram(t, "envoy")
+	c, envoy := startWithEnvoyListener(t)
+	p := c.openGatewaysPage()
+	p.copyFiles("docs/gateways")
+	p.env = append(p.env, "PATH="+filepath.Dir(standIn)+":"+p.variable("PATH"))
+	p.run("# Envoy")
+
+	once := c.shopToken("num_uses", 1)
+	for i, tc := range []struct {
+		token, path string
+		denial      int
+	}{
+		{p.variable("token"), "/orders/7", 0},
+		{"unknown", "/orders/7", 401},
+		{once, "/orders/../stock", 403},
+		{once, "/orders/7", 0},
+		{once, "/orders/7", 401},
+	} {
+		rs, err := envoy.Check(t.Context(), &auth.CheckRequest{Attributes: &auth.AttributeContext{
+			Request: &auth.AttributeContext_Request{Http: &auth.AttributeContext_HttpRequest{
+				Id: fmt.Sprint(i), Method: "GET", Host: "shop.example", Path: tc.path,
+				Headers: map[string]string{"authorization": "Bearer " + tc.token, "x-request-id": "same"},
+			}},
+		}})
+		if err != nil || int(rs.GetDeniedResponse().GetStatus().GetCode()) != tc.denial || (rs.GetStatus().GetCode() == 0) != (tc.denial == 0) {
+			t.Errorf("request %d: got %v, %v, want the denial %d", i, rs, err, tc.denial)
+		}
+	}
+}
+
+func startWithEnvoyListener(t *testing.T) (*cluster, auth.AuthorizationClient) {
+	port, err := freeport.Get(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	address, dir := fmt.Sprint("127.0.0.1:", port), t.TempDir()
+	cert, key := cmdtest.WriteCert(t, dir, 1)
+	authority := testservices.NewAuthority(t, "envoy", time.Now())
+	cmdtest.WriteFile(t, filepath.Join(dir, "envoy-ca.pem"), authority.PEM())
+	local := strings.NewReplacer("127.0.0.1:9191", address, "/etc/grove/grove.pem", cert, "/etc/grove/grove-key.pem", key, "/etc/grove", dir)
+	c := start(t, 1, local.Replace(cmdtest.ReadFile(t, "../../docs/gateways/envoy.hcl")))
+
+	config := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{*authority.Issue("envoy")}}
+	config.RootCAs.AppendCertsFromPEM([]byte(cmdtest.ReadFile(t, cert)))
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return c, auth.NewAuthorizationClient(conn)
+}

@@ -1,0 +1,141 @@
+package e2e
+
+import (
+	"encoding/json"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/client"
+)
+
+func TestRecipesPage(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	nd, p := c.Nodes[0], c.openPage("docs/recipes.md")
+	p.env = append(p.env, "token="+c.openGatewaysPage().variable("token"))
+	// run runs an example, after which the tokens in the variables must get the status.
+	run := func(example string, status int, variables ...string) {
+		t.Helper()
+		p.run(example)
+		for _, name := range variables {
+			c.expect(status, nd, "GET", "sys/grove/authorize?path=app/shop/orders/7&capability=read", p.variable(name), nil)
+		}
+	}
+	if got := p.run("questions"); strings.Count(got, `"allowed":true`) != 1 || strings.Count(got, `"allowed":false`) != 2 {
+		t.Errorf("got %s, want one of two questions allowed", got)
+	}
+
+	run("# Issue", 200, "key")
+	accessor := c.write("auth/token/lookup", map[string]any{"token": p.variable("key")}).Text("data", "accessor")
+	if got := p.run("# List"); !strings.Contains(got, accessor) {
+		t.Errorf("got %s, want the accessor %s", got, accessor)
+	}
+	run("# Suspend", 401, "key")
+	run("# Resume", 200, "key")
+	run("# Rotate", 200, "key", "new_key")
+	c.expect(403, nd, "POST", "auth/token/renew-self", p.variable("key"), nil)
+	for name, want := range map[string]time.Duration{"key": 24 * time.Hour, "new_key": 8760 * time.Hour} {
+		end, err := time.Parse(time.RFC3339, c.write("auth/token/lookup", map[string]any{"token": p.variable(name)}).Text("data", "expire_time"))
+		if got := time.Until(end).Round(time.Hour); err != nil || got != want {
+			t.Errorf("%s: got a TTL of %s (%v), want %s", name, got, err, want)
+		}
+	}
+
+	p.run("# Factory")
+	run("# First boot", 200, "device")
+	c.expect(400, nd, "POST", "auth/devices/login", "", map[string]any{"role_id": "sensor", "secret_id": p.variable("code")})
+	run("# Daily", 200, "device")
+	run("# Device lost", 401, "device")
+
+	run("# Start a task", 200, "task", "agent")
+	c.expect(403, nd, "POST", "auth/token/create", p.variable("agent"), nil)
+	run("# End all", 401, "task", "agent")
+}
+
+func TestGoClient(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	c.openGatewaysPage()
+	c.write("sys/policies/acl/events", map[string]any{"policy": `path "sys/grove/events" { capabilities = ["read", "sudo"] }`})
+	grove := c.goClient(client.Config{Token: c.shopToken("policies", []string{"events"}), CacheSize: 100, Gateway: "shop"})
+	allowed := func(token string) (ok bool) {
+		c.await("a decision", func() bool {
+			var err error
+			ok, err = grove.Allowed(t.Context(), token, "read", "app/shop/orders/7")
+			return err == nil
+		})
+		return ok
+	}
+	limited, bound := c.shopToken("num_uses", 2), c.boundShopToken("192.0.2.0/24")
+	if !allowed(limited) || !allowed(limited) || allowed(limited) {
+		t.Error("a token with two uses was not allowed exactly twice")
+	}
+	if ok, err := grove.AllowedFrom(t.Context(), netip.MustParseAddr("192.0.2.1"), bound, "read", "app/shop/orders/7"); !ok {
+		t.Errorf("got false, %v for a bound token from its network, want true", err)
+	}
+	for _, token := range []string{bound, c.boundShopToken("127.0.0.1/32"), "", "unknown", "a\nb"} {
+		if allowed(token) {
+			t.Errorf("the token %q is allowed, want a refusal", token)
+		}
+	}
+
+	team := func(name string) string { return c.shopToken("meta", map[string]string{"team": name}) }
+	revoked := team("a")
+	for _, tc := range []struct{ token, path, field, value string }{
+		{revoked, "auth/token/revoke", "token", revoked},
+		{team("b"), "sys/grove/locks/b", "filter", `meta.team == "b"`},
+		{team("c"), "sys/grove/tokens/revoke", "filter", `meta.team == "c"`},
+		{team("d"), "sys/policies/acl/shop", "policy", `path "app/*" { capabilities = ["deny"] }`},
+	} {
+		c.await("the cache is in use", func() bool { return grove.CacheStatus() == nil })
+		if !allowed(tc.token) {
+			t.Fatalf("the token is refused before %s", tc.path)
+		}
+		c.write(tc.path, map[string]any{tc.field: tc.value})
+		// A slow machine cannot fail this check, because a late stream turns the cache off.
+		for acknowledged, late := time.Now(), false; allowed(tc.token); late = time.Since(acknowledged) > time.Second {
+			if late {
+				t.Fatalf("the token is still allowed a second after %s", tc.path)
+			}
+		}
+	}
+	c.checkClientRepeatsAWrite()
+	c.await("the cache follows another node", func() bool { return grove.CacheStatus() == nil })
+}
+
+// goClient returns a client for all nodes.
+func (c *cluster) goClient(config client.Config) *client.Client {
+	for _, nd := range c.Nodes {
+		config.Addresses = append(config.Addresses, nd.URL)
+	}
+	grove, err := client.New(config)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(grove.Close)
+	return grove
+}
+
+// checkClientRepeatsAWrite kills the first node between a write and its repetition.
+func (c *cluster) checkClientRepeatsAWrite() {
+	ctx, grove := c.t.Context(), c.goClient(client.Config{Token: c.Root})
+	const path = "auth/token/roles/ci"
+	body := json.RawMessage(`{"orphan":true}`)
+	first, err := grove.Write(ctx, path, body, "key")
+	if err != nil || first.Index == 0 {
+		c.t.Fatalf("got %+v, %v, want an index", first, err)
+	}
+	c.Nodes[0].Kill()
+	c.await("the write is replayed", func() bool {
+		again, err := grove.Write(ctx, path, body, "key")
+		return err == nil && again.Replayed
+	})
+	if role, err := grove.ReadAt(ctx, path, first.Index); err != nil || !strings.Contains(string(role.Data), `"orphan":true`) {
+		c.t.Errorf("got %+v, %v, want the role", role, err)
+	}
+	if _, err := grove.Delete(ctx, path, "another-key"); err != nil {
+		c.t.Error(err)
+	}
+}
