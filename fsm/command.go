@@ -216,6 +216,10 @@ const (
 	KindPutNotice     Kind = 156
 	KindDeleteNotice  Kind = 157
 	KindRecordNotices Kind = 158
+
+	KindChargeToken Kind = 160
+
+	KindPutSetting Kind = 165
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -296,4 +300,8 @@ var commandTypes = map[Kind]func() Command{
 	KindPutNotice:     func() Command { return new(PutNotice) },
 	KindDeleteNotice:  func() Command { return new(DeleteNotice) },
 	KindRecordNotices: func() Command { return new(RecordNotices) },
+
+	KindChargeToken: func() Command { return new(ChargeToken) },
+
+	KindPutSetting: func() Command { return new(PutSetting) },
 }

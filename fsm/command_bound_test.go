@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -97,6 +98,7 @@ var workCases = []workCase{
 	{KindAdmitNode, func(*largeState) Command { return &AdmitNode{Incarnation{"n1", "b"}} }},
 	{KindCreateToken, func(c *largeState) Command { return c.createCommand(c.root, nil) }},
 	{KindUseToken, func(c *largeState) Command { return &UseToken{Caller: c.as(nthHash(1))} }},
+	{KindChargeToken, func(c *largeState) Command { return &ChargeToken{Caller: c.as(nthHash(1))} }},
 	{KindRenewToken, func(c *largeState) Command {
 		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	}},
@@ -143,6 +145,9 @@ var workCases = []workCase{
 	}},
 	{KindRecordNotices, func(*largeState) Command { return &RecordNotices{Name: "n", Sent: []Expiry{{"a", 1}}} }},
 	{KindDeleteNotice, func(c *largeState) Command { return &DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
+	{KindPutSetting, func(c *largeState) Command {
+		return &PutSetting{Caller: c.as(c.root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
+	}},
 	{KindWriteCubbyhole, func(c *largeState) Command {
 		return &WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")}
 	}},

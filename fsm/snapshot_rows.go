@@ -64,6 +64,9 @@ const (
 
 	RowNotice     RowKind = 156
 	RowSentExpiry RowKind = 157
+	RowReceipt    RowKind = 160
+
+	RowSetting RowKind = 165
 )
 
 // HeaderRow is the first row. It holds the identity, time and counters.
@@ -251,7 +254,10 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := unmarkedRows(f.forest, yield); err != nil {
 		return err
 	}
-	return f.tokens.rows(yield)
+	if err := f.tokens.rows(yield); err != nil {
+		return err
+	}
+	return f.rules.settingRows(yield)
 }
 
 // unmarkedRows yields the revocations whose paths or tokens are not marked yet.
@@ -406,8 +412,12 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decodeRow(body, m.tokens.locks.restore)
 	case RowUseTracking:
 		return decMode.Unmarshal(body, &m.tokens.trackedSince)
+	case RowReceipt:
+		return decodeRow(body, m.tokens.receipts.Restore)
 	case RowNotice, RowSentExpiry:
 		return m.tokens.notices.restore(kind, body)
+	case RowSetting:
+		return decodeRow(body, m.rules.putSetting)
 	case RowSessionResult:
 		return decodeRow(body, m.dedup.restoreSessionResult)
 	}

@@ -54,6 +54,9 @@ var libraries = map[string][]string{
 	"github.com/edsrzf/mmap-go": {"cluster"},
 	// Patterns with variables.
 	"github.com/gorilla/mux": {"httpapi"},
+	// Envoy's ext_authz protocol.
+	"github.com/envoyproxy/go-control-plane": {"httpapi/extauthz"},
+	"google.golang.org/grpc":                 {"httpapi/extauthz"},
 	// The logger of raft.
 	"github.com/hashicorp/go-hclog": {"cmd", "cluster", "httpapi"},
 	// Policies and configurations are written in it.
@@ -111,7 +114,7 @@ var libraries = map[string][]string{
 	// A password that is typed is not shown.
 	"golang.org/x/term": {"cmd"},
 	// JWS and JWK, with a list of allowed algorithms.
-	"github.com/go-jose/go-jose": {"engine/jwt", "engine/kubernetes"},
+	"github.com/go-jose/go-jose": {"engine/idtoken", "engine/jwt", "engine/kubernetes"},
 	// MySQL and MariaDB.
 	"github.com/go-sql-driver/mysql": {"engine/database/mysql"},
 	// No dependencies, and calls end with their context.
@@ -120,6 +123,10 @@ var libraries = map[string][]string{
 	"github.com/jackc/pgx": {"engine/database/postgresql"},
 	// A certified provider to log in at.
 	"github.com/zitadel/oidc": {"tests"},
+	// A real gateway, in a module of its own.
+	"github.com/caddyserver/caddy": {"tests"},
+	// Validates the configuration of Envoy.
+	"google.golang.org/protobuf": {"tests"},
 	// Logins with a browser.
 	"github.com/chromedp/chromedp": {"tests"},
 	// Compatibility with the public client.

@@ -23,6 +23,8 @@ var workloads = []workload{
 	{"search", "create tokens of many owners, then list and revoke by filter during lookups (Grove only)", false, runSearch},
 	{"fill", "create tokens that remain after the run", true, runFill},
 	{"failover", "create tokens while a node is killed, and check that no acknowledged token is lost", false, runFailover},
+	{"authorize", "ask sys/grove/authorize with random tokens; writes a temporary policy", false, runAuthorize},
+	{"gateway", "the same as nginx asks; also writes a temporary gateway", false, runGateway},
 }
 
 // Workloads returns the names of all workloads.

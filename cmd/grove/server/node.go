@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/engine/notifier"
 	"github.com/tokengrove/grove/engine/periodic"
 	"github.com/tokengrove/grove/engine/registry"
@@ -85,7 +86,7 @@ func startNode(c nodeConfig) (*instance, error) {
 		return nil, errors.Join(err, in.node.Close())
 	}
 	for i, l := range ls {
-		in.serve(l, c.listeners[i].proxies.Handler(handler), c.listeners[i].timeouts)
+		in.serve(l, handler, c.listeners[i])
 	}
 	in.running.Go(in.watchFailure)
 	in.running.Go(in.syncAuditDevices)
@@ -127,6 +128,8 @@ func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config, bro
 		tasks.Go(func() {
 			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now})
 		})
+		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now}
+		tasks.Go(func() { rotator.Run(ctx) })
 		periodicTasks.Run(ctx, n)
 		tasks.Wait()
 	}
