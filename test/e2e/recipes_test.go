@@ -69,8 +69,10 @@ func TestGoClient(t *testing.T) {
 		return ok
 	}
 	limited, bound := c.shopToken("num_uses", 2), c.boundShopToken("192.0.2.0/24")
-	if !allowed(limited) || !allowed(limited) || allowed(limited) {
-		t.Error("a token with two uses was not allowed exactly twice")
+	for i, want := range []bool{true, true, false} {
+		if got := allowed(limited); got != want {
+			t.Errorf("check %d of a token with two uses: got %v, want %v", i+1, got, want)
+		}
 	}
 	if ok, err := grove.AllowedFrom(t.Context(), netip.MustParseAddr("192.0.2.1"), bound, "read", "app/shop/orders/7"); !ok {
 		t.Errorf("got false, %v for a bound token from its network, want true", err)
