@@ -77,6 +77,10 @@ func (b bug) hunt(ctx context.Context, o options, dir string) (found, error) {
 		}
 		try := o
 		try.binary, try.duration, try.seed = bin, d, o.seed+uint64(i)
+		if i > 0 {
+			// Some bugs need a write in flight when the leader fails, which is rare at a low rate.
+			try.rate *= 5
+		}
 		h, err := record(ctx, try, run, io.Discard)
 		f.failure = err // the checkers must find the bug even if a server stops itself
 		if ctx.Err() != nil {
