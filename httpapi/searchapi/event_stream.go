@@ -54,7 +54,7 @@ func (s *eventServer) openStream(rq *request.Context, q *eventQuery) (*wire.Resp
 	st := &eventStream{server: s, rq: rq, query: q}
 	st.position, _ = s.buffer.Head()
 	if q.after != nil {
-		if _, err := s.buffer.Next(*q.after, st.position); err != nil {
+		if _, err := s.buffer.Next(*q.after, st.position); err != nil && !q.summary {
 			return nil, eventsGone(err)
 		}
 		st.position = *q.after
@@ -72,7 +72,11 @@ func (st *eventStream) write(w io.Writer) error {
 	defer st.server.streams.Add(-1)
 	st.out = bufio.NewWriterSize(w, streamBuffer)
 	end := errTooManyStreams
-	if st.server.streams.Add(1) <= maxStreams {
+	switch {
+	case st.server.streams.Add(1) > maxStreams:
+	case st.query.summary:
+		end = apierror.From(st.followSummaries(ctx))
+	default:
 		st.writeReady()
 		end = apierror.From(st.follow(ctx))
 	}

@@ -33,17 +33,19 @@ const (
 
 var eventFields = engine.Fields{
 	"filter": engine.Text, "types": engine.Strings, "after": engine.Text, "last": engine.Integer, "heartbeat": engine.Text, "follow": engine.Boolean,
+	"summary": engine.Boolean,
 }
 
 // eventServer serves the events of this node.
 type eventServer struct {
-	buffer  *event.Buffer
-	route   request.Route
-	streams atomic.Int64 // open ones
+	buffer    *event.Buffer
+	route     request.Route
+	streams   atomic.Int64 // open ones
+	summaries summaryFeed
 }
 
 func (a *API) eventRoutes() []request.Route {
-	s := &eventServer{buffer: a.Events}
+	s := &eventServer{buffer: a.Events, summaries: summaryFeed{buffer: a.Events}}
 	s.route = request.Route{Path: "sys/grove/events", Sudo: true, Ops: request.Ops{acl.Read: request.Query(eventFields, s.serve)}}
 	return []request.Route{s.route}
 }
@@ -124,18 +126,21 @@ type eventQuery struct {
 	after     *event.Position        // may be nil
 	last      int
 	heartbeat time.Duration
+	summary   bool
 }
 
 func parseEventQuery(rq *request.Context) (q *eventQuery, err error) {
 	switch last := rq.Fields.Integer("last"); {
 	case len(rq.Outcome.IgnoredFields) > 0: // a stream has no place for warnings
-		return nil, apierror.BadRequest("unknown parameters %q: filter, types, after, last, heartbeat and follow are allowed", rq.Outcome.IgnoredFields)
+		return nil, apierror.BadRequest("unknown parameters %q: filter, types, after, last, heartbeat, summary and follow are allowed", rq.Outcome.IgnoredFields)
 	case rq.Fields.Has("last") && (last < 1 || last > maxEventPage):
 		return nil, apierror.BadRequest("last %d: 1 to %d is allowed", last, maxEventPage)
 	case last != 0 && rq.Fields.Text("after") != "":
 		return nil, apierror.BadRequest("last and after cannot be combined")
+	case rq.Fields.Boolean("summary") && slices.ContainsFunc([]string{"filter", "types", "last", "follow"}, rq.Fields.Has):
+		return nil, apierror.BadRequest("summary can only be combined with after and heartbeat")
 	}
-	q = &eventQuery{last: int(rq.Fields.Integer("last")), heartbeat: defaultHeartbeat}
+	q = &eventQuery{last: int(rq.Fields.Integer("last")), heartbeat: defaultHeartbeat, summary: rq.Fields.Boolean("summary")}
 	if text := cmp.Or(rq.Input.HTTP.Header.Get("Last-Event-ID"), rq.Fields.Text("after")); text != "" {
 		p, ok := event.ParsePosition(text)
 		if !ok {

@@ -127,8 +127,8 @@ var libraries = map[string][]string{
 	"github.com/caddyserver/caddy": {"tests"},
 	// Validates the configuration of Envoy.
 	"google.golang.org/protobuf": {"tests"},
-	// Logins with a browser.
-	"github.com/chromedp/chromedp": {"tests"},
+	// Logins and pages in a browser.
+	"github.com/chromedp": {"tests"},
 	// Compatibility with the public client.
 	"github.com/hashicorp/vault/api": {"tests"},
 	// Checks histories for linearizability.

@@ -21,7 +21,7 @@ import (
 // tlsNode is the configuration of a node on free ports with a certificate.
 func tlsNode(dir, id, cert, key, joins string) string {
 	return fmt.Sprintf(`
-ui = true
+disable_cache = true
 pid_file = %q
 listener "tcp" {
   address       = "127.0.0.1:0"
@@ -50,7 +50,7 @@ func TestConfiguredCluster(t *testing.T) {
 	a := start("a", "", nil, hangup)
 	addr := "https://" + a.addrs[0]
 	vars := map[string]string{"VAULT_ADDR": addr, "VAULT_CACERT": cert}
-	if !strings.Contains(a.stderr.String(), `a.hcl:2:1: option "ui" has no effect`) {
+	if !strings.Contains(a.stderr.String(), `a.hcl:2:1: option "disable_cache" has no effect`) {
 		t.Errorf("no warning of the option ui:\n%s", a.stderr)
 	}
 	if r := runCLI(t.Context(), vars, "", "status"); r.code != 2 {
@@ -214,9 +214,9 @@ func TestValidate(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
 	storage := fmt.Sprintf("storage \"raft\" {\n  path = %q\n}\n", data)
-	good := cmdtest.WriteFiles(t, map[string]string{"a.hcl": "ui = true\n" + cmdtest.PlainListener + storage})
+	good := cmdtest.WriteFiles(t, map[string]string{"a.hcl": "disable_cache = true\n" + cmdtest.PlainListener + storage})
 	r := runCLI(t.Context(), nil, "", "validate", good)
-	if r.code != 0 || !strings.Contains(r.out, "is valid") || !strings.Contains(r.errOut, `a.hcl:1:1: option "ui" has no effect`) {
+	if r.code != 0 || !strings.Contains(r.out, "is valid") || !strings.Contains(r.errOut, `a.hcl:1:1: option "disable_cache" has no effect`) {
 		t.Errorf("a good one: %+v", r)
 	}
 	if _, err := os.Stat(data); err == nil {

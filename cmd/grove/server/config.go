@@ -33,6 +33,7 @@ type config struct {
 type processOptions struct {
 	PIDFile          string
 	LeaveOnTerminate bool
+	UI               bool
 	Audit            auditOptions
 	Lockouts         []item   // user_lockout blocks
 	Unsupported      []string // messages about security blocks that Grove cannot honor
@@ -118,7 +119,7 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &config{Process: processOptions{Audit: auditOptions{Directory: defaultAuditDirectory}}, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}}
+	c := &config{Process: processOptions{UI: true, Audit: auditOptions{Directory: defaultAuditDirectory}}, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}}
 	var warnings []string
 	for _, file := range files {
 		text, err := textfile.Read(file)

@@ -14,7 +14,7 @@ import (
 // Vault and OpenBao options that have no effect in Grove. They are accepted with a warning.
 var (
 	ignoredTop = []string{
-		"disable_mlock", "ui", "enable_ui", "telemetry", "raw_storage_endpoint", "disable_cache", "cache_size",
+		"disable_mlock", "enable_ui", "telemetry", "raw_storage_endpoint", "disable_cache", "cache_size",
 		"plugin_directory", "plugin_tmpdir", "plugin_file_uid", "plugin_file_permissions", "introspection_endpoint",
 		"enable_response_header_hostname", "enable_response_header_raft_node_id", "service_registration", "entropy", "license_path",
 		"disable_clustering", "disable_performance_standby", "disable_sealwrap", "disable_indexing", "disable_printable_check",
@@ -54,7 +54,7 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 		"cluster_key": &c.Join.Key, "cluster_key_file": &c.Join.KeyFile, "seal_key_file": &c.Join.SealKeyFile, "join_token": &c.Join.Token,
 		"max_requests": &c.Limits.Requests, "max_requests_waiting": &c.Limits.Waiting, "max_request_wait": &c.Limits.Wait,
 		"audit_directory": &c.Process.Audit.Directory, "allow_audit_log_raw": &c.Process.Audit.Raw, "allow_audit_log_prefixing": &c.Process.Audit.Prefix,
-		"max_body_memory": &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate, "max_stale_age": &c.Limits.StaleAge,
+		"max_body_memory": &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate, "max_stale_age": &c.Limits.StaleAge, "ui": &c.Process.UI,
 	}}
 	storage := func(it item) error { return c.decodeStorage(it, warnings) }
 	d.blocks = map[string]func(item) error{

@@ -93,7 +93,6 @@ func TestVaultConfiguration(t *testing.T) {
 	}
 	file := filepath.Join(dir, "a.hcl")
 	wantWarnings := []string{
-		file + `:2:1: option "ui" has no effect in Grove`,
 		file + `:3:1: option "disable_mlock" has no effect in Grove`,
 		file + `:19:3: option "telemetry" in listener "tcp" has no effect in Grove`,
 		file + `:35:3: option "max_entry_size" in storage "raft" has no effect in Grove`,

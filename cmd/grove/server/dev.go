@@ -244,6 +244,7 @@ func (d *devCluster) printBanner(env *process.Env) {
 	fmt.Fprintf(env.Stdout, `Grove v%s, development cluster of %d node(s): not for production.
 
   API         %s
+  Web UI      %s/ui/
   Root token  %s
   State       %s
 
@@ -255,5 +256,5 @@ Try, in another terminal:
   grove operator raft list-peers
 
 Press Ctrl-C to stop.
-`, env.Version, d.flags.devNodes, strings.Join(d.apis, "  "), root, kept, export)
+`, env.Version, d.flags.devNodes, strings.Join(d.apis, "  "), d.apis[0], root, kept, export)
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/tokengrove/grove/engine/revoker"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/ui"
 )
 
 // nodeConfig describes a node and its listeners. It comes from configuration files or from -dev.
@@ -41,6 +42,7 @@ type nodeConfig struct {
 	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
 	// the cluster.
 	transferLeadership, leave bool
+	disableUI                 bool
 }
 
 // instance is a running node. Its goroutines end with stop.
@@ -94,7 +96,8 @@ func startNode(c nodeConfig) (*instance, error) {
 	return in, nil
 }
 
-// newHandler connects the HTTP API to the open node, its audit devices and the engines.
+// newHandler connects the HTTP API to the open node, its audit devices and the engines, and adds
+// the web interface.
 func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEngine) (http.Handler, error) {
 	c.api.Now = in.node.Now
 	in.events = event.NewBuffer(event.DefaultCapacity)
@@ -104,7 +107,14 @@ func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEng
 	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
 	c.api.Engines.Methods, c.api.Engines.Secrets = registry.Methods(), secrets
-	return httpapi.New(c.api)
+	api, err := httpapi.New(c.api)
+	switch {
+	case err != nil:
+		return nil, err
+	case c.disableUI:
+		return ui.Disabled(api), nil
+	}
+	return ui.New(api, in.log), nil
 }
 
 // leaderTasks returns the work that the leader does outside the cluster: revoking the credentials

@@ -42,6 +42,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		},
 		api: httpapi.Config{Logger: log, Genesis: httpapi.Genesis{ClusterName: c.ClusterName}, DefaultTTL: c.DefaultTTL, MaxTTL: c.MaxTTL, Limits: c.Limits},
 	}
+	n.disableUI = !c.Process.UI
 	n.permissions = &audit.Permissions{Directory: c.Process.Audit.Directory, DataDir: c.Storage.Path, Raw: c.Process.Audit.Raw, Prefix: c.Process.Audit.Prefix}
 	n.auditDevices, n.api.Engines.Lockouts = c.Process.Audit.Devices, lockoutDefaults(c.Process.Lockouts)
 	if n.api.Limits.StaleAge == 0 {

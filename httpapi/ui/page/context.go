@@ -1,0 +1,102 @@
+package page
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+)
+
+// Context is one request for a page.
+type Context struct {
+	Request *http.Request
+	Session Session // zero on a public route
+	Node    Node
+
+	writer    http.ResponseWriter
+	site      *site
+	templates *templates
+	start     time.Time
+}
+
+// serve runs the checks of a route and then its handler.
+func (c *Context) serve(route Route) error {
+	if !route.Public {
+		c.Cookie(sessionCookie, &c.Session)
+	}
+	if err := c.readNode(); err != nil {
+		return err
+	}
+	signedIn := c.Session.Token != ""
+	switch {
+	case !c.Node.Serving() && !(route.WithoutQuorum && c.Node.Initialized && (signedIn || route.Public)):
+		return c.renderUnavailable()
+	case !route.Public && !signedIn:
+		return &sessionEnded{}
+	}
+	if c.Request.Method == http.MethodPost {
+		if err := c.readForm(route); err != nil {
+			return err
+		}
+	}
+	return route.Handle(c)
+}
+
+// Query returns a parameter of the URL.
+func (c *Context) Query(name string) string { return c.Request.URL.Query().Get(name) }
+
+// Form returns a field of the posted form.
+func (c *Context) Form(name string) string { return c.Request.PostForm.Get(name) }
+
+// Redirect sends the browser to a page of the interface. Any other target leads to Home.
+func (c *Context) Redirect(target string) error {
+	http.Redirect(c.writer, c.Request, LocalURL(target), http.StatusSeeOther)
+	return nil
+}
+
+// RedirectWithFlash redirects to a page, which shows the message once.
+func (c *Context) RedirectWithFlash(target, message string) error {
+	c.setFlash("ok", message)
+	return c.Redirect(target)
+}
+
+// LocalURL returns target if it is an address within the interface, and otherwise Home.
+func LocalURL(target string) string {
+	u, err := url.Parse(target)
+	if err != nil || !strings.HasPrefix(target, Home) || strings.Contains(target, `\`) || !strings.HasPrefix(path.Clean(u.Path)+"/", Home) {
+		return Home
+	}
+	return target
+}
+
+// JSON answers a script.
+func (c *Context) JSON(v any) error { return c.sendJSON(http.StatusOK, v) }
+
+func (c *Context) sendJSON(status int, v any) error {
+	body, err := json.Marshal(v)
+	if err == nil {
+		c.send(status, "application/json", body)
+	}
+	return err
+}
+
+func (c *Context) send(status int, contentType string, body []byte) {
+	h := c.writer.Header()
+	if acceptsGzip(c.Request) {
+		body = compress(body)
+		h.Set("Content-Encoding", "gzip")
+	}
+	h.Set("Content-Type", contentType)
+	// Scripts pace their updates by this time.
+	h.Set("Server-Timing", fmt.Sprintf("page;dur=%.1f", time.Since(c.start).Seconds()*1000))
+	c.writer.WriteHeader(status)
+	c.writer.Write(body) // fails only if the browser has disconnected
+}
+
+func (c *Context) wantsJSON() bool { return c.Request.Header.Get("Accept") == "application/json" }
+
+// isLiveUpdate reports whether an open page has sent the request in the background.
+func (c *Context) isLiveUpdate() bool { return c.Request.Header.Get("X-Grove-Live") != "" }

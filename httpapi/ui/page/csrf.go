@@ -1,0 +1,60 @@
+package page
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"net/http"
+	"strings"
+)
+
+// Forms are read before the API has checked the token, so their size is limited here.
+const (
+	maxFormBytes       = 1 << 20
+	maxPublicFormBytes = 64 << 10
+)
+
+// readForm parses a posted form and verifies that a page of this site has sent it. Browsers state
+// the origin of a request; the form token covers those that do not.
+func (c *Context) readForm(route Route) error {
+	r, limit := c.Request, int64(maxFormBytes)
+	if route.Public {
+		limit = maxPublicFormBytes
+	}
+	r.Body = http.MaxBytesReader(c.writer, r.Body, limit)
+	switch err := r.ParseForm(); {
+	case err != nil:
+		return Errorf(http.StatusBadRequest, "The form is malformed or larger than %d KiB. Nothing was changed.", limit>>10)
+	case route.CrossSite:
+		return nil
+	case http.NewCrossOriginProtection().Check(r) != nil:
+		return Errorf(http.StatusForbidden, "The form came from another site. Nothing was changed.")
+	case !c.validFormToken(c.Form("csrf")):
+		return Errorf(http.StatusForbidden, "The form belongs to another session, or cookies are blocked. Nothing was changed. Reload its page and try again.")
+	}
+	return nil
+}
+
+// newFormToken returns a token that is bound to the browser and the session. Every response has a
+// different one, so the size of compressed pages does not reveal it (BREACH).
+func (c *Context) newFormToken() string {
+	var key string
+	if !c.Cookie(formCookie, &key) {
+		key = rand.Text()
+		c.SetCookie(formCookie, key, 0) // always fits
+	}
+	return c.formToken(key, rand.Text())
+}
+
+func (c *Context) validFormToken(token string) bool {
+	var key string
+	nonce, _, _ := strings.Cut(token, ".")
+	return c.Cookie(formCookie, &key) && hmac.Equal([]byte(token), []byte(c.formToken(key, nonce)))
+}
+
+func (c *Context) formToken(key, nonce string) string {
+	mac := hmac.New(sha256.New, []byte(key))
+	mac.Write([]byte(nonce + "." + c.Session.Token))
+	return nonce + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
+}

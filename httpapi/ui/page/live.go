@@ -1,0 +1,28 @@
+package page
+
+import (
+	"net/http"
+	"net/url"
+)
+
+// streamChanges passes the API's summaries of events to assets/live.js. The API ends the stream
+// when the token loses its permission.
+func streamChanges(c *Context) error {
+	query := url.Values{"summary": {"true"}, "after": {c.Query("after")}}
+	r, err := c.apiRequest(Call{Method: http.MethodGet, Path: Path("sys/grove/events"), Query: query})
+	if err == nil {
+		c.site.api.ServeHTTP(c.writer, r)
+	}
+	return err
+}
+
+// showSession tells an open page without a stream for how many seconds its token is valid.
+func showSession(c *Context) error {
+	var self struct {
+		TTL int64 `json:"ttl"`
+	}
+	if err := c.Read(Path(lookupSelf), nil, &self); err != nil {
+		return err
+	}
+	return c.JSON(self)
+}

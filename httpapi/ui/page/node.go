@@ -1,0 +1,60 @@
+package page
+
+import (
+	"encoding/json"
+	"net/http"
+)
+
+// Node is the public state of the node that serves a request.
+type Node struct {
+	ID          string `json:"node_id"`
+	ClusterName string `json:"cluster_name"`
+	Leader      string `json:"leader_id"`
+	Version     string `json:"version"`
+	Initialized bool   `json:"initialized"`
+	Removed     bool   `json:"removed_from_cluster"`
+	// Applied is the log index before the page reads its data. Live updates continue from it.
+	Applied uint64 `json:"raft_applied_index"`
+
+	unhealthy bool
+}
+
+// Serving reports whether the node can answer requests that need a quorum.
+func (n Node) Serving() bool { return !n.unhealthy }
+
+// readNode asks routes that need neither a token nor a quorum. A node that cannot serve is thus
+// recognized at once, instead of after a timeout for each call of the page.
+func (c *Context) readNode() error {
+	for _, path := range []string{"sys/health", "sys/leader", "sys/grove/cluster"} {
+		rs, err := c.roundTrip(Call{Method: http.MethodGet, Path: Path(path)})
+		if err != nil {
+			return err
+		}
+		if rs.Status != http.StatusOK {
+			c.Node.unhealthy = true
+		}
+		if err := json.Unmarshal(rs.Body, &c.Node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// renderUnavailable explains why the node cannot serve, and what helps.
+func (c *Context) renderUnavailable() error {
+	title := "This node has no quorum"
+	switch {
+	case !c.Node.Initialized:
+		title = "This node is not initialized"
+	case c.Node.Removed:
+		title = "This node was removed from its cluster"
+	case c.Node.Leader != "":
+		title = "This node is catching up"
+	}
+	if c.wantsJSON() || c.Request.Method == http.MethodPost {
+		return Errorf(http.StatusServiceUnavailable, "%s. Nothing was changed.", title)
+	}
+	return c.render(c.site.shared, View{
+		Template: "unavailable", Title: title, Status: http.StatusServiceUnavailable, Data: c.Node, Assets: []string{"retry.js"},
+	})
+}

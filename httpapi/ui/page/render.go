@@ -1,0 +1,125 @@
+package page
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"net/http"
+	"path"
+	"sync"
+)
+
+// View describes a page.
+type View struct {
+	// Template names templates/NAME.html, the content of the page. The file may define "actions"
+	// and "lead", which appear beside and below the title.
+	Template string
+	Title    string
+	Data     any // the dot of the template
+	Status   int // default: 200
+	Crumbs   []Crumb
+	Assets   []string // style sheets and scripts of the family
+	// Forward is a trusted address that the browser opens at once. Unlike a redirect, it may lead
+	// from a form to another site without an exception in the Content-Security-Policy.
+	Forward string
+}
+
+// layout is the dot of layout.html.
+type layout struct {
+	View            View
+	Node            Node
+	User            string
+	Navigation      *navigation // nil without a session
+	Flash           flash
+	Theme           string
+	Styles, Scripts []string
+	Posted          bool // the page answers a form, so it cannot be fetched again
+}
+
+// Render answers with a page of the handler's family.
+func (c *Context) Render(v View) error { return c.render(c.templates, v) }
+
+func (c *Context) render(t *templates, v View) error {
+	l, err := c.newLayout(t.family.Name, v)
+	if err != nil {
+		return err
+	}
+	page, err := t.lookup(v.Template)
+	if err != nil {
+		return err
+	}
+	var html bytes.Buffer
+	if err := page.ExecuteTemplate(&html, "layout.html", l); err != nil {
+		return err
+	}
+	field := fmt.Appendf(nil, `<input type="hidden" name="csrf" value="%s">`, c.newFormToken())
+	c.send(cmp.Or(v.Status, http.StatusOK), "text/html; charset=utf-8", bytes.ReplaceAll(html.Bytes(), []byte(formTokenMark), field))
+	return nil
+}
+
+// formTokenMark stands for the form token until a page is rendered, because all requests share the
+// templates and their functions. Escaped text cannot contain it.
+const formTokenMark = "<form-token>"
+
+func (c *Context) newLayout(family string, v View) (l *layout, err error) {
+	l = &layout{View: v, Node: c.Node, User: c.Session.Name, Posted: c.Request.Method == http.MethodPost}
+	if c.isLiveUpdate() {
+		return l, nil // only the content is used
+	}
+	if c.Session.Token != "" && c.Node.Initialized {
+		if l.Navigation, err = c.navigation(); err != nil {
+			return nil, err
+		}
+	}
+	l.Flash = c.takeFlash()
+	if theme, err := c.Request.Cookie("grove_theme"); err == nil {
+		l.Theme = theme.Value
+	}
+	for _, name := range v.Assets {
+		if path.Ext(name) == ".css" {
+			l.Styles = append(l.Styles, path.Join(family, name))
+		} else {
+			l.Scripts = append(l.Scripts, path.Join(family, name))
+		}
+	}
+	return l, nil
+}
+
+// templates holds the pages of a family. Each is parsed on its first use.
+type templates struct {
+	family Family
+	assets *assets
+	parsed sync.Map // name → *template.Template
+}
+
+func newTemplates(f Family, a *assets) *templates { return &templates{family: f, assets: a} }
+
+func (t *templates) lookup(name string) (*template.Template, error) {
+	if page, ok := t.parsed.Load(name); ok {
+		return page.(*template.Template), nil
+	}
+	page, err := t.parse(name)
+	if err == nil {
+		t.parsed.Store(name, page)
+	}
+	return page, err
+}
+
+func (t *templates) parse(name string) (*template.Template, error) {
+	set, err := template.New(t.family.Name+"/"+name).Funcs(sharedFuncs(t.assets)).Funcs(t.family.Funcs).ParseFS(files, "templates/layout.html")
+	if err != nil {
+		return nil, err
+	}
+	if partials, _ := fs.Glob(t.family.Files, "templates/*.partial.html"); len(partials) > 0 {
+		if _, err := set.ParseFS(t.family.Files, partials...); err != nil {
+			return nil, err
+		}
+	}
+	content, err := fs.ReadFile(t.family.Files, "templates/"+name+".html")
+	if err != nil {
+		return nil, err
+	}
+	return set.New("content").Parse(string(content))
+}

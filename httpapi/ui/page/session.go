@@ -1,0 +1,95 @@
+package page
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+const lookupSelf = "auth/token/lookup-self"
+
+// Session is the content of the session cookie. The user can change it, so only Token has
+// authority; the other fields serve the display.
+type Session struct {
+	Token    string    `json:"id"`
+	Accessor string    `json:"accessor"`
+	Name     string    `json:"display_name"`
+	Expires  time.Time `json:"expire_time,omitzero"`
+	// Issued is set if the sign-in has created the token. Signing out then revokes it.
+	Issued bool `json:"issued,omitempty"`
+}
+
+// sessionEnded is the error of a request that needs a new sign-in.
+type sessionEnded struct{ reason string }
+
+func (e *sessionEnded) Error() string { return e.reason }
+
+// endedBy returns a *sessionEnded if err refuses the token itself, and otherwise nil. err must come
+// from a call that concerns no other token.
+func (s Session) endedBy(err error) error {
+	if Status(err) != http.StatusForbidden {
+		return nil
+	}
+	lock, locked := strings.CutPrefix(err.Error(), "permission denied: token is locked")
+	switch {
+	case locked:
+		return &sessionEnded{"Your token is locked" + lock}
+	case err.Error() != "permission denied: invalid token":
+		return nil
+	case s.Name == "":
+		return &sessionEnded{"This token is not valid. It may have expired or been revoked."}
+	case !s.Expires.IsZero() && time.Until(s.Expires) < time.Second: // allows for clock skew
+		return &sessionEnded{"Your token has expired. Sign in again."}
+	}
+	return &sessionEnded{"Your token was revoked, or it ended with its parent. Sign in again."}
+}
+
+// StartSession verifies a token and stores it in the session cookie.
+func (c *Context) StartSession(token string, issued bool) error {
+	var self struct {
+		Session
+		Uses int `json:"num_uses"`
+	}
+	user := *c
+	user.Session = Session{Token: token}
+	err := user.Read(Path(lookupSelf), nil, &self)
+	switch ended := user.Session.endedBy(err); {
+	case ended != nil:
+		return Errorf(http.StatusForbidden, "%v", ended)
+	case Status(err) == http.StatusForbidden:
+		return Errorf(http.StatusForbidden, "%v The default policy grants that. A token that is bound to other addresses is refused, too.", err)
+	case err != nil:
+		return err
+	case self.Uses != 0 || user.checkSession() != nil: // the lookup may have taken the last use
+		return Errorf(http.StatusForbidden, "This token has a limited number of uses, and every page would consume several. This check has consumed one.")
+	}
+	self.Token, self.Issued, self.Name = token, issued, truncate(self.Name, shortLength)
+	return c.SetCookie(sessionCookie, self.Session, 0)
+}
+
+// EndSession removes the session cookie.
+func (c *Context) EndSession() { c.DeleteCookie(sessionCookie) }
+
+// checkSession returns an error if the token has ended or is locked.
+func (c *Context) checkSession() error {
+	if !c.Node.Serving() {
+		return nil
+	}
+	return c.Session.endedBy(c.Read(Path(lookupSelf), nil, nil))
+}
+
+// redirectToSignIn leads to the sign-in page, which shows the reason and returns to this page. The
+// cookie stays, so that every open tab learns the reason.
+func (c *Context) redirectToSignIn(reason string) error {
+	if c.wantsJSON() || c.isLiveUpdate() {
+		return c.sendJSON(http.StatusUnauthorized, map[string]string{"error": "The session has ended."})
+	}
+	if reason != "" {
+		c.setFlash("warn", reason)
+	}
+	if here := c.Request.URL.RequestURI(); c.Request.Method == http.MethodGet && here != Home {
+		return c.Redirect(SignIn + "?next=" + url.QueryEscape(here))
+	}
+	return c.Redirect(SignIn)
+}

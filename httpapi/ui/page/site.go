@@ -1,0 +1,113 @@
+// Package page holds what all pages of the web interface share: routing, sessions, calls of the
+// API, the layout, assets and live updates.
+//
+// Contract: a handler runs only after the request has passed the checks against cross-site request
+// forgery. It reaches data only through its Context, which calls the API as the user. An error that
+// it returns becomes an error page, or leads to sign-in if the user's token has ended.
+package page
+
+import (
+	"embed"
+	"html/template"
+	"io/fs"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Addresses that the shared parts refer to.
+const (
+	Home   = "/ui/"
+	SignIn = "/ui/sign-in"
+)
+
+// Family is a group of pages with their files.
+type Family struct {
+	Name string // the folder in the URLs of its assets
+	// Files has templates/NAME.html for each page, templates/*.partial.html with definitions for
+	// all pages of the family, and assets/*.
+	Files  fs.FS
+	Funcs  template.FuncMap // in addition to the shared functions
+	Links  []Link
+	Routes []Route
+}
+
+// Route binds a handler to a pattern of http.ServeMux.
+type Route struct {
+	Pattern string
+	Handle  func(c *Context) error
+
+	Public        bool // needs no session
+	WithoutQuorum bool // also runs while the node is cut off from its cluster
+	CrossSite     bool // accepts forms from other sites, so it must verify them itself
+}
+
+// site is the handler of all pages.
+type site struct {
+	api    http.Handler
+	log    hclog.Logger
+	mux    *http.ServeMux
+	assets *assets
+	links  []Link
+	shared *templates // of this package
+}
+
+// NewSite returns the handler of the families' pages, which get their data from api.
+func NewSite(api http.Handler, log hclog.Logger, families []Family) http.Handler {
+	// Many nodes never serve a page, so the first request prepares the site.
+	load := sync.OnceValue(func() *site { return newSite(api, log, families) })
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		setSecurityHeaders(w.Header())
+		load().mux.ServeHTTP(w, r)
+	})
+}
+
+func newSite(api http.Handler, log hclog.Logger, families []Family) *site {
+	own := Family{Name: "page", Files: files, Routes: []Route{
+		{Pattern: "GET /ui/live", Handle: streamChanges},
+		{Pattern: "GET /ui/session", Handle: showSession},
+		{Pattern: Home, Handle: notFound},
+	}}
+	s := &site{api: api, log: log, mux: http.NewServeMux(), assets: loadAssets(append([]Family{own}, families...))}
+	s.mux.Handle("/{$}", http.RedirectHandler(Home, http.StatusTemporaryRedirect))
+	s.mux.Handle("GET /ui/assets/{version}/{name...}", s.assets)
+	s.shared = s.register(own)
+	for _, f := range families {
+		s.register(f)
+	}
+	return s
+}
+
+func (s *site) register(f Family) *templates {
+	t := newTemplates(f, s.assets)
+	s.links = append(s.links, f.Links...)
+	for _, route := range f.Routes {
+		s.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
+			c := &Context{Request: r, writer: w, site: s, templates: t, start: time.Now()}
+			if err := c.serve(route); err != nil {
+				c.fail(err)
+			}
+		})
+	}
+	return t
+}
+
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+func setSecurityHeaders(h http.Header) {
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Strict-Transport-Security", "max-age=31536000; includeSubDomains")
+	h.Set("Cache-Control", "no-store")
+}
+
+func notFound(*Context) error {
+	return Errorf(http.StatusNotFound, "There is no page at this address.")
+}

@@ -1,0 +1,57 @@
+// Package ui serves the web interface below /ui/.
+//
+// Contract: the interface is a client of the API. Its pages call the API's handler in process with
+// the user's token, so policies, locks, limits and auditing apply as to any other client. A node
+// keeps no session and caches no data. Package page has the parts that all pages share; every other
+// sub-package is one family of pages.
+package ui
+
+import (
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/httpapi/ui/overview"
+	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/ui/signin"
+)
+
+// families returns all pages, in the order of the navigation.
+func families() []page.Family {
+	return []page.Family{
+		overview.Family(),
+		signin.Family(),
+	}
+}
+
+// New returns a handler that serves the interface and passes all other requests to api.
+func New(api http.Handler, log hclog.Logger) http.Handler {
+	return dispatch(api, page.NewSite(api, log, families()))
+}
+
+const disabledText = `Grove, a clustered token store. Its API is below /v1/, for example /v1/sys/health.
+The web interface is turned off (ui = false).
+`
+
+// Disabled returns a handler that names the product and its API in place of the interface.
+func Disabled(api http.Handler) http.Handler {
+	return dispatch(api, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		if r.URL.Path != "/" {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		io.WriteString(w, disabledText)
+	}))
+}
+
+func dispatch(api, site http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if path := r.URL.Path; path == "/" || path == "/ui" || strings.HasPrefix(path, page.Home) {
+			site.ServeHTTP(w, r)
+			return
+		}
+		api.ServeHTTP(w, r)
+	})
+}

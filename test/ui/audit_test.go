@@ -1,0 +1,81 @@
+package ui
+
+import (
+	_ "embed"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+//go:embed testdata/audit.js
+var auditScript string
+
+// audit checks the accessibility, layout and size of the current page.
+func (b *browser) audit(name string) {
+	b.t.Helper()
+	for _, width := range []int64{390, 2560, 1280} {
+		if width == 2560 && testing.Short() {
+			continue
+		}
+		b.do(chromedp.EmulateViewport(width, 800))
+		for _, problem := range evaluate[[]string](b, auditScript) {
+			b.t.Errorf("%s at %d px: %s", name, width, problem)
+		}
+		if dir := os.Getenv("GROVE_SCREENSHOTS"); dir != "" && width != 2560 {
+			b.saveThemes(filepath.Join(dir, name), width)
+		}
+	}
+}
+
+func (b *browser) saveThemes(prefix string, width int64) {
+	b.t.Helper()
+	b.do(chromedp.EmulateViewport(width, min(4000, evaluate[int64](b, `document.documentElement.scrollHeight`))))
+	for _, theme := range []string{"dark", "light"} {
+		b.setTheme(theme)
+		b.saveFile(fmt.Sprintf("%s-%s-%d.png", prefix, theme, width), runAction(b, chromedp.CaptureScreenshot()))
+	}
+	b.setTheme("")
+	b.do(chromedp.EmulateViewport(width, 800))
+}
+
+func (b *browser) setTheme(theme string) {
+	evaluate[string](b, `document.documentElement.dataset.theme = `+jsLiteral(theme))
+}
+
+func (b *browser) saveFile(name string, content []byte) {
+	b.t.Helper()
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		b.t.Fatal(err)
+	}
+	if err := os.WriteFile(name, content, 0o644); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func TestAuditFindsTheProblemsOfABadPage(t *testing.T) {
+	t.Parallel()
+	mux := http.NewServeMux()
+	mux.Handle("/", http.FileServer(http.Dir("testdata")))
+	mux.HandleFunc("/large.js", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "%100000s", "") })
+	site := httptest.NewServer(mux)
+	t.Cleanup(site.Close)
+	b := newBrowser(t, site.URL)
+	b.open("/bad.html")
+	got := strings.Join(evaluate[[]string](b, auditScript), "\n")
+	for _, want := range []string{
+		"no language", "no title", "exactly one main", "exactly one h1", "skipped heading level", "duplicate id", "broken aria-describedby",
+		"no name: <input", "no name: <button", "no name: <img", "unknown role", "outside its container", "table without headers",
+		"positive tabindex", "focusable but hidden", "not focusable", "focus order", "no focus indicator",
+		"in the light theme: <p id=\"pale\"", "in the dark theme: <p id=\"dim\"", "wider than the window", "transfers", "missing asset",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the audit does not report %q:\n%s", want, got)
+		}
+	}
+}
