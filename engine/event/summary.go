@@ -7,7 +7,7 @@ import (
 
 const (
 	// maxEnded bounds the accessors in a Summary.
-	maxEnded = 64
+	maxEnded = 128
 	// summaryBatch is the number of events that are counted under one lock.
 	summaryBatch = 1024
 )
@@ -15,16 +15,19 @@ const (
 // Summary describes a range of events in bounded space.
 type Summary struct {
 	Counts map[fsm.EventType]int `json:"counts"`
-	// Ended lists tokens that were revoked, have expired or are used up.
+	// Ended lists the first tokens that were revoked, have expired or are used up.
 	Ended []token.Accessor `json:"ended"`
-	// More is set if further tokens have ended, or if a lock has changed.
+	// More is set by a lock or mass revocation, whose tokens have no events of their own.
 	More bool `json:"more"`
 	// Missed is set if the buffer did not have all events of the range.
 	Missed bool `json:"missed"`
 }
 
-// Urgent reports whether the range may have changed which tokens are refused.
-func (s *Summary) Urgent() bool { return len(s.Ended) > 0 || s.More || s.Missed }
+// Urgent reports whether the range may have changed which tokens are refused. A flood of single
+// revocations is not urgent, because the summary cannot name their tokens.
+func (s *Summary) Urgent() bool {
+	return len(s.Ended) > 0 && len(s.Ended) < maxEnded || s.More || s.Missed
+}
 
 // Summarize adds the events after a position and up to head to s.
 func (b *Buffer) Summarize(s *Summary, after, head Position) {
@@ -61,9 +64,7 @@ func (s *Summary) add(e *fsm.Event) {
 	s.More = s.More || e.More
 	switch e.Type {
 	case fsm.EventTokenRevoked, fsm.EventTokenExpired, fsm.EventTokenUsedUp:
-		if e.Token.IsZero() || len(s.Ended) == maxEnded {
-			s.More = true
-		} else {
+		if !e.Token.IsZero() && len(s.Ended) < maxEnded {
 			s.Ended = append(s.Ended, e.Token.Record().Accessor)
 		}
 	}

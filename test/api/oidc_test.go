@@ -3,11 +3,6 @@ package api
 import (
 	"context"
 	"encoding/json"
-	"encoding/pem"
-	"io"
-	"log"
-	"log/slog"
-	"net/http/httptest"
 	"net/url"
 	"os/exec"
 	"strings"
@@ -15,26 +10,9 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
-	"github.com/zitadel/oidc/v3/example/server/exampleop"
-	"github.com/zitadel/oidc/v3/example/server/storage"
+
+	"github.com/tokengrove/grove/test/oidctest"
 )
-
-// provider is a third-party OpenID provider, served over HTTPS.
-type provider struct{ url, ca string }
-
-// newProvider starts a provider with a user, and a client that has the given redirect URIs.
-func newProvider(t *testing.T, client, secret string, redirects ...string) *provider {
-	t.Helper()
-	s := httptest.NewUnstartedServer(nil)
-	s.Config.ErrorLog = log.New(io.Discard, "", 0) // hides connections aborted by the browser
-	at := "https://" + s.Listener.Addr().String()
-	// The library's global client registry has no lock, so use a private one.
-	clients := map[string]*storage.Client{client: storage.WebClient(client, secret, redirects...)}
-	s.Config.Handler = exampleop.SetupServer(at, storage.NewStorageWithClients(storage.NewUserStore(at), clients), slog.New(slog.DiscardHandler), false)
-	s.StartTLS()
-	t.Cleanup(s.Close)
-	return &provider{at, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))}
-}
 
 // newBrowser starts a headless Chromium that runs until the test ends, at most for a few minutes.
 func newBrowser(t *testing.T) context.Context {
@@ -67,7 +45,7 @@ func newBrowser(t *testing.T) context.Context {
 func logIn(t *testing.T, browser context.Context, at, end string) string {
 	t.Helper()
 	const name, password = chromedp.CSS("#username"), chromedp.CSS("#password")
-	err := chromedp.Do(browser, chromedp.Navigate(at), chromedp.WaitVisible(name), chromedp.SendKeys(name, "test-user2"), chromedp.SendKeys(password, "verysecure"), chromedp.Submit(password))
+	err := chromedp.Do(browser, chromedp.Navigate(at), chromedp.WaitVisible(name), chromedp.SendKeys(name, oidctest.Username), chromedp.SendKeys(password, oidctest.Password), chromedp.Submit(password))
 	if err != nil {
 		t.Fatalf("logging in at the provider, at %.300s: %v", at, err)
 	}
@@ -93,10 +71,10 @@ func TestRefusedCallbackSpendsState(t *testing.T) {
 	loopbackOnly(t)
 	at := u.mount("oidc")
 	callback := "http://localhost:8250/oidc/callback"
-	p := newProvider(t, at, "the-client-secret", callback)
+	p := oidctest.New(t, at, "the-client-secret", callback)
 	u.post("auth/"+at+"/role/web", obj{"user_claim": "email", "allowed_redirect_uris": callback}).want(204)
 	u.post("auth/"+at+"/config", obj{
-		"oidc_discovery_url": p.url, "oidc_discovery_ca_pem": p.ca, "oidc_client_id": at, "oidc_client_secret": "the-client-secret", "default_role": "web",
+		"oidc_discovery_url": p.URL, "oidc_discovery_ca_pem": p.CA, "oidc_client_id": at, "oidc_client_secret": "the-client-secret", "default_role": "web",
 	}).want(204)
 	begin, err := url.Parse(u.as("").post("auth/"+at+"/oidc/auth_url", obj{"redirect_uri": callback}).want(200).str("data.auth_url"))
 	if err != nil {
@@ -117,7 +95,7 @@ func TestOIDCLoginInBrowser(t *testing.T) {
 	browser := newBrowser(t)
 	at := u.mount("oidc")
 	callback := nodes[len(nodes)-1] + "/v1/auth/" + at + "/oidc/callback"
-	p := newProvider(t, at, "the-client-secret", callback)
+	p := oidctest.New(t, at, "the-client-secret", callback)
 	u.post("auth/"+at+"/role/web", obj{
 		"user_claim": "email", "allowed_redirect_uris": callback, "oidc_scopes": "email,profile", "token_policies": "default", "token_ttl": "10m",
 		"bound_claims": obj{"name": "Test User2"}, "claim_mappings": obj{"preferred_username": "name"},
@@ -125,7 +103,7 @@ func TestOIDCLoginInBrowser(t *testing.T) {
 	var token string
 	for _, mode := range []string{"query", "form_post"} {
 		u.post("auth/"+at+"/config", obj{
-			"oidc_discovery_url": p.url, "oidc_discovery_ca_pem": p.ca, "oidc_client_id": at, "oidc_client_secret": "the-client-secret", "default_role": "web", "oidc_response_mode": mode,
+			"oidc_discovery_url": p.URL, "oidc_discovery_ca_pem": p.CA, "oidc_client_id": at, "oidc_client_secret": "the-client-secret", "default_role": "web", "oidc_response_mode": mode,
 		}).want(204)
 		begin := u.as("").post("auth/"+at+"/oidc/auth_url", obj{"redirect_uri": callback}).want(200).str("data.auth_url")
 		token = u.tokenShown(logIn(t, browser, begin, callback+"?"))

@@ -1,13 +1,22 @@
-// Package overview serves the start page, which shows the cluster.
+// Package overview serves the start page: the nodes of the cluster, its rates and recent events.
+//
+// Contract: the parts of the page fail separately. Each explains a missing permission, and those
+// that need no quorum remain when the cluster has lost it.
 package overview
 
 import (
 	"embed"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
 
+	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
-//go:embed templates
+//go:embed templates assets
 var files embed.FS
 
 // Family returns the pages of this package.
@@ -19,6 +28,86 @@ func Family() page.Family {
 	}
 }
 
+var errNoQuorum = page.Errorf(http.StatusServiceUnavailable, "This needs a quorum.")
+
+// part is the data of one call, or the reason for its absence.
+type part[T any] struct {
+	Data T
+	Err  error
+}
+
+func (p *part[T]) read(c *page.Context, path page.APIPath, query url.Values) {
+	p.Err = c.Read(path, query, &p.Data)
+}
+
+// cluster is the data of the page.
+type cluster struct {
+	Node    page.Node
+	Rates   []rate
+	Stats   part[stats]
+	Members part[struct{ Nodes []member }]
+	Health  part[health]
+	Recent  part[struct{ Events []recentEvent }]
+	Self    *event.Token // read only for users who may not see the figures
+}
+
 func showCluster(c *page.Context) error {
-	return c.Render(page.View{Template: "cluster", Title: "Cluster", Data: c.Node})
+	d := &cluster{Node: c.Node, Rates: rates}
+	d.Stats.read(c, page.Path("sys/grove/stats").Sudo(), nil)
+	d.Members.read(c, page.Path("sys/ha-status"), nil)
+	d.Health.Err, d.Recent.Err = errNoQuorum, errNoQuorum
+	if c.Node.Serving() && c.Node.Leader != "" { // otherwise these calls would wait for a leader
+		d.Health.read(c, page.Path("sys/storage/raft/autopilot/state"), nil)
+		d.Recent.read(c, page.Path("sys/grove/events").Sudo(), url.Values{"follow": {"false"}, "last": {"10"}})
+		slices.Reverse(d.Recent.Data.Events)
+	}
+	if page.Status(d.Stats.Err) == http.StatusForbidden {
+		if err := c.Read(page.Path("auth/token/lookup-self"), nil, &d.Self); err != nil {
+			return err
+		}
+	}
+	return c.Render(page.View{Template: "cluster", Title: "Cluster", Data: d, Assets: []string{"cluster.css", "rates.js"}})
+}
+
+// stats is the response of sys/grove/stats.
+type stats struct {
+	Time                  time.Time
+	Tokens, Leases, Locks uint64
+	Revocations           struct{ Pending, Retrying, Parked uint64 }
+	Counters              map[string]uint64
+}
+
+// rate describes the chart of a counter in stats.
+type rate struct{ Counter, Title, Scope string }
+
+var rates = []rate{
+	{"requests", "Requests", "on this node, including pages"},
+	{"uses", "Uses", "of limited tokens"},
+	{"created", "Creations", "of service tokens"},
+	{"ended", "Revocations", "including expiries"},
+}
+
+// recentEvent is an element of the response of sys/grove/events.
+type recentEvent struct {
+	ID, Cause string
+	Time      time.Time
+	Type      fsm.EventType
+	Token     *event.Token
+	Count     uint64
+	Lease     string `json:"lease_id"`
+
+	Lock, Filter, Prefix, Policy, Leader string
+}
+
+// Tone returns the class of the event's badge.
+func (e recentEvent) Tone() string {
+	switch e.Type {
+	case fsm.EventTokenCreated, fsm.EventTokenRenewed, fsm.EventLeaseIssued, fsm.EventLeaseRenewed:
+		return "ok"
+	case fsm.EventTokenRevoked, fsm.EventLeaseFailed, fsm.EventLeaseParked:
+		return "danger"
+	case fsm.EventTokenLocked, fsm.EventLeaderChanged:
+		return "warn"
+	}
+	return "info"
 }

@@ -66,7 +66,8 @@ func (c *Context) RedirectWithFlash(target, message string) error {
 // LocalURL returns target if it is an address within the interface, and otherwise Home.
 func LocalURL(target string) string {
 	u, err := url.Parse(target)
-	if err != nil || !strings.HasPrefix(target, Home) || strings.Contains(target, `\`) || !strings.HasPrefix(path.Clean(u.Path)+"/", Home) {
+	targetPath, _, _ := strings.Cut(target, "?") // browsers read its backslashes as slashes
+	if err != nil || !strings.HasPrefix(target, Home) || strings.Contains(targetPath, `\`) || !strings.HasPrefix(path.Clean(u.Path)+"/", Home) {
 		return Home
 	}
 	return target

@@ -36,25 +36,35 @@ func (c *Context) readForm(route Route) error {
 	return nil
 }
 
-// newFormToken returns a token that is bound to the browser and the session. Every response has a
-// different one, so the size of compressed pages does not reveal it (BREACH).
+// formKey returns the secret behind the form tokens: the user's token, or a random cookie before
+// sign-in. It is empty on the first visit.
+func (c *Context) formKey() string {
+	key := c.Session.Token
+	if key == "" {
+		c.Cookie(formCookie, &key)
+	}
+	return key
+}
+
+// newFormToken returns a different token for every response, so that the size of compressed pages
+// does not reveal it (BREACH).
 func (c *Context) newFormToken() string {
-	var key string
-	if !c.Cookie(formCookie, &key) {
+	key := c.formKey()
+	if key == "" {
 		key = rand.Text()
 		c.SetCookie(formCookie, key, 0) // always fits
 	}
-	return c.formToken(key, rand.Text())
+	return formToken(key, rand.Text())
 }
 
 func (c *Context) validFormToken(token string) bool {
-	var key string
+	key := c.formKey()
 	nonce, _, _ := strings.Cut(token, ".")
-	return c.Cookie(formCookie, &key) && hmac.Equal([]byte(token), []byte(c.formToken(key, nonce)))
+	return key != "" && hmac.Equal([]byte(token), []byte(formToken(key, nonce)))
 }
 
-func (c *Context) formToken(key, nonce string) string {
+func formToken(key, nonce string) string {
 	mac := hmac.New(sha256.New, []byte(key))
-	mac.Write([]byte(nonce + "." + c.Session.Token))
+	mac.Write([]byte("grove form " + nonce))
 	return nonce + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }

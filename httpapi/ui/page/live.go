@@ -16,13 +16,10 @@ func streamChanges(c *Context) error {
 	return err
 }
 
-// showSession tells an open page without a stream for how many seconds its token is valid.
+// showSession lets an open page without a stream notice the end of its session.
 func showSession(c *Context) error {
-	var self struct {
-		TTL int64 `json:"ttl"`
-	}
-	if err := c.Read(Path(lookupSelf), nil, &self); err != nil {
+	if err := c.Read(Path(lookupSelf), nil, nil); err != nil {
 		return err
 	}
-	return c.JSON(self)
+	return c.JSON(struct{}{})
 }

@@ -94,8 +94,6 @@ type templates struct {
 	parsed sync.Map // name → *template.Template
 }
 
-func newTemplates(f Family, a *assets) *templates { return &templates{family: f, assets: a} }
-
 func (t *templates) lookup(name string) (*template.Template, error) {
 	if page, ok := t.parsed.Load(name); ok {
 		return page.(*template.Template), nil

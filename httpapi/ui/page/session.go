@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -71,12 +72,16 @@ func (c *Context) StartSession(token string, issued bool) error {
 // EndSession removes the session cookie.
 func (c *Context) EndSession() { c.DeleteCookie(sessionCookie) }
 
-// checkSession returns an error if the token has ended or is locked.
+// checkSession returns an error if the token could not start a session now.
 func (c *Context) checkSession() error {
 	if !c.Node.Serving() {
 		return nil
 	}
-	return c.Session.endedBy(c.Read(Path(lookupSelf), nil, nil))
+	err := c.Read(Path(lookupSelf), nil, nil)
+	if Status(err) != http.StatusForbidden {
+		return nil
+	}
+	return cmp.Or[error](c.Session.endedBy(err), &sessionEnded{"Your token is bound to another address, or has lost read on " + lookupSelf + "."})
 }
 
 // redirectToSignIn leads to the sign-in page, which shows the reason and returns to this page. The

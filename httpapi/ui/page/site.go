@@ -84,7 +84,7 @@ func newSite(api http.Handler, log hclog.Logger, families []Family) *site {
 }
 
 func (s *site) register(f Family) *templates {
-	t := newTemplates(f, s.assets)
+	t := &templates{family: f, assets: s.assets}
 	s.links = append(s.links, f.Links...)
 	for _, route := range f.Routes {
 		s.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {

@@ -5,7 +5,11 @@
 package signin
 
 import (
+	"cmp"
 	"embed"
+	"encoding/json"
+	"errors"
+	"net/http"
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
@@ -17,18 +21,102 @@ var files embed.FS
 // Family returns the pages of this package.
 func Family() page.Family {
 	return page.Family{Name: "signin", Files: files, Routes: []page.Route{
-		{Pattern: "GET " + page.SignIn, Handle: showForm, Public: true},
-		{Pattern: "POST " + page.SignIn, Handle: signIn, Public: true},
+		{Pattern: "GET " + page.SignIn, Handle: withForm(showForm), Public: true},
+		{Pattern: "POST " + page.SignIn, Handle: withForm(signIn), Public: true},
+		{Pattern: "GET " + callbackPrefix + "{mount...}", Handle: withForm(finishOIDC), Public: true},
+		{Pattern: "POST " + callbackPrefix + "{mount...}", Handle: withForm(receiveOIDCForm), Public: true, CrossSite: true},
+		{Pattern: "POST /ui/sign-out", Handle: signOut, WithoutQuorum: true},
 	}}
 }
 
-func showForm(c *page.Context) error {
-	return c.Render(page.View{Template: "form", Title: "Sign in"})
+// form is the state of the sign-in form.
+type form struct {
+	Methods []method
+	Method  method            // the selected one
+	Next    string            // the page after sign-in
+	Values  map[string]string // of the fields that are not secret
+	Err     error
 }
 
-func signIn(c *page.Context) error {
-	if err := c.StartSession(strings.TrimSpace(c.Form("token")), false); err != nil {
+// withForm runs a step of a sign-in. If the step is refused, the form shows the reason.
+func withForm(step func(*page.Context, *form) error) func(*page.Context) error {
+	return func(c *page.Context) (err error) {
+		f := &form{Next: page.LocalURL(c.Query("next")), Values: map[string]string{}}
+		if f.Methods, err = publicMethods(c); err != nil {
+			return err
+		}
+		if f.Method, f.Err = selectMethod(c, f.Methods); f.Err == nil {
+			f.Err = step(c, f)
+		}
+		if _, refused := errors.AsType[*page.Error](f.Err); !refused {
+			return f.Err
+		}
+		return showForm(c, f)
+	}
+}
+
+func showForm(c *page.Context, f *form) error {
+	return c.Render(page.View{Template: "form", Title: "Sign in to " + cmp.Or(c.Node.ClusterName, "Grove"), Status: page.Status(f.Err), Data: f})
+}
+
+func signIn(c *page.Context, f *form) error {
+	body := map[string]string{}
+	for _, field := range f.Method.Fields() {
+		value := c.Form(field.Name)
+		if value == "" && !field.Optional {
+			return page.Errorf(http.StatusBadRequest, "%s is required.", field.Label)
+		}
+		if body[field.Name] = value; !field.Secret {
+			f.Values[field.Name] = value
+		}
+	}
+	switch {
+	case f.Method == tokenMethod:
+		return startSession(c, f, strings.TrimSpace(body["token"]))
+	case f.Method.supportsOIDC() && body["jwt"] == "":
+		return beginOIDC(c, f)
+	}
+	path := f.Method.path("login")
+	if name, ok := body["username"]; ok {
+		path = path.JoinNested(name)
+	}
+	return login(c, f, page.Call{Method: http.MethodPost, Path: path, Body: body})
+}
+
+// login starts a session with the token that a call issues.
+func login(c *page.Context, f *form, call page.Call) error {
+	rs, err := c.Call(call)
+	if page.Status(err) == http.StatusForbidden {
+		return page.Errorf(http.StatusForbidden, "The login was denied. The credentials are wrong, locked after failed attempts, or bound to other addresses.")
+	}
+	if err != nil {
 		return err
 	}
-	return c.Redirect(c.Query("next"))
+	var auth struct {
+		Token string `json:"client_token"`
+	}
+	if err := json.Unmarshal(rs.Auth, &auth); err != nil {
+		return err
+	}
+	return startSession(c, f, auth.Token)
+}
+
+func startSession(c *page.Context, f *form, token string) error {
+	if err := c.StartSession(token, f.Method != tokenMethod); err != nil {
+		return err
+	}
+	if err := c.SetCookie(methodCookie, f.Method.Mount, methodCookieLifetime); err != nil {
+		return err
+	}
+	return c.Redirect(f.Next)
+}
+
+// signOut revokes a token that only this session knows. A token that the user has entered may be in
+// use elsewhere, so it stays valid.
+func signOut(c *page.Context) error {
+	c.EndSession()
+	if c.Session.Issued && c.Node.Serving() && c.Write(page.Path("auth/token/revoke-self"), nil, nil) == nil {
+		return c.RedirectWithFlash(page.SignIn, "You are signed out, and the token of this session is revoked.")
+	}
+	return c.RedirectWithFlash(page.SignIn, "You are signed out. Your token was not revoked.")
 }

@@ -2,15 +2,23 @@
 
 const CHECK_INTERVAL = 10_000;
 
+let leaving = false;
+
 // request is fetch for the addresses of the interface.
 export async function request(url, options = {}) {
   const headers = { "X-Grove-Live": "true", ...options.headers };
   const response = await fetch(url, { ...options, headers });
   if (response.status !== 401) return response;
-  // The server redirects a request for a page to sign-in, with the reason.
+  leave();
+  return new Promise(() => {}); // the caller ends with the page
+}
+
+// leave requests a page, which the server redirects to sign-in with the reason.
+function leave() {
+  if (leaving) return;
+  leaving = true;
   if ("posted" in document.documentElement.dataset) location.assign("/ui/");
   else location.reload();
-  return new Promise(() => {}); // the caller ends with the page
 }
 
 // fetchJSON throws an error with the server's message and status if the request is refused.

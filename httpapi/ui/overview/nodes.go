@@ -1,0 +1,60 @@
+package overview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// member is a node in the response of sys/ha-status.
+type member struct {
+	ID         string `json:"node_id"`
+	Address    string `json:"api_address"`
+	SkewMillis int64  `json:"clock_skew_ms"`
+	Version    string
+}
+
+// health is the autopilot's state.
+type health struct {
+	Healthy          bool
+	FailureTolerance int `json:"failure_tolerance"`
+	Leader           string
+	Servers          map[string]*serverHealth
+}
+
+type serverHealth struct {
+	Status, Version string
+	Healthy         bool
+	LastContact     string `json:"last_contact"`
+	LastIndex       uint64 `json:"last_index"`
+}
+
+// nodeRow is a row of the table of nodes. Member or Health is nil if its call has failed.
+type nodeRow struct {
+	ID, Version string
+	Member      *member
+	Health      *serverHealth
+	Lag         uint64 // log entries behind the leader
+	LastContact time.Duration
+}
+
+// Nodes joins the members with their health, and sorts them by ID.
+func (d *cluster) Nodes() []nodeRow {
+	rows := map[string]nodeRow{}
+	for _, m := range d.Members.Data.Nodes {
+		rows[m.ID] = nodeRow{ID: m.ID, Version: m.Version, Member: &m}
+	}
+	servers := d.Health.Data.Servers
+	for id, h := range servers {
+		row := rows[id]
+		row.ID, row.Version, row.Health = id, cmp.Or(row.Version, h.Version), h
+		row.LastContact, _ = time.ParseDuration(h.LastContact) // the API formats a time.Duration
+		if leader := servers[d.Health.Data.Leader]; leader != nil {
+			// The indexes are sampled separately, so a follower can seem to be ahead.
+			row.Lag = leader.LastIndex - min(leader.LastIndex, h.LastIndex)
+		}
+		rows[id] = row
+	}
+	return slices.SortedFunc(maps.Values(rows), func(a, b nodeRow) int { return cmp.Compare(a.ID, b.ID) })
+}

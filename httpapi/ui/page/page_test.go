@@ -1,0 +1,76 @@
+package page
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+)
+
+func TestLocalURLStaysWithinTheInterface(t *testing.T) {
+	for _, target := range []string{"", "//other.example/ui/", "https://other.example/ui/", "/ui/../v1/sys/health", "/ui/%2e%2e/v1", `/ui/..\..\x`, "/ui/\n", "/uix"} {
+		if got := LocalURL(target); got != Home {
+			t.Errorf("LocalURL(%q) = %q, want %q", target, got, Home)
+		}
+	}
+	for _, target := range []string{Home, "/ui/tokens?filter=a%20..%2F", `/ui/tokens?filter=\d`} {
+		if got := LocalURL(target); got != target {
+			t.Errorf("LocalURL(%q) = %q, want it unchanged", target, got)
+		}
+	}
+}
+
+func TestNamesCannotChangeTheRoute(t *testing.T) {
+	c := &Context{Request: httptest.NewRequest("GET", Home, nil)}
+	for _, name := range []string{"a?list=true", "a#b", "a%2fb", "%2e%2e", "a b"} {
+		r, err := c.apiRequest(Call{Method: "GET", Path: Path("roles", name)})
+		if err != nil || r.URL.Path != "/v1/roles/"+name || r.URL.RawQuery != "" {
+			t.Errorf("name %q: got %v, %v, want it as the last segment", name, r, err)
+		}
+	}
+	roles := Path("roles")
+	for _, path := range []APIPath{roles.Join(""), roles.Join("..", "a"), roles.Join("a/b"), roles.JoinNested("a/../b"), roles.JoinNested("/a")} {
+		if _, err := c.apiRequest(Call{Method: "GET", Path: path}); Status(err) != 400 {
+			t.Errorf("path %s: got %v, want status 400", path, err)
+		}
+	}
+}
+
+func TestCallsKeepTheClientButNotItsHeaders(t *testing.T) {
+	c := &Context{Request: httptest.NewRequest("GET", "https://grove.example/ui/", nil)}
+	for _, name := range []string{"X-Vault-Token", "Authorization", "Cookie", "X-Vault-Wrap-TTL", "User-Agent"} {
+		c.Request.Header.Set(name, "x")
+	}
+	r, err := c.apiRequest(Call{Method: "GET", Path: Path("sys/health")})
+	if err != nil || r.RemoteAddr != c.Request.RemoteAddr || r.TLS == nil || len(r.Header) != 1 || r.UserAgent() != "x" {
+		t.Errorf("got %+v, %v, want the address, TLS state and User-Agent only", r, err)
+	}
+}
+
+func TestCookiesAreSecureOnTLS(t *testing.T) {
+	for origin, secure := range map[string]bool{"https://grove.example": true, "http://grove.example": false} {
+		w := httptest.NewRecorder()
+		c := &Context{Request: httptest.NewRequest("GET", origin+Home, nil), writer: w}
+		c.SetCookie(sessionCookie, "x", 0)
+		if got := w.Result().Cookies()[0]; got.Secure != secure || !got.HttpOnly || got.SameSite != http.SameSiteLaxMode || got.Path != Home {
+			t.Errorf("%s: got the cookie %s, want HttpOnly, SameSite and Secure=%v", origin, got, secure)
+		}
+	}
+}
+
+func TestFormats(t *testing.T) {
+	for _, tc := range []struct{ got, want string }{
+		{string(fullText("<b>\u202e\x00\"")), "<bdi>&lt;b&gt;[U+202E][U+0000]&#34;</bdi>"},
+		{truncate("äöü", 2), "äö…"},
+		{truncate("äö", 2), "äö"},
+		{Number(1234567), "1,234,567"},
+		{Number(-123), "-123"},
+		{Count(1, "entry", "entries"), "1 entry"},
+		{Duration(76*time.Hour + time.Minute), "3d 4h"},
+		{Duration(1500 * time.Microsecond), "2ms"},
+	} {
+		if tc.got != tc.want {
+			t.Errorf("got %q, want %q", tc.got, tc.want)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package signin
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+const (
+	// callbackPrefix and the name of the mount form the path of the redirect URI.
+	callbackPrefix  = page.SignIn + "/callback/"
+	attemptCookie   = "grove_oidc"
+	attemptLifetime = 10 * time.Minute
+)
+
+// attempt binds a login at a provider to the browser that began it. The state keeps a link from
+// signing the user in as someone else. The nonce makes a leaked callback address useless.
+type attempt struct {
+	Mount, Nonce, Next string
+	StateHash          [sha256.Size]byte
+}
+
+func (m method) callbackPath() string {
+	return (&url.URL{Path: callbackPrefix + m.Mount}).EscapedPath()
+}
+
+// beginOIDC sends the browser to the provider.
+func beginOIDC(c *page.Context, f *form) error {
+	a := attempt{Mount: f.Method.Mount, Nonce: rand.Text(), Next: f.Next}
+	callback := c.Origin() + f.Method.callbackPath()
+	var begun struct {
+		URL string `json:"auth_url"`
+	}
+	body := map[string]string{"role": c.Form("role"), "redirect_uri": callback, "client_nonce": a.Nonce}
+	if err := c.Write(f.Method.path("oidc", "auth_url"), body, &begun); err != nil {
+		return err
+	}
+	provider, err := url.Parse(begun.URL)
+	if err != nil || provider.Scheme != "https" && provider.Scheme != "http" {
+		return page.Errorf(http.StatusBadRequest, "The role must have the type oidc, and %s among its allowed_redirect_uris.", callback)
+	}
+	a.StateHash = sha256.Sum256([]byte(provider.Query().Get("state")))
+	if err := c.SetCookie(attemptCookie, a, attemptLifetime); err != nil {
+		return err
+	}
+	return c.Render(page.View{Template: "provider", Title: "Opening your provider", Forward: begun.URL, Data: provider})
+}
+
+// finishOIDC handles the browser's return from the provider.
+func finishOIDC(c *page.Context, f *form) error {
+	var a attempt
+	if !c.Cookie(attemptCookie, &a) || a.Mount != f.Method.Mount || a.StateHash != sha256.Sum256([]byte(c.Query("state"))) {
+		return page.Errorf(http.StatusBadRequest, "This sign-in has expired or was begun in another browser. Try again.")
+	}
+	c.DeleteCookie(attemptCookie)
+	f.Next = a.Next
+	answer := providerAnswer(c.Query)
+	answer.Set("client_nonce", a.Nonce)
+	return login(c, f, page.Call{Method: http.MethodGet, Path: f.Method.path("oidc", "callback"), Query: answer})
+}
+
+// receiveOIDCForm handles response_mode=form_post. A form from another site arrives without
+// cookies, so the login continues after a redirect. An ID token waits in the login method
+// meanwhile, which keeps it out of the address.
+func receiveOIDCForm(c *page.Context, f *form) error {
+	if idToken := c.Form("id_token"); idToken != "" && f.Method.supportsOIDC() {
+		body := map[string]string{"state": c.Form("state"), "id_token": idToken}
+		if err := c.Write(f.Method.path("oidc", "callback"), body, nil); err != nil {
+			return page.Errorf(page.Status(err), "The provider's ID token was not accepted: %v", err)
+		}
+	}
+	return c.Redirect(f.Method.callbackPath() + "?" + providerAnswer(c.Form).Encode())
+}
+
+func providerAnswer(parameter func(name string) string) url.Values {
+	answer := url.Values{}
+	for _, name := range []string{"state", "code", "error", "error_description"} {
+		if value := parameter(name); value != "" {
+			answer.Set(name, value)
+		}
+	}
+	return answer
+}

@@ -1,0 +1,118 @@
+package ui
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/freeport"
+	"github.com/tokengrove/grove/test/poll"
+)
+
+// startUninitialized runs a node from a configuration file with additional top-level options.
+func startUninitialized(t *testing.T, id, options string) *server {
+	t.Helper()
+	port, err := freeport.Get(3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := fmt.Sprintf(`
+		listener "tcp" {
+			address     = "127.0.0.1:%d"
+			tls_disable = true
+		}
+		storage "raft" {
+			path    = %q
+			node_id = %q
+			performance_multiplier = 3
+		}
+		cluster_key = "the cluster key of the nodes of this test"
+		%s`, port, t.TempDir(), id, options)
+	s := runServer(t, 0, "--config="+cmdtest.WriteFiles(t, map[string]string{"grove.hcl": config}))
+	s.URL = "http://" + s.URL
+	return s
+}
+
+func TestInterfaceCanBeTurnedOff(t *testing.T) {
+	t.Parallel()
+	u := startUninitialized(t, "a", "ui = false").visit()
+	u.get("/").want(200, "Grove", "/v1/")
+	u.get("/ui/").want(404, "ui = false")
+	u.get("/v1/sys/init").want(200)
+}
+
+func TestOnlyAssetsAreCached(t *testing.T) {
+	t.Parallel()
+	u := startUninitialized(t, "a", "").visit()
+	r := u.get("/ui").want(503, "grove operator init")
+	if policy := r.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
+		t.Errorf("got the policy %q, want a strict one", policy)
+	}
+	asset := regexp.MustCompile(`/ui/assets/[^"]+`).FindString(r.Body)
+	for path, want := range map[string]string{"/ui/": "no-store", asset: "immutable", "/ui/assets/older/page/base.css": "no-store"} {
+		if got := u.get(path).Header.Get("Cache-Control"); !strings.Contains(got, want) {
+			t.Errorf("%s: got Cache-Control %q, want %s", path, got, want)
+		}
+	}
+}
+
+// TestFirstVisit follows a user from a new node to the lock of their token.
+func TestFirstVisit(t *testing.T) {
+	t.Parallel()
+	s := startUninitialized(t, "grove1", "")
+	b := s.browse("")
+	b.open("/")
+	b.audit("uninitialized")
+	s.Root = s.api("PUT", "sys/init", obj{}).Text("root_token")
+	b.fill("#token", s.issueToken(obj{"meta": obj{"team": "a"}}))
+	b.press("\r")
+	b.waitLive()
+	if cookies := evaluate[string](b, `document.cookie`); cookies != "" {
+		t.Errorf("scripts can read the cookies %s", cookies)
+	}
+	b.press("\t\r") // the link that skips the navigation
+	b.waitFor(`document.activeElement.id === "main"`)
+
+	s.issueToken(obj{"display_name": strings.Repeat("long", 50)})
+	s.api("PUT", "sys/grove/locks/odd", obj{"filter": "meta.x == `" + hostileText[:500] + "`", "reason": "odd"})
+	b.waitText("[U+202E]")
+	b.waitFor(`parseFloat(document.querySelector("[data-counter=created] figcaption").textContent.split("peak")[1]) > 0`)
+	b.audit("cluster")
+
+	b.click("#theme")
+	s.api("PUT", "sys/grove/locks/audit", obj{"filter": `meta.team == "a"`, "reason": "under review"})
+	b.waitText(`Your token is locked by "audit": under review`)
+	b.waitFor(`document.documentElement.dataset.theme === "dark"`)
+	b.audit("sign-in")
+}
+
+func TestClusterPageShowsOnlyWhatTheTokenMayRead(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.issueToken(obj{"display_name": "confidential"})
+	s.signIn(s.tokenWithPolicy(`path "sys/ha-status" { capabilities = ["read"] }`)).get("/ui/").
+		want(200, s.URL, "read and sudo on sys/grove/stats", "read and sudo on sys/grove/events", "read on sys/storage/raft/autopilot/state").
+		wantNo("confidential", "token-count", `href="/ui/tokens"`)
+	u := s.signIn(s.tokenWithPolicy(""))
+	u.get("/ui/").want(200, "Your token").wantNo(s.URL)
+	u.get("/ui/live").want(403)
+}
+
+func TestPagesWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	leader, follower := startUninitialized(t, "grove1", ""), startUninitialized(t, "grove2", "")
+	leader.Root = leader.api("PUT", "sys/init", obj{}).Text("root_token")
+	u := leader.signIn(leader.Root)
+	follower.api("POST", "sys/storage/raft/join", obj{"leader_api_addr": leader.URL, "non_voter": true})
+	u.url = follower.URL // the session is valid on every node
+	poll.Until(t, "the follower shows its role", func() bool { return strings.Contains(u.get("/ui/").Body, "non-voter") })
+
+	leader.stop()
+	poll.Until(t, "the follower misses its leader", func() bool { return u.get("/v1/sys/health").Status == 474 })
+	u.get("/ui/").want(200, "has no leader", "grove1", "token-count")
+	u.get("/ui/tokens").want(503, "no quorum", "Start the missing nodes")
+	u.post("/ui/sign-out", nil).want(503, "no quorum", "signed out")
+	u.get("/ui/").want(503).wantNo("token-count")
+}
