@@ -34,7 +34,7 @@ var chromium = sync.OnceValues(func() (ctx context.Context, err error) {
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
 			ctx, stopChromium = chromedp.NewContext(context.Background(), chromedp.WithLogf(quiet), chromedp.WithErrorf(quiet),
-				chromedp.WithAllocatorOptions(chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
+				chromedp.WithAllocatorOptions(chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.Flag("disable-lcd-text", true),
 					chromedp.IgnoreCertErrors, chromedp.WSURLReadTimeout(poll.Patience), chromedp.Flag("disable-dev-shm-usage", true)))
 			return ctx, chromedp.Do(ctx, chromedp.Navigate("about:blank"))
 		}

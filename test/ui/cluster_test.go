@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/poll"
@@ -26,7 +28,6 @@ func startUninitialized(t *testing.T, id, options string) *server {
 		storage "raft" {
 			path    = %q
 			node_id = %q
-			performance_multiplier = 3
 		}
 		cluster_key = "the cluster key of the nodes of this test"
 		%s`, port, t.TempDir(), id, options)
@@ -66,6 +67,7 @@ func TestFirstVisit(t *testing.T) {
 	b.open("/")
 	b.audit("uninitialized")
 	s.Root = s.api("PUT", "sys/init", obj{}).Text("root_token")
+	s.waitForFeatures()
 	b.fill("#token", s.issueToken(obj{"meta": obj{"team": "a"}}))
 	b.press("\r")
 	b.waitLive()
@@ -75,12 +77,17 @@ func TestFirstVisit(t *testing.T) {
 	b.press("\t\r") // the link that skips the navigation
 	b.waitFor(`document.activeElement.id === "main"`)
 
+	b.click("#live-state")
+	b.waitText("Paused")
 	s.issueToken(obj{"display_name": strings.Repeat("long", 50)})
 	s.api("PUT", "sys/grove/locks/odd", obj{"filter": "meta.x == `" + hostileText[:500] + "`", "reason": "odd"})
+	b.click("#live-state")
 	b.waitText("[U+202E]")
 	b.waitFor(`parseFloat(document.querySelector("[data-counter=created] figcaption").textContent.split("peak")[1]) > 0`)
 	b.audit("cluster")
 
+	b.do(chromedp.EmulateViewport(390, 800))
+	b.click(".menu-button")
 	b.click("#theme")
 	s.api("PUT", "sys/grove/locks/audit", obj{"filter": `meta.team == "a"`, "reason": "under review"})
 	b.waitText(`Your token is locked by "audit": under review`)

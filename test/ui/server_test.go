@@ -34,11 +34,21 @@ type server struct {
 }
 
 func startServer(t *testing.T) *server {
-	return runServer(t, 1, "--dev", "--dev-listen-address=127.0.0.1:0")
+	return runServer(t, 1, "--dev", "--dev-listen-address=127.0.0.1:0").waitForFeatures()
 }
 
 func startCluster(t *testing.T) *server {
-	return runServer(t, 4, "--dev", "--dev-listen-address=127.0.0.1:0", "--dev-nodes=3")
+	return runServer(t, 4, "--dev", "--dev-listen-address=127.0.0.1:0", "--dev-nodes=3").waitForFeatures()
+}
+
+// waitForFeatures waits until a new cluster has raised its version, which locks and filters need.
+func (s *server) waitForFeatures() *server {
+	s.t.Helper()
+	poll.Until(s.t, "the cluster version is raised", func() bool {
+		r, _ := (&grovetest.Node{URL: s.URL}).Call(s.t.Context(), "POST", "sys/grove/tokens/revoke", s.Root, obj{"filter": `role == "none"`})
+		return r.Status == http.StatusOK
+	})
+	return s
 }
 
 // runServer runs `grove server`. multiplier scales the timeouts of a development cluster.
@@ -100,7 +110,7 @@ type user struct {
 	formToken string      // of the last page
 }
 
-// visit returns a user who has opened the sign-in page.
+// visit returns a new user at the sign-in page.
 func (s *server) visit() *user {
 	s.t.Helper()
 	jar, _ := cookiejar.New(nil)

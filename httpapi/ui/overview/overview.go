@@ -48,7 +48,7 @@ type cluster struct {
 	Members part[struct{ Nodes []member }]
 	Health  part[health]
 	Recent  part[struct{ Events []recentEvent }]
-	Self    *event.Token // read only for users who may not see the figures
+	Self    *event.Token // nil unless Stats is denied
 }
 
 func showCluster(c *page.Context) error {
@@ -81,7 +81,7 @@ type stats struct {
 type rate struct{ Counter, Title, Scope string }
 
 var rates = []rate{
-	{"requests", "Requests", "on this node, including pages"},
+	{"requests", "Requests", "on this node"},
 	{"uses", "Uses", "of limited tokens"},
 	{"created", "Creations", "of service tokens"},
 	{"ended", "Revocations", "including expiries"},

@@ -15,6 +15,7 @@ type Context struct {
 	Request *http.Request
 	Session Session // zero on a public route
 	Node    Node
+	Cookies Cookies
 
 	writer    http.ResponseWriter
 	site      *site
@@ -25,7 +26,7 @@ type Context struct {
 // serve runs the checks of a route and then its handler.
 func (c *Context) serve(route Route) error {
 	if !route.Public {
-		c.Cookie(sessionCookie, &c.Session)
+		c.Cookies.Get(sessionCookie, &c.Session)
 	}
 	if err := c.readNode(); err != nil {
 		return err
@@ -59,7 +60,7 @@ func (c *Context) Redirect(target string) error {
 
 // RedirectWithFlash redirects to a page, which shows the message once.
 func (c *Context) RedirectWithFlash(target, message string) error {
-	c.setFlash("ok", message)
+	c.Cookies.setFlash("ok", message)
 	return c.Redirect(target)
 }
 

@@ -41,7 +41,7 @@ func (c *Context) readForm(route Route) error {
 func (c *Context) formKey() string {
 	key := c.Session.Token
 	if key == "" {
-		c.Cookie(formCookie, &key)
+		c.Cookies.Get(formCookie, &key)
 	}
 	return key
 }
@@ -52,7 +52,7 @@ func (c *Context) newFormToken() string {
 	key := c.formKey()
 	if key == "" {
 		key = rand.Text()
-		c.SetCookie(formCookie, key, 0) // always fits
+		c.Cookies.Set(formCookie, key, 0) // always fits
 	}
 	return formToken(key, rand.Text())
 }

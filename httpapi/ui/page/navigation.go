@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Link is an entry of the navigation. It is hidden from users who lack its permission.
+// Link is an entry of the navigation. It is hidden from users without its permission.
 type Link struct {
 	Group, Label, URL, Icon string
 	Needs                   Permission

@@ -40,7 +40,7 @@ func (c *Context) readNode() error {
 	return nil
 }
 
-// renderUnavailable explains why the node cannot serve, and what helps.
+// renderUnavailable explains why the node cannot serve, and names the remedy.
 func (c *Context) renderUnavailable() error {
 	title := "This node has no quorum"
 	switch {

@@ -50,8 +50,7 @@ func TestCallsKeepTheClientButNotItsHeaders(t *testing.T) {
 func TestCookiesAreSecureOnTLS(t *testing.T) {
 	for origin, secure := range map[string]bool{"https://grove.example": true, "http://grove.example": false} {
 		w := httptest.NewRecorder()
-		c := &Context{Request: httptest.NewRequest("GET", origin+Home, nil), writer: w}
-		c.SetCookie(sessionCookie, "x", 0)
+		Cookies{httptest.NewRequest("GET", origin+Home, nil), w}.Set(sessionCookie, "x", 0)
 		if got := w.Result().Cookies()[0]; got.Secure != secure || !got.HttpOnly || got.SameSite != http.SameSiteLaxMode || got.Path != Home {
 			t.Errorf("%s: got the cookie %s, want HttpOnly, SameSite and Secure=%v", origin, got, secure)
 		}

@@ -16,7 +16,7 @@ type Permission struct {
 // Need returns the permission to use all the capabilities on a path.
 func Need(path string, capabilities ...string) Permission { return Permission{path, capabilities} }
 
-// Explain tells a user who lacks the permission what a policy must grant.
+// Explain returns a sentence for a user without the permission.
 func (p Permission) Explain() string {
 	return fmt.Sprintf("Your token needs %s on %s.", strings.Join(p.Capabilities, " and "), p.Path)
 }

@@ -73,7 +73,7 @@ func (c *Context) newLayout(family string, v View) (l *layout, err error) {
 			return nil, err
 		}
 	}
-	l.Flash = c.takeFlash()
+	l.Flash = c.Cookies.takeFlash()
 	if theme, err := c.Request.Cookie("grove_theme"); err == nil {
 		l.Theme = theme.Value
 	}

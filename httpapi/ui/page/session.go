@@ -66,11 +66,11 @@ func (c *Context) StartSession(token string, issued bool) error {
 		return Errorf(http.StatusForbidden, "This token has a limited number of uses, and every page would consume several. This check has consumed one.")
 	}
 	self.Token, self.Issued, self.Name = token, issued, truncate(self.Name, shortLength)
-	return c.SetCookie(sessionCookie, self.Session, 0)
+	return c.Cookies.Set(sessionCookie, self.Session, 0)
 }
 
 // EndSession removes the session cookie.
-func (c *Context) EndSession() { c.DeleteCookie(sessionCookie) }
+func (c *Context) EndSession() { c.Cookies.Delete(sessionCookie) }
 
 // checkSession returns an error if the token could not start a session now.
 func (c *Context) checkSession() error {
@@ -91,7 +91,7 @@ func (c *Context) redirectToSignIn(reason string) error {
 		return c.sendJSON(http.StatusUnauthorized, map[string]string{"error": "The session has ended."})
 	}
 	if reason != "" {
-		c.setFlash("warn", reason)
+		c.Cookies.setFlash("warn", reason)
 	}
 	if here := c.Request.URL.RequestURI(); c.Request.Method == http.MethodGet && here != Home {
 		return c.Redirect(SignIn + "?next=" + url.QueryEscape(here))

@@ -1,4 +1,4 @@
-// Package page holds what all pages of the web interface share: routing, sessions, calls of the
+// Package page holds the shared parts of the web interface: routing, sessions, calls of the
 // API, the layout, assets and live updates.
 //
 // Contract: a handler runs only after the request has passed the checks against cross-site request
@@ -88,7 +88,7 @@ func (s *site) register(f Family) *templates {
 	s.links = append(s.links, f.Links...)
 	for _, route := range f.Routes {
 		s.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
-			c := &Context{Request: r, writer: w, site: s, templates: t, start: time.Now()}
+			c := &Context{Request: r, Cookies: Cookies{r, w}, writer: w, site: s, templates: t, start: time.Now()}
 			if err := c.serve(route); err != nil {
 				c.fail(err)
 			}

@@ -84,7 +84,7 @@ func selectMethod(c *page.Context, methods []method) (method, error) {
 	}
 	mount := cmp.Or(c.Request.PathValue("mount"), c.Query("with"))
 	if mount == "" && c.Request.Method != http.MethodPost {
-		c.Cookie(methodCookie, &mount)
+		c.Cookies.Get(methodCookie, &mount)
 		return methods[max(0, indexOf(mount))], nil
 	}
 	if i := indexOf(cmp.Or(mount, tokenMethod.Mount)); i >= 0 {

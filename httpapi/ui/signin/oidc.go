@@ -44,7 +44,7 @@ func beginOIDC(c *page.Context, f *form) error {
 		return page.Errorf(http.StatusBadRequest, "The role must have the type oidc, and %s among its allowed_redirect_uris.", callback)
 	}
 	a.StateHash = sha256.Sum256([]byte(provider.Query().Get("state")))
-	if err := c.SetCookie(attemptCookie, a, attemptLifetime); err != nil {
+	if err := c.Cookies.Set(attemptCookie, a, attemptLifetime); err != nil {
 		return err
 	}
 	return c.Render(page.View{Template: "provider", Title: "Opening your provider", Forward: begun.URL, Data: provider})
@@ -53,10 +53,10 @@ func beginOIDC(c *page.Context, f *form) error {
 // finishOIDC handles the browser's return from the provider.
 func finishOIDC(c *page.Context, f *form) error {
 	var a attempt
-	if !c.Cookie(attemptCookie, &a) || a.Mount != f.Method.Mount || a.StateHash != sha256.Sum256([]byte(c.Query("state"))) {
+	if !c.Cookies.Get(attemptCookie, &a) || a.Mount != f.Method.Mount || a.StateHash != sha256.Sum256([]byte(c.Query("state"))) {
 		return page.Errorf(http.StatusBadRequest, "This sign-in has expired or was begun in another browser. Try again.")
 	}
-	c.DeleteCookie(attemptCookie)
+	c.Cookies.Delete(attemptCookie)
 	f.Next = a.Next
 	answer := providerAnswer(c.Query)
 	answer.Set("client_nonce", a.Nonce)

@@ -105,7 +105,7 @@ func startSession(c *page.Context, f *form, token string) error {
 	if err := c.StartSession(token, f.Method != tokenMethod); err != nil {
 		return err
 	}
-	if err := c.SetCookie(methodCookie, f.Method.Mount, methodCookieLifetime); err != nil {
+	if err := c.Cookies.Set(methodCookie, f.Method.Mount, methodCookieLifetime); err != nil {
 		return err
 	}
 	return c.Redirect(f.Next)

@@ -44,10 +44,10 @@
       pacer.request(200, true);
       await nextTask();
     }
-    expect("five urgent updates skip the pause", updates === 5);
+    expect("eight urgent updates skip the pause", updates === 8);
     pacer.force(200);
     await nextTask();
-    expect("the user can force an update", updates === 6);
+    expect("the user can force an update", updates === 9);
   }
 
   async function testHiddenPage({ onChange, hasStream }) {

@@ -2,9 +2,9 @@
 // history, so the browser tab stores it.
 
 const STORAGE_KEY = "grove-rates";
+const HEADROOM = 1.15;
 // Times are in milliseconds.
 const MIN_STEP = 1000;
-const MIN_WINDOW = 30_000;
 const MAX_WINDOW = 300_000;
 
 const numbers = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
@@ -35,15 +35,15 @@ function addSample(node, time) {
 function draw(chart, index) {
   if (points.length === 0) return;
   const [first, last] = [points[0], points.at(-1)];
-  const span = Math.max(MIN_WINDOW, last.end - first.start);
+  const span = last.end - first.start;
   const peak = Math.max(...points.map(({ rates }) => rates[index]));
   const x = (time) => 100 - (100 * (last.end - time)) / span;
-  const y = ({ rates }) => 100 - (100 * rates[index]) / Math.max(1, peak);
-  const line = `M${x(first.start)} ${y(first)}${points.map((p) => `L${x(p.end)} ${y(p)}`).join("")}`;
+  const y = ({ rates }) => 100 - (100 * rates[index]) / Math.max(1, HEADROOM * peak);
+  const line = `M0 ${y(first)}${points.map((p) => `L${x(p.end)} ${y(p)}`).join("")}`;
   const chosen = pointer === null ? null : points.find(({ end }) => x(end) >= pointer);
 
   chart.querySelector(".line").setAttribute("d", line);
-  chart.querySelector(".area").setAttribute("d", `${line}V100H${x(first.start)}Z`);
+  chart.querySelector(".area").setAttribute("d", `${line}V100H0Z`);
   chart.querySelector(".cursor").setAttribute("d", chosen ? `M${x(chosen.end)} 0V100` : "");
   chart.querySelector("strong").textContent = formatRate((chosen ?? last).rates[index]);
   chart.querySelector("figcaption").textContent = chosen

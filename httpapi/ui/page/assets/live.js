@@ -1,14 +1,20 @@
 // Tells the parts of a page when to update. A visible page has one stream of event summaries. A
 // hidden page has none, because browsers allow only six connections to a host.
 
-import { FEW_PAGES, Pacer } from "./pacer.js";
+import { Pacer } from "./pacer.js";
 import { checkSession } from "./session.js";
 
 export { fetchJSON } from "./session.js";
 
 const MIN_RETRY = 1000;
 const MAX_RETRY = 15_000;
-const LABELS = { live: "Live", delayed: "Delayed", polling: "Polling", offline: "Offline" };
+const LABELS = {
+  live: ["Live", "Pause updates"],
+  polling: ["Polling", "Pause updates"],
+  offline: ["Offline", "This page may be out of date. Try again"],
+  delayed: ["Delayed", "Many pages are open. Update now"],
+  paused: ["Paused", "Resume updates"],
+};
 
 const root = document.documentElement;
 const indicator = document.getElementById("live-state");
@@ -26,7 +32,7 @@ let retryTimer;
 // may resolve to the milliseconds that it took on the server; the default is its whole duration.
 // The result is a function that requests an update without an event.
 export function onChange(types, update) {
-  const request = () => pacer.request(openPages, false);
+  const request = () => state === "paused" || pacer.request(openPages, false);
   const pacer = new Pacer(async () => {
     const start = performance.now();
     let cost;
@@ -50,7 +56,7 @@ export function hasStream() {
 
 function connect() {
   disconnect();
-  if (document.hidden || subscribers.length === 0) return;
+  if (document.hidden || state === "paused" || subscribers.length === 0) return;
   stream = new EventSource(`/ui/live?after=${position}`);
   stream.addEventListener("summary", receive);
   stream.addEventListener("error", recover);
@@ -81,7 +87,6 @@ function receive(event) {
 function isUrgent({ ended, more, missed }) {
   if (more || missed) return true;
   if (ended.length === 0) return false;
-  if (openPages <= FEW_PAGES) return true;
   const shown = location.href + document.querySelector("main").innerHTML;
   return ended.some((accessor) => shown.includes(accessor));
 }
@@ -94,7 +99,7 @@ async function recover() {
   retryTimer = setTimeout(connect, retryDelay);
   retryDelay = Math.min(MAX_RETRY, 3 * retryDelay);
   const serving = await checkSession();
-  if (hasStream()) return;
+  if (hasStream() || state === "paused") return;
   if (serving && repeated) subscribers.forEach(({ pacer }) => pacer.request(openPages, false));
   showState(serving ? "polling" : "offline");
 }
@@ -103,13 +108,22 @@ function showState(next) {
   state = next;
   const delayed = state === "live" && subscribers.some(({ pacer }) => pacer.delayed);
   root.dataset.liveState = delayed ? "delayed" : state;
-  indicator.textContent = LABELS[root.dataset.liveState];
+  [indicator.textContent, indicator.title] = LABELS[root.dataset.liveState] ?? ["", ""];
   indicator.hidden = !state;
 }
 
-indicator.addEventListener("click", () => {
+function pauseOrUpdate() {
+  if (["live", "polling"].includes(root.dataset.liveState)) {
+    disconnect();
+    showState("paused");
+    return;
+  }
+  state = "polling";
+  connect();
   subscribers.forEach(({ pacer }) => pacer.force(openPages));
-});
+}
+
+indicator.addEventListener("click", pauseOrUpdate);
 document.addEventListener("visibilitychange", () => {
   connect();
   subscribers.forEach(({ pacer }) => pacer.resume());

@@ -4,11 +4,13 @@
 const MIN_PAUSE = 400;
 const MAX_PAUSE_ALONE = 5000;
 // Up to this number of open pages, each is paced as if it were alone.
-export const FEW_PAGES = 4;
+const FEW_PAGES = 4;
 // The pages beyond that number share this fraction of one processor.
 const SHARE = 0.01;
-// So many urgent updates in a row skip the pause. Each pause earns one more.
-const URGENT_BURST = 5;
+// An update can skip its pause for a credit, and each pause earns one. Only urgent updates get the
+// reserved credits; with many open pages, all are reserved.
+const MAX_CREDITS = 8;
+const RESERVED_CREDITS = 4;
 
 // pause returns the milliseconds between two updates that each cost the given milliseconds.
 export function pause(cost, pages) {
@@ -21,7 +23,7 @@ export class Pacer {
   #update;
   #cost;
   #lastRun = performance.now();
-  #credits = URGENT_BURST;
+  #credits = MAX_CREDITS;
   #wanted = null;
   #running = false;
   #timer;
@@ -44,7 +46,7 @@ export class Pacer {
 
   // force updates at once, on the user's demand.
   force(pages) {
-    this.#credits = URGENT_BURST;
+    this.#credits = MAX_CREDITS;
     this.request(pages, true);
   }
 
@@ -56,13 +58,17 @@ export class Pacer {
   }
 
   #wait() {
-    if (this.#wanted.urgent && this.#credits >= 1) return 0;
-    return this.#lastRun + pause(this.#cost, this.#wanted.pages) - performance.now();
+    const { pages, urgent } = this.#wanted;
+    if (urgent && this.#credits >= 1) return 0;
+    if (pages <= FEW_PAGES && this.#credits >= RESERVED_CREDITS + 1) return 0;
+    return this.#lastRun + pause(this.#cost, pages) - performance.now();
   }
 
   async #run() {
     const earned = (performance.now() - this.#lastRun) / pause(this.#cost, this.#wanted.pages);
-    this.#credits = Math.min(URGENT_BURST, this.#credits + earned) - (this.#wanted.urgent ? 1 : 0);
+    // An update that has waited is free until the reserve is full again.
+    const free = this.#credits < RESERVED_CREDITS && !this.#wanted.urgent;
+    this.#credits = Math.min(MAX_CREDITS, this.#credits + earned) - (free ? 0 : 1);
     this.#wanted = null;
     this.#running = true;
     this.#cost = await this.#update();
