@@ -167,6 +167,7 @@ var accesses = []access{
 	{"GET sys/grove/tokens/ACCESSOR", ``, 403, 403, 403},
 	{"GET sys/grove/tokens/ACCESSOR/tree", ``, 403, 403, 403},
 	{"GET sys/grove/tokens/ACCESSOR/ancestors", ``, 403, 403, 403},
+	{"GET sys/grove/tokens/ACCESSOR/lineage", ``, 403, 403, 403},
 	{"GET sys/grove/tokens/ACCESSOR/leases", ``, 403, 403, 403},
 	{"GET sys/grove/forest", ``, 403, 403, 403},
 	{"GET sys/internal/counters/tokens", ``, 403, 403, 200},

@@ -54,12 +54,13 @@ func TestListTokens(t *testing.T) {
 		next = s.get(rootID, one+"/leases?limit=1&after="+next).want(200).is("data.leases", arr{want}).at("data.next").(string)
 	}
 
-	for _, below := range []string{"", "/tree", "/ancestors", "/leases"} {
+	for _, below := range []string{"", "/tree", "/ancestors", "/lineage", "/leases"} {
 		s.get(rootID, "sys/grove/tokens/none"+below).refused(404, "no live token")
 	}
 	for query, want := range map[string]string{
-		"filter=owner==a": "unknown field", "filtre=x": "allowed: after, filter, limit, sort", "filter=a;b": "not URL-encoded",
+		"filter=owner==a": "unknown field", "filtre=x": "allowed: after, before, filter, limit, sort", "filter=a;b": "not URL-encoded",
 		"sort=size": "want created", "limit=1001": "0 to 1000", "limit=-1": "0 to 1000", "after=x": "value of next",
+		"before=x": "value of previous",
 	} {
 		s.get(rootID, "sys/grove/tokens?"+query).refused(400, want)
 	}
@@ -171,4 +172,55 @@ func TestDryRunPredictsAndChangesNothing(t *testing.T) {
 	s.post(rootID, "sys/remount", obj{"from": "bank", "to": "moved", "dry_run": true}).refused(400, "no dry run")
 	s.post(rootID, "cubbyhole/job", obj{"dry_run": true}).want(204)
 	s.get(rootID, "cubbyhole/job").is("data", obj{"dry_run": true})
+}
+
+func TestListPagesBackward(t *testing.T) {
+	t.Parallel()
+	s := newServer(t)
+	for i := range 4 {
+		s.token(obj{"display_name": fmt.Sprint("job ", i%2), "ttl": 100 + i%2})
+	}
+	for _, order := range []string{"created", "-created", "-expires", "last_used", "display_name", "-path", "accessor"} {
+		path := "sys/grove/tokens?sort=" + order
+		all := s.get(rootID, path).is("data.previous", "").at("data.keys").(arr)
+		path += "&limit=2"
+		page := s.get(rootID, path)
+		for _, step := range []struct {
+			parameter, cursor string
+			want              arr
+		}{
+			{"after", "next", all[2:4]}, {"after", "next", all[4:]}, {"before", "previous", all[2:4]},
+			{"before", "previous", all[:2]}, {"after", "next", all[2:4]},
+		} {
+			page = s.get(rootID, path+"&"+step.parameter+"="+page.text("data."+step.cursor)).want(200).is("data.keys", step.want)
+		}
+	}
+}
+
+func TestLineage(t *testing.T) {
+	t.Parallel()
+	s := newServer(t)
+	id, accessor := string(rootID), ""
+	var want arr
+	for range 12 {
+		created := s.post(id, "auth/token/create", obj{}).want(200)
+		id, accessor = created.text("auth.client_token"), created.text("auth.accessor")
+	}
+	for next := accessor; len(want) < 10; {
+		row := s.get(rootID, "sys/grove/tokens/"+next).at("data").(obj)
+		delete(row, "children")
+		want, next = append(want, row), row["parent"].(string)
+	}
+	s.get(rootID, "sys/grove/tokens/"+accessor+"/lineage").want(200).is("data.tokens", want)
+}
+
+func TestLockWithSummaryAndExpect(t *testing.T) {
+	s := newTeamServer(t)
+	const path, filter = "sys/grove/locks/b", `meta.team == "b"`
+	s.post(rootID, path, obj{"filter": filter, "dry_run": true, "summary": true}).want(200).
+		is("data.tokens", 1).is("data.by_path", obj{"auth/token/create": 1}).is("data.by_policy", obj{"default": 1})
+	s.post(rootID, path, obj{"filter": filter, "expect": 2}).refused(409, "nothing was locked")
+	s.get(s.other, "auth/token/lookup-self").want(200)
+	s.post(rootID, path, obj{"filter": filter, "expect": 1}).want(200)
+	s.get(s.other, "auth/token/lookup-self").want(403)
 }

@@ -16,6 +16,7 @@ import (
 
 var lockFields = engine.Fields{
 	"filter": engine.Text, "reason": engine.Text, "ttl": engine.Text, "until": engine.Text, "dry_run": engine.Boolean,
+	"expect": engine.Integer, "summary": engine.Boolean,
 }
 
 // lockRoutes returns the routes of locks. A locked caller may find and delete locks if its policies
@@ -41,6 +42,9 @@ type lockData struct {
 	ExpireTime *time.Time `json:"expire_time"`
 	Tokens     *int       `json:"tokens,omitempty"`
 	DryRun     *bool      `json:"dry_run,omitempty"`
+
+	ByPath   map[string]uint64 `json:"by_path,omitempty"`
+	ByPolicy map[string]uint64 `json:"by_policy,omitempty"`
 }
 
 func newLockData(l *fsm.Lock) *lockData {
@@ -66,12 +70,29 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 		return nil, err
 	}
 	d := newLockData(l)
-	if n, err := state.CountMatches(f, rq.State.Now); err != nil {
+	if err := d.countMatches(rq, state, f); err != nil {
 		rq.Warn("The matching tokens are not counted: %v", err)
-	} else {
-		d.Tokens = &n
+	}
+	if expect := rq.Fields.Integer("expect"); rq.Fields.Has("expect") && (d.Tokens == nil || int64(*d.Tokens) != expect) {
+		return nil, fsm.Errorf(fsm.Conflict, "the filter does not match the expected %d tokens: nothing was locked", expect)
 	}
 	return d, nil
+}
+
+// countMatches sets the number of tokens, and on request their numbers by path and policy.
+func (d *lockData) countMatches(rq *request.Context, state *fsm.Frozen, f *filter.Filter) error {
+	if rq.Fields.Boolean("summary") {
+		report, err := state.Search(rq.State.Now).Preview(fsm.Scope{Filter: f, KeepChildren: true}, rq.Caller.Hash)
+		if err == nil {
+			d.Tokens, d.ByPath, d.ByPolicy = new(int(report.Tokens)), report.ByPath, report.ByPolicy
+		}
+		return err
+	}
+	n, err := state.CountMatches(f, rq.State.Now)
+	if err == nil {
+		d.Tokens = &n
+	}
+	return err
 }
 
 func currentLocks(rq *request.Context) (locks []fsm.Lock) {
@@ -140,7 +161,7 @@ func writeLock(rq *request.Context) (*wire.Response, error) {
 // decodeLock refuses unknown fields, because a misspelled ttl or dry_run would lock for ever.
 func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
 	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
-		return l, apierror.BadRequest("unknown field %.64q: a lock has filter, reason, ttl, until and dry_run", unknown[0])
+		return l, apierror.BadRequest("unknown field %.64q: a lock has filter, reason, ttl, until, expect, summary and dry_run", unknown[0])
 	}
 	l = fsm.Lock{Name: rq.Fields.Text("name"), Filter: rq.Fields.Text("filter"), Reason: rq.Fields.Text("reason"), Created: rq.State.Now}
 	l.Until, err = lockEnd(rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)

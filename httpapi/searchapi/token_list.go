@@ -30,9 +30,13 @@ const (
 	maxPageLimit     = 1000
 )
 
+var listFields = engine.Fields{
+	"filter": engine.Text, "sort": engine.Text, "limit": engine.Integer, "after": engine.Text, "before": engine.Text,
+}
+
 func tokenRoutes() []request.Route {
 	const one = "sys/grove/tokens/{accessor:[^/]+}"
-	list := strict(request.Query(engine.Fields{"filter": engine.Text, "sort": engine.Text, "limit": engine.Integer, "after": engine.Text}, listTokens))
+	list := strict(request.Query(listFields, listTokens))
 	read := func(fields engine.Fields, h request.Handler) request.Ops {
 		return request.Ops{acl.Read: strict(request.Query(fields, h))}
 	}
@@ -45,6 +49,7 @@ func tokenRoutes() []request.Route {
 		{Path: one, Sudo: true, LargeList: true, Ops: read(nil, readToken)},
 		{Path: one + "/tree", Sudo: true, LargeList: true, Ops: read(engine.Fields{"limit": engine.Integer, "depth": engine.Integer}, readTree)},
 		{Path: one + "/ancestors", Sudo: true, LargeList: true, Ops: read(nil, readAncestors)},
+		{Path: one + "/lineage", Sudo: true, Ops: read(nil, readLineage)},
 		{Path: one + "/leases", Sudo: true, Ops: read(engine.Fields{"limit": engine.Integer, "after": engine.Integer}, readTokenLeases)},
 	}
 }
@@ -110,13 +115,34 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	previous, next := oppositeCursor(q), page.Next
+	if rq.Fields.Text("before") != "" {
+		previous, next = next, previous
+		slices.Reverse(page.Tokens)
+	}
 	keys := make([]token.Accessor, len(page.Tokens))
 	for i := range keys {
 		keys[i] = page.Tokens[i].Record.Accessor
 	}
 	return &wire.Response{MountType: "system", Data: map[string]any{
-		"tokens": tokenRows(page.Tokens, rq.State.Now), "keys": keys, "count": page.Count, "next": encodeCursor(order, page.Next), "index": s.Index(),
+		"tokens": tokenRows(page.Tokens, rq.State.Now), "keys": keys, "count": page.Count, "index": s.Index(),
+		"previous": encodeCursor(order, previous), "next": encodeCursor(order, next),
 	}}, nil
+}
+
+// oppositeCursor returns the position from which the reverse order lists all tokens that q skips.
+// A cursor excludes its own token, so the result is one step beyond it.
+func oppositeCursor(q forest.Query) *forest.Position {
+	if q.After == nil {
+		return nil
+	}
+	at := *q.After
+	if q.Descending {
+		at.Seq--
+	} else {
+		at.Seq++
+	}
+	return &at
 }
 
 var sortFields = map[string]filter.Field{
@@ -138,8 +164,16 @@ func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err er
 	if q.Limit, err = pageLimit(rq, 0); err != nil {
 		return q, err
 	}
-	q.After, err = decodeCursor(order, rq.Fields.Text("after"))
-	return q, err
+	after, before := rq.Fields.Text("after"), rq.Fields.Text("before")
+	if before == "" {
+		q.After, err = decodeCursor(order, after)
+		return q, err
+	}
+	q.Descending = !descending
+	if q.After, err = decodeCursor(order, before); err != nil || after != "" {
+		return q, apierror.BadRequest("before: want the value of previous from a page with sort=%s, and no after", order)
+	}
+	return q, nil
 }
 
 func pageLimit(rq *request.Context, least int64) (int, error) {
@@ -177,40 +211,6 @@ func decodeCursor(order, cursor string) (*forest.Position, error) {
 		return nil, apierror.BadRequest("after: want the value of next from a page with sort=%s", order)
 	}
 	return &at, nil
-}
-
-var errUnknownAccessor = fsm.Errorf(fsm.NotFound, "no live token has this accessor")
-
-// lineage returns the token that the path names, and at most limit of its ancestors.
-func lineage(rq *request.Context, limit int) ([]tokenRow, error) {
-	s, err := rq.Search()
-	if err != nil {
-		return nil, err
-	}
-	tokens := s.Lineage(token.Accessor(rq.Fields.Text("accessor")), limit)
-	if len(tokens) == 0 {
-		return nil, errUnknownAccessor
-	}
-	return tokenRows(tokens, rq.State.Now), nil
-}
-
-func readToken(rq *request.Context) (*wire.Response, error) {
-	rows, err := lineage(rq, 0)
-	if err != nil {
-		return nil, err
-	}
-	return &wire.Response{Data: rows[0], MountType: "system"}, nil
-}
-
-func readAncestors(rq *request.Context) (*wire.Response, error) {
-	rows, err := lineage(rq, maxPageLimit)
-	if err != nil {
-		return nil, err
-	}
-	if last := rows[len(rows)-1]; last.Parent != "" {
-		rq.Warn("the list is incomplete: it continues with the ancestors of %s", last.Accessor)
-	}
-	return &wire.Response{Data: map[string]any{"tokens": rows[1:]}, MountType: "system"}, nil
 }
 
 func readTree(rq *request.Context) (*wire.Response, error) {
