@@ -16,12 +16,14 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/overview"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/ui/signin"
+	"github.com/tokengrove/grove/httpapi/ui/tokenui"
 )
 
 // families returns all pages, in the order of the navigation.
 func families() []page.Family {
 	return []page.Family{
 		overview.Family(),
+		tokenui.Family(),
 		signin.Family(),
 	}
 }

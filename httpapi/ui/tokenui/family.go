@@ -1,0 +1,111 @@
+// Package tokenui has the pages that find tokens, draw their trees, and revoke, lock or renew them.
+//
+// Contract: showing a page scans the forest at most once, and the size of a page does not grow with
+// the number of tokens. An action starts with a dry run, and changes nothing if the number of
+// tokens differs from the one that the user has confirmed.
+package tokenui
+
+import (
+	"embed"
+	"fmt"
+	"html/template"
+	"net/url"
+	"regexp"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Paths of the API.
+const (
+	tokensPath = "sys/grove/tokens"
+	locksPath  = "sys/grove/locks/"
+)
+
+// Addresses of pages.
+const (
+	tokensURL = "/ui/tokens"
+	treesURL  = "/ui/trees"
+	locksURL  = "/ui/locks"
+	selfURL   = "/ui/tokens/self"
+)
+
+var (
+	needSearch    = page.Need(tokensPath, "read", "sudo")
+	needListLocks = page.Need(locksPath, "list", "sudo")
+)
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	return page.Family{
+		Name: "tokens", Files: files,
+		Funcs: template.FuncMap{
+			"condition": condition, "metaField": metaField, "subtree": subtreeFilter,
+			"seconds": func(n int64) string { return page.Duration(time.Duration(n) * time.Second) },
+		},
+		Links: []page.Link{
+			{Group: "Forest", Label: "Tokens", URL: tokensURL, Icon: "search", Needs: needSearch},
+			{Group: "Forest", Label: "Trees", URL: treesURL, Icon: "tree", Needs: needSearch},
+			{Group: "Forest", Label: "Locks", URL: locksURL, Icon: "lock", Needs: needListLocks},
+			{Group: "Forest", Label: "My token", URL: selfURL, Icon: "token"},
+		},
+		Routes: routes(),
+	}
+}
+
+func routes() []page.Route {
+	return []page.Route{
+		{Pattern: "GET /ui/tokens", Handle: showTable},
+		{Pattern: "GET /ui/tokens/{accessor}", Handle: showToken},
+		{Pattern: "GET /ui/tokens/revoke", Handle: serveAction(revocation{})},
+		{Pattern: "POST /ui/tokens/revoke", Handle: serveAction(revocation{})},
+		{Pattern: "GET /ui/tokens/lock", Handle: serveAction(lockCreation{})},
+		{Pattern: "POST /ui/tokens/lock", Handle: serveAction(lockCreation{})},
+		{Pattern: "GET /ui/tokens/renew", Handle: serveAction(renewal{})},
+		{Pattern: "POST /ui/tokens/renew", Handle: serveAction(renewal{})},
+		{Pattern: "GET /ui/trees", Handle: showTrees},
+		{Pattern: "GET /ui/trees/{accessor}", Handle: showTree},
+		{Pattern: "GET /ui/locks", Handle: showLocks},
+		{Pattern: "GET /ui/locks/{name}", Handle: showLock},
+		{Pattern: "POST /ui/locks/{name}/remove", Handle: removeLock},
+	}
+}
+
+// condition returns a condition of a filter. The value can be any text.
+func condition(field, operator, value string) string {
+	return fmt.Sprintf("%s %s %q", field, operator, value)
+}
+
+var plainKey = regexp.MustCompile(`^[\w-]+$`)
+
+// metaField returns the field of a filter that reads a metadata key.
+func metaField(key string) string {
+	if plainKey.MatchString(key) {
+		return "meta." + key
+	}
+	return fmt.Sprintf("meta[%q]", key)
+}
+
+// subtreeFilter selects a token and its descendants.
+func subtreeFilter(accessor string) string {
+	return condition("ancestor", "==", accessor) + " or " + condition("accessor", "==", accessor)
+}
+
+// parameters builds a query from names and values in turn. It omits empty values.
+func parameters(pairs ...string) url.Values {
+	query := url.Values{}
+	for i := 0; i < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			query.Set(pairs[i], pairs[i+1])
+		}
+	}
+	return query
+}
+
+// link returns the address of a page with parameters.
+func link(path string, pairs ...string) string {
+	return (&url.URL{Path: path, RawQuery: parameters(pairs...).Encode()}).String()
+}

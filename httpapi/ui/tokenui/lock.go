@@ -1,0 +1,106 @@
+package tokenui
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+// placeholderLock stands for the name of a lock until the user has chosen one.
+const placeholderLock = "new"
+
+var needCreateLock = page.Need(locksPath+placeholderLock, "update", "sudo")
+
+// lock is a lock as the API describes it.
+type lock struct {
+	Name, Filter, Reason string
+	Created              time.Time
+	Expires              *time.Time `json:"expire_time"`
+	Tokens               int        // 0 in a list
+}
+
+func lockPath(name string) page.APIPath { return page.Path(locksPath, name).Sudo() }
+
+// listLocks returns the locks by name. Unlike reading one, it needs no scan.
+func listLocks(c *page.Context) (map[string]lock, error) {
+	var list struct {
+		Locks map[string]lock `json:"key_info"`
+	}
+	rs, err := c.Call(page.Call{Method: "LIST", Path: page.Path(locksPath).Sudo()})
+	if page.Status(err) == http.StatusNotFound {
+		return nil, nil
+	} else if err == nil {
+		err = rs.Decode(&list)
+	}
+	return list.Locks, err
+}
+
+// describeLocks returns the named locks. They have only names if the user may not list locks.
+func describeLocks(c *page.Context, names []string) (locks []lock) {
+	if len(names) == 0 {
+		return nil
+	}
+	known, _ := listLocks(c)
+	for _, name := range names {
+		locks = append(locks, cmp.Or(known[name], lock{Name: name}))
+	}
+	return locks
+}
+
+func showLocks(c *page.Context) error {
+	locks, err := listLocks(c)
+	if err != nil {
+		return err
+	}
+	data := map[string]any{"Locks": locks, "CanCreate": c.Can(needCreateLock)}
+	return c.Render(page.View{Template: "locks", Title: "Locks", Data: data, Assets: []string{"tokens.css"}})
+}
+
+func showLock(c *page.Context) error {
+	var l lock
+	path := lockPath(c.Request.PathValue("name"))
+	if err := c.Read(path, nil, &l); err != nil {
+		return err
+	}
+	data := map[string]any{"Lock": l, "CanRemove": c.Can(page.Need(path.String(), "delete", "sudo"))}
+	return c.Render(page.View{Template: "unlock", Title: l.Name, Data: data, Crumbs: []page.Crumb{{Label: "Locks", URL: locksURL}}})
+}
+
+func removeLock(c *page.Context) error {
+	name := c.Request.PathValue("name")
+	if err := c.Delete(lockPath(name)); err != nil {
+		return err
+	}
+	return c.RedirectWithFlash(locksURL, fmt.Sprintf("Removed the lock %s.", name))
+}
+
+// lockCreation is the action that suspends tokens.
+type lockCreation struct{}
+
+func (lockCreation) verb() string { return "Lock" }
+
+func (lockCreation) dryRun(c *page.Context, t target) (*effect, error) {
+	name := cmp.Or(strings.TrimSpace(c.Form("name")), placeholderLock)
+	return postForEffect(c, lockPath(name), map[string]any{"filter": t.Filter.Text, "dry_run": true, "summary": true})
+}
+
+func (lockCreation) apply(c *page.Context, t target, expect *int) error {
+	name := strings.TrimSpace(c.Form("name"))
+	// The API would replace the lock, and so release its tokens.
+	if c.Read(lockPath(name), nil, nil) == nil {
+		return page.Errorf(http.StatusBadRequest, "A lock named %s exists already. Choose another name.", name)
+	}
+	body := map[string]any{"filter": t.Filter.Text, "reason": c.Form("reason"), "ttl": strings.TrimSpace(c.Form("ttl"))}
+	if expect != nil {
+		body["expect"] = *expect
+	}
+	e, err := postForEffect(c, lockPath(name), body)
+	if err != nil {
+		return err
+	}
+	return c.RedirectWithFlash(t.URL(), fmt.Sprintf("Locked %s.", page.Count(e.Tokens, "token", "tokens")))
+}

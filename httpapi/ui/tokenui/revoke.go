@@ -1,0 +1,66 @@
+package tokenui
+
+import (
+	"fmt"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+var needRevokeByFilter = page.Need(tokensPath+"/revoke", "update", "sudo")
+
+// revocation is the action that ends tokens with their descendants and leases.
+type revocation struct{}
+
+func (revocation) verb() string { return "Revoke" }
+
+// route prefers the routes for one token, because a revocation by filter delays other requests for
+// the time of a scan.
+func (revocation) route(c *page.Context, t target) (path page.APIPath, body map[string]any) {
+	if path, body := t.tokenRoute(c, "revoke"); t.Token != nil && c.Can(page.Need(path, "update")) {
+		return page.Path(path), body
+	}
+	return page.Path(needRevokeByFilter.Path).Sudo(), map[string]any{"filter": t.Filter.Text}
+}
+
+func (r revocation) dryRun(c *page.Context, t target) (*effect, error) {
+	path, body := r.route(c, t)
+	body["dry_run"] = true
+	return postForEffect(c, path, body)
+}
+
+func (r revocation) apply(c *page.Context, t target, expect *int) error {
+	e, err := r.revoke(c, t, expect)
+	if err != nil {
+		return err
+	}
+	next := t.URL()
+	if !c.Can(needSearch) {
+		next = selfURL
+	} else if t.Token != nil {
+		next = tokensURL
+	}
+	revoked := page.Count(e.Tokens, "token", "tokens")
+	if e.Leases > 0 {
+		revoked += " and " + page.Count(e.Leases, "lease", "leases")
+	}
+	return c.RedirectWithFlash(next, fmt.Sprintf("Revoked %s.", revoked))
+}
+
+func (r revocation) revoke(c *page.Context, t target, expect *int) (*effect, error) {
+	path, body := r.route(c, t)
+	if _, byFilter := body["filter"]; byFilter {
+		if expect != nil {
+			body["expect"] = *expect
+		}
+		return postForEffect(c, path, body)
+	}
+	// Vault's routes neither take expect nor return a report.
+	e, err := r.dryRun(c, t)
+	switch {
+	case err != nil:
+		return nil, err
+	case expect != nil && *expect != e.Tokens:
+		return nil, errChanged
+	}
+	return e, c.Write(path, body, nil)
+}

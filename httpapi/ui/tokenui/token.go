@@ -1,0 +1,129 @@
+package tokenui
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// token is a token as the API describes it. Only lists have Children, and lookups lack Parent.
+type token struct {
+	wire.TokenData
+	Accessor string `json:"accessor"`
+	Parent   string `json:"parent"`
+	Children int    `json:"children"`
+}
+
+// Name returns a text for links and titles.
+func (t token) Name() string { return cmp.Or(t.DisplayName, "token") }
+
+// ShortAccessor returns enough of the accessor to tell tokens of one name apart.
+func (t token) ShortAccessor() string { return t.Accessor[:min(len(t.Accessor), 8)] }
+
+// Created returns the time of the creation.
+func (t token) Created() time.Time { return time.Unix(t.CreationTime, 0) }
+
+// CanRenew reports whether a renewal can move the expiry.
+func (t token) CanRenew() bool { return t.Renewable != nil && *t.Renewable && t.ExpireTime != nil }
+
+// ownPolicies omits the policy "default" if the token has others.
+func (t token) ownPolicies() []string {
+	return slices.DeleteFunc(slices.Clone(t.Policies), func(name string) bool { return name == "default" && len(t.Policies) > 1 })
+}
+
+// excerpt is the part of a list that fits into a cell of a table.
+type excerpt struct {
+	Items []string
+	More  int
+}
+
+func newExcerpt(items []string) excerpt {
+	n := min(len(items), 2)
+	return excerpt{items[:n], len(items) - n}
+}
+
+// SomePolicies returns the first policies.
+func (t token) SomePolicies() excerpt { return newExcerpt(t.Policies) }
+
+// SomeMeta returns the first entries of the metadata.
+func (t token) SomeMeta() excerpt {
+	e := newExcerpt(slices.Sorted(maps.Keys(t.Meta)))
+	for i, key := range e.Items {
+		e.Items[i] += "=" + t.Meta[key]
+	}
+	return e
+}
+
+// listQuery selects a page of tokens. The default order is oldest first.
+type listQuery struct {
+	filter, sort, after, before string
+	limit                       int
+}
+
+// tokenList is a page of tokens.
+type tokenList struct {
+	Tokens         []token
+	Count          int    // on all pages
+	Previous, Next string // cursors
+}
+
+// listTokens scans the forest.
+func listTokens(c *page.Context, q listQuery) (list tokenList, err error) {
+	query := parameters("filter", q.filter, "sort", q.sort, "after", q.after, "before", q.before, "limit", strconv.Itoa(q.limit))
+	err = c.Read(page.Path(tokensPath).Sudo(), query, &list)
+	return list, err
+}
+
+// lineage is a token with its nearest ancestors.
+type lineage struct {
+	Token     token
+	Ancestors []token // the parent is last
+	Denied    error   // the reason why the ancestors are unknown
+}
+
+// readLineage needs no scan. For a user who may not read ancestors, it only looks up the token.
+func readLineage(c *page.Context, accessor string) (l lineage, err error) {
+	if accessor == "" { // the user has a batch token
+		l.Token, err = lookUp(c, accessor)
+		return l, err
+	}
+	var list tokenList
+	switch err := c.Read(page.Path(tokensPath, accessor, "lineage").Sudo(), nil, &list); {
+	case page.Status(err) == http.StatusForbidden:
+		l.Denied = err
+		l.Token, err = lookUp(c, accessor)
+		return l, err
+	case err != nil:
+		return l, err
+	}
+	l.Token, l.Ancestors = list.Tokens[0], list.Tokens[1:]
+	slices.Reverse(l.Ancestors)
+	return l, nil
+}
+
+func lookUp(c *page.Context, accessor string) (t token, err error) {
+	if accessor == c.Session.Accessor {
+		err = c.Read(page.Path("auth/token/lookup-self"), nil, &t)
+	} else {
+		err = c.Write(page.Path("auth/token/lookup-accessor"), map[string]any{"accessor": accessor}, &t)
+	}
+	if err != nil && err.Error() == "invalid accessor" {
+		err = page.Errorf(http.StatusNotFound, "No live token has this accessor.")
+	}
+	t.ID = "" // must never reach a page
+	return t, err
+}
+
+// explainEnded answers with a page of its own if readLineage has found no token.
+func explainEnded(c *page.Context, err error) error {
+	if page.Status(err) != http.StatusNotFound {
+		return err
+	}
+	return c.Render(page.View{Template: "ended", Title: "No such token", Status: http.StatusNotFound})
+}

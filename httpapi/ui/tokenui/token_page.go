@@ -1,0 +1,122 @@
+package tokenui
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+const leasesPerPage = "20"
+
+var tokenAssets = slices.Concat([]string{"tokens.css"}, treeAssets)
+
+// tokenPage is the content of the pages about one token.
+type tokenPage struct {
+	Lineage lineage
+	Subtree subtree
+	Leases  leaseList
+	Locks   []lock
+	Offers  offers
+	Own     bool // the user has signed in with the token
+	// These errors explain the parts that the user may not read.
+	SubtreeDenied, LeasesDenied error
+}
+
+type leaseList struct {
+	Leases []struct {
+		ID      string
+		Issued  time.Time `json:"issue_time"`
+		Expires time.Time `json:"expire_time"`
+	}
+	Next string
+}
+
+func showToken(c *page.Context) (err error) {
+	accessor := c.Request.PathValue("accessor")
+	if accessor == "self" {
+		accessor = c.Session.Accessor
+	}
+	p := &tokenPage{Own: accessor == c.Session.Accessor}
+	if p.Lineage, err = readLineage(c, accessor); err == nil && accessor != "" {
+		err = p.readRelations(c)
+	}
+	if err != nil {
+		return explainEnded(c, err)
+	}
+	return c.Render(page.View{Template: "token", Title: p.Lineage.Token.Name(), Data: p, Crumbs: p.Offers.crumbs(), Assets: tokenAssets})
+}
+
+// readRelations loads the descendants, leases and locks of a service token.
+func (p *tokenPage) readRelations(c *page.Context) error {
+	t := p.Lineage.Token
+	p.Offers, p.Locks = offersFor(c, target{Token: &t}), describeLocks(c, t.Locks)
+	p.Subtree, p.SubtreeDenied = readOutline(c, t)
+	query := parameters("limit", leasesPerPage, "after", c.Query("leases"))
+	p.LeasesDenied = c.Read(page.Path(tokensPath, t.Accessor, "leases").Sudo(), query, &p.Leases)
+	for _, err := range []error{p.SubtreeDenied, p.LeasesDenied} {
+		if err != nil && page.Status(err) != http.StatusForbidden {
+			return err
+		}
+	}
+	return nil
+}
+
+// searchLink is a value that links to the tokens that share it.
+type searchLink struct{ Value, URL string }
+
+// Similar returns a link to a search for a value. It has no URL if the user may not search.
+func (p *tokenPage) Similar(field, operator, value string) searchLink {
+	if !p.Offers.Search {
+		return searchLink{Value: value}
+	}
+	return searchLink{value, link(tokensURL, "filter", condition(field, operator, value))}
+}
+
+// End returns the earliest expiry in the lineage, which ends the token. It is nil if there is none.
+func (l lineage) End() *time.Time {
+	end := l.Token.ExpireTime
+	for _, a := range l.Ancestors {
+		if a.ExpireTime != nil && (end == nil || a.ExpireTime.Before(*end)) {
+			end = a.ExpireTime
+		}
+	}
+	return end
+}
+
+// moment is an entry of a time line.
+type moment struct {
+	Label  string
+	Time   time.Time
+	Future bool
+}
+
+// Timeline returns the known moments of the token's life in order.
+func (l lineage) Timeline() (moments []moment) {
+	add := func(label string, at *time.Time, future bool) {
+		if at != nil && !at.IsZero() {
+			moments = append(moments, moment{label, *at, future})
+		}
+	}
+	t := l.Token
+	add("Created", new(t.Created()), false)
+	add("Last renewed", t.LastRenewal, false)
+	add("Last used", &t.LastUsed, false)
+	add("Expires", t.ExpireTime, true)
+	if end := l.End(); end != t.ExpireTime {
+		add("Ends with an ancestor", end, true)
+	}
+	if t.ExplicitMaxTTL > 0 {
+		add("Limit of renewals", new(t.Created().Add(time.Duration(t.ExplicitMaxTTL)*time.Second)), true)
+	}
+	slices.SortStableFunc(moments[1:], func(a, b moment) int { return cmp.Compare(a.Time.Unix(), b.Time.Unix()) })
+	return moments
+}
+
+// PercentElapsed returns the part of the lifetime that is over. The token must have an End.
+func (l lineage) PercentElapsed() int {
+	created := l.Token.Created()
+	return int(100 * time.Since(created).Seconds() / l.End().Sub(created).Seconds())
+}
