@@ -14,16 +14,9 @@ import (
 // issued is a token that a test has created.
 type issued struct{ id, accessor string }
 
-// as returns a view of the server whose calls of the API use another token.
-func (s *server) as(token string) *server {
-	other := *s
-	other.Root = token
-	return &other
-}
-
 func (s *server) createChild(parent string, fields obj) issued {
 	s.t.Helper()
-	r := s.as(parent).api("POST", "auth/token/create", fields)
+	r := s.withToken(parent).api("POST", "auth/token/create", fields)
 	return issued{r.Text("auth", "client_token"), r.Text("auth", "accessor")}
 }
 
@@ -31,7 +24,7 @@ func (s *server) createChild(parent string, fields obj) issued {
 func (s *server) createChildren(parent string, n int, fields func(i int) obj) {
 	var clients sync.WaitGroup
 	var started atomic.Int64
-	for range min(n, 64) {
+	for range min(1+n/100, 64) {
 		clients.Go(func() {
 			for i := int(started.Add(1)); i <= n; i = int(started.Add(1)) {
 				s.createChild(parent, fields(i-1))
@@ -84,7 +77,7 @@ func (s *server) createWebhookLease(owner string) {
 	s.t.Cleanup(func() { s.stop(); receiver.Close() })
 	s.api("POST", "sys/mounts/hook", obj{"type": "webhook"})
 	s.api("POST", "hook/config", obj{"allowed_urls": receiver.URL})
-	s.as(owner).api("POST", "hook/leases", obj{"url": receiver.URL, "ttl": "1h"})
+	s.withToken(owner).api("POST", "hook/leases", obj{"url": receiver.URL, "ttl": "1h"})
 }
 
 func (s *server) wantMatches(filter string, want int) {

@@ -43,6 +43,13 @@ func TestRevokeTokens(t *testing.T) {
 	s.wantMatches(`"team" in meta`, 0)
 }
 
+func TestDryRunFoldsManyPolicies(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	many := s.createChild(s.Root, obj{"policies": []string{"a", "b", "c", "d", "e", "f", "last"}})
+	s.signIn(s.Root).get("/ui/tokens/revoke?accessor="+many.accessor).want(200, "3 more", ">last<")
+}
+
 func TestLockKeepsAnExistingLock(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -107,6 +114,9 @@ func TestLockUnlockAndRevokeInTheBrowser(t *testing.T) {
 		b.waitFor(`document.getElementById("` + id + `").innerText.includes(` + jsLiteral(want) + `)`)
 	}
 	b.audit("revoke")
+	b.fill("#filter", paymentsFilter+" and")
+	b.waitFor(`document.getElementById("confirm").disabled`)
+	b.fill("#filter", paymentsFilter)
 	b.follow("#confirm")
 	b.waitText("Revoked 7 tokens and 1 lease.")
 }

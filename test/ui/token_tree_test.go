@@ -28,6 +28,8 @@ func TestDrawingHasFourColourings(t *testing.T) {
 		b.waitFor(`legend.children.length ===
 			Map.groupBy(document.querySelectorAll(".node"), (node) => getComputedStyle(node).borderLeftColor).size`)
 	}
+	b.open(withFilter("/ui/trees", paymentsFilter))
+	b.waitText("token-job-2")
 }
 
 func TestDrawingLoadsBranchesByKeyboard(t *testing.T) {

@@ -65,15 +65,15 @@ func (t target) tokenRoute(c *page.Context, verb string) (path string, body map[
 
 // offers holds the links and buttons that the user's policies allow for a target.
 type offers struct {
-	Target                      target
-	Search, Lock, Renew, Revoke bool
+	Target                            target
+	Search, Lock, Renew, Revoke, Test bool
 }
 
 func offersFor(c *page.Context, t target) offers {
 	renew, _ := t.tokenRoute(c, "renew")
 	revoke, _ := t.tokenRoute(c, "revoke")
-	can := c.CanEach(needSearch, needCreateLock, page.Need(renew, "update"), needRevokeByFilter, page.Need(revoke, "update"))
-	o := offers{Target: t, Search: can[0], Lock: can[1], Renew: can[2], Revoke: can[3]}
+	can := c.CanEach(needSearch, needCreateLock, page.Need(renew, "update"), needRevokeByFilter, page.Need(revoke, "update"), needTester)
+	o := offers{Target: t, Search: can[0], Lock: can[1], Renew: can[2], Revoke: can[3], Test: can[5]}
 	if t.Token != nil {
 		o.Renew, o.Revoke = o.Renew && t.Token.CanRenew(), o.Revoke || can[4]
 	}

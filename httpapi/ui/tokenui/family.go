@@ -35,6 +35,7 @@ const (
 
 var (
 	needSearch    = page.Need(tokensPath, "read", "sudo")
+	needTester    = page.Need("sys/grove/explain", "update")
 	needListLocks = page.Need(locksPath, "list", "sudo")
 )
 

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	renewalSample  = 10
+	renewalSample  = 5
 	renewalBatch   = 500 // tokens that one request renews
 	renewalWorkers = 16
 )

@@ -26,8 +26,11 @@ type search struct {
 	Sort   string
 	List   tokenList
 	Offers offers
-	Trees  []*branch // only in the drawing
-	URL    string    // of the page, without parameters
+	URL    string // of the page, without parameters
+
+	// Only the drawing has these fields.
+	Trees     []*branch
+	MoreTrees bool // other trees may exist
 }
 
 // newSearch lists the tokens that the address selects. A refused filter is part of the result.

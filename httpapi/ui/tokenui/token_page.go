@@ -75,6 +75,11 @@ func (p *tokenPage) Similar(field, operator, value string) searchLink {
 	return searchLink{value, link(tokensURL, "filter", condition(field, operator, value))}
 }
 
+// Complete reports whether the lineage reaches the top of its tree.
+func (l lineage) Complete() bool {
+	return l.Token.Orphan || len(l.Ancestors) > 0 && l.Ancestors[0].Orphan
+}
+
 // End returns the earliest expiry in the lineage, which ends the token. It is nil if there is none.
 func (l lineage) End() *time.Time {
 	end := l.Token.ExpireTime

@@ -75,6 +75,7 @@ func showTrees(c *page.Context) error {
 	}
 	tops := connect(s.List.Tokens)
 	s.Trees = prune(tops[:min(len(tops), siblingsPerPage)], widths)
+	s.MoreTrees = len(tops) > siblingsPerPage || s.List.Next != ""
 	return c.Render(page.View{Template: "trees", Title: "Trees", Data: s, Status: s.Filter.status(), Assets: slices.Concat(searchAssets, treeAssets)})
 }
 

@@ -72,7 +72,7 @@ class FilterBox {
     const caret = this.input.selectionEnd;
     const end = caret + this.input.value.slice(caret).match(/^[^\s()=!<>]* ?/)[0].length;
     this.input.setRangeText(text.endsWith(".") ? text : `${text} `, this.start, end, "end");
-    this.open();
+    this.input.dispatchEvent(new Event("input"));
   }
 }
 
@@ -85,8 +85,16 @@ function selectError(input) {
   input.setSelectionRange(before.length, before.length + wrong.length);
 }
 
+// guardConfirmation disables an action while the field differs from the filter of its dry run.
+function guardConfirmation(input) {
+  const button = document.getElementById("confirm");
+  if (!button) return;
+  input.addEventListener("input", () => (button.disabled = input.value !== input.defaultValue));
+}
+
 const input = document.getElementById("filter");
 if (input) {
   new FilterBox(input, document.getElementById("filter-options"));
   selectError(input);
+  guardConfirmation(input);
 }

@@ -19,6 +19,7 @@ const visible = (selector, root = document) =>
 const items = () => visible("[role=treeitem]");
 const groupOf = (item) => document.getElementById(item.getAttribute("aria-owns"));
 const parentOf = (item) => item.closest("[role=group]")?.parentElement.querySelector(".node");
+const reveal = (element) => element?.scrollIntoView({ block: "nearest", inline: "nearest" });
 const levelOf = (item) => (item ? 1 + levelOf(parentOf(item)) : 0);
 
 // decorate restores the state that the server's markup lacks.
@@ -75,7 +76,7 @@ async function toggle(node) {
     location.assign(source);
   } else {
     await open(group, source);
-    group.querySelector(".stem")?.scrollIntoView({ block: "nearest", inline: "nearest" });
+    reveal(group.querySelector(".stem"));
   }
 }
 
@@ -111,6 +112,7 @@ document.addEventListener("keydown", (event) => {
   if (event.target.role !== "treeitem" || !keys[event.key] || hasModifier(event)) return;
   event.preventDefault();
   keys[event.key](event.target);
+  reveal(document.activeElement.parentElement);
 });
 
 document.addEventListener("click", (event) => {
@@ -137,7 +139,7 @@ document.addEventListener("change", ({ target }) => {
 document.addEventListener("live:updated", decorate);
 
 onChange("token", async () => {
-  for (const group of visible("[role=group]")) {
+  for (const group of document.querySelectorAll("[role=group]")) {
     if (sources.has(group) && group.isConnected) await load(group);
   }
 });
@@ -146,3 +148,9 @@ for (const choice of document.getElementsByName("colouring")) {
   if (choice.value === sessionStorage.getItem("colouring")) choice.checked = true;
 }
 decorate();
+
+// The only match of a search opens by itself.
+const [first, ...others] = items();
+if (first?.ariaExpanded === "false" && others.length === 0) {
+  open(groupOf(first), first.nextElementSibling.href);
+}
