@@ -93,7 +93,7 @@ func withFilter(path, filter string) string { return path + "?filter=" + url.Que
 // linkTo returns the address of the first link with a text.
 func (r response) linkTo(text string) string {
 	r.t.Helper()
-	m := regexp.MustCompile(`href="([^"]*)">\s*(?:<bdi>)?` + regexp.QuoteMeta(text)).FindStringSubmatch(r.Body)
+	m := regexp.MustCompile(`href="([^"]*)"[^>]*>\s*(?:<bdi>)?` + regexp.QuoteMeta(text)).FindStringSubmatch(r.Body)
 	if m == nil {
 		r.t.Fatalf("%.200s has no link %q\n%s", r.Path, text, r.excerpt())
 	}

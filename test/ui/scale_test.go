@@ -25,6 +25,7 @@ const leakedFilter = `meta.ticket == "leak-7"`
 // TestFindAndRevokeOnAFollower follows an operator from sign-in to a revocation, which a second
 // browser observes. It prints times, and leaves their judgement to the reader.
 func TestFindAndRevokeOnAFollower(t *testing.T) {
+	t.Parallel()
 	s := startThreeNodes(t)
 	operator, observer := s.browse(""), s.browse("")
 	costlyPages := s.fillForest(max(*forestSize, 20))
@@ -43,6 +44,9 @@ func TestFindAndRevokeOnAFollower(t *testing.T) {
 
 	operator.fill("#filter", leakedFilter)
 	operator.followAndTime("search by metadata", "#search", "token-leaked")
+	for i := 0; i < 4 && *forestSize > 0; i++ {
+		operator.followAndTime("the same search", "#search", "token-leaked")
+	}
 	operator.followAndTime("tree", row+" .tree-link", "token-level-1")
 	operator.followAndTime("dry run", "#revoke", "Tokens by policy")
 	confirmedAt := operator.confirmRevocation(leaked.accessor)
@@ -55,7 +59,7 @@ func TestFindAndRevokeOnAFollower(t *testing.T) {
 	}
 }
 
-// startThreeNodes uses processes for a measurement, so that each node has its own garbage collector.
+// startThreeNodes uses processes for a measurement, so that each node has its own heap.
 func startThreeNodes(t *testing.T) *server {
 	if *forestSize == 0 {
 		return startCluster(t)

@@ -87,7 +87,7 @@ type lineage struct {
 	Denied    error   // the reason why the ancestors are unknown
 }
 
-// readLineage needs no scan. For a user who may not read ancestors, it only looks up the token.
+// readLineage needs no scan. Without the permission to read ancestors, it only looks up the token.
 func readLineage(c *page.Context, accessor string) (l lineage, err error) {
 	if accessor == "" { // the user has a batch token
 		l.Token, err = lookUp(c, accessor)

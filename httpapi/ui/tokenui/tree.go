@@ -67,7 +67,8 @@ func (b *branch) childrenURL(direction, cursor string) string {
 func showTrees(c *page.Context) error {
 	limit, widths := outlineTokens, outlineWidths
 	if strings.TrimSpace(c.Query("filter")) != "" {
-		limit, widths = siblingsPerPage, slices.Repeat([]int{siblingsPerPage}, siblingsPerPage) // hides no match
+		// These widths hide no match.
+		limit, widths = siblingsPerPage, slices.Repeat([]int{siblingsPerPage}, siblingsPerPage)
 	}
 	s, err := newSearch(c, "", limit)
 	if err != nil {
