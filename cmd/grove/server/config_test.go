@@ -78,7 +78,7 @@ func TestVaultConfiguration(t *testing.T) {
 	strict := httpapi.Proxies{RejectNotPresent: true, RejectNotAuthorized: true}
 	want := &config{
 		APIAddr: "https://a.example:8200", ClusterAddr: "https://a.example:8201", ClusterName: "prod", LogLevel: "warn", LogFormat: "json",
-		DefaultTTL: 24 * time.Hour, MaxTTL: 720 * time.Hour, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}, Process: processOptions{Audit: auditOptions{Directory: defaultAuditDirectory}},
+		DefaultTTL: 24 * time.Hour, MaxTTL: 720 * time.Hour, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}, Process: processOptions{UI: true, Audit: auditOptions{Directory: defaultAuditDirectory}},
 		Listeners: []listenerBlock{
 			{Address: "0.0.0.0:8200", ClusterAddress: "10.0.0.1:8201", TLS: tlsBlock{CertFile: "/tls/a.pem", KeyFile: "/tls/a.key", MinVersion: "tls13", ClientCAFile: "/tls/ca.pem"}, Proxies: strict},
 			{Address: "127.0.0.1:8300", TLS: tlsBlock{Disable: true}, Proxies: strict},
