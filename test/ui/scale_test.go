@@ -172,7 +172,8 @@ const measureScript = `(async () => {
 		times.push(Number(response.headers.get("Server-Timing").split("dur=")[1]));
 	}
 	const links = [...document.links].filter((a) => a.origin === origin).map((a) => a.pathname + a.search);
-	return {Bytes: bytes, Times: times, Links: links};
+	const status = performance.getEntriesByType("navigation")[0].responseStatus;
+	return {Status: status, Bytes: bytes, Times: times, Links: links};
 })()`
 
 var accessorPattern = regexp.MustCompile(`\b[A-Za-z0-9]{24}\b`)
@@ -186,18 +187,19 @@ func pageKind(address string) string {
 // measurePages loads the given pages, and one of each kind that links lead to, with an empty cache.
 func (b *browser) measurePages(pages []string) {
 	pages = append(pages, "/ui/sign-in")
-	b.t.Log("median ms  max ms     kB  page")
+	b.t.Log("median ms  max ms     kB  status  page")
 	for i := 0; i < len(pages); i++ {
 		devTools(b, network.ClearBrowserCache, obj{})
 		b.open(pages[i])
 		m := evaluate[struct {
-			Bytes float64
-			Times []float64
-			Links []string
+			Status int
+			Bytes  float64
+			Times  []float64
+			Links  []string
 		}](b, measureScript)
 		slices.Sort(m.Times)
 		name, _ := url.QueryUnescape(accessorPattern.ReplaceAllString(pages[i], "ACCESSOR"))
-		b.t.Logf("%9.1f %7.1f %6.1f  %.80s", m.Times[2], m.Times[4], m.Bytes/1000, name)
+		b.t.Logf("%9.1f %7.1f %6.1f %7d  %.80s", m.Times[2], m.Times[4], m.Bytes/1000, m.Status, name)
 		for _, link := range m.Links {
 			if strings.HasPrefix(link, "/ui/") && !slices.ContainsFunc(pages, func(p string) bool { return pageKind(p) == pageKind(link) }) {
 				pages = append(pages, link)
