@@ -21,9 +21,9 @@
 //  1. Write engine/NAME/NAME.go with func New() engine.Method. Copy engine/userpass, or
 //     engine/approle if there are sub-paths, use counts and expiry.
 //  2. Add it to engine/registry. Routes, ACLs, parsing, LIST, sys/auth, disabling and prefix
-//     revocation need nothing else.
+//     revocation need nothing else. Each path with a Schema gets a form in the web interface.
 //  3. For the token parameters of a role or user, embed TokenParams in the stored type, add
-//     TokenParamFields to the fields of the path, call Update in the write and Show in the read.
+//     TokenGroup to the Schema of the path, call Update in the write and Show in the read.
 //     DeprecatedParams has the old spellings.
 //  4. A login returns Response.Login. Policies, TTLs, ID and accessor are filled in by httpapi.
 //     Login.Alias identifies the user; Login.Data reaches Renew in the record of the token.

@@ -42,6 +42,8 @@ type Path struct {
 	// rest of the path.
 	Pattern string
 	Fields  Fields
+	// Schema replaces Fields for the path of an object that operators manage.
+	Schema *Schema
 	// Name, if set, returns the canonical form of a pattern variable. Policies, audit records and
 	// the source paths of tokens use that form, so a client's spelling makes no difference.
 	Name func(rq *Request, text string) string
@@ -54,6 +56,14 @@ type Path struct {
 	// Exists tells an update from a create for the ACL; nil: every write is an update.
 	Exists func(rq *Request) bool
 	Ops    map[Operation]Handler
+}
+
+// Kinds returns the fields that the path accepts.
+func (p *Path) Kinds() Fields {
+	if p.Schema != nil {
+		return p.Schema.Kinds()
+	}
+	return p.Fields
 }
 
 // LowerCase is the Path.Name function for case-insensitive names.

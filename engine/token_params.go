@@ -9,7 +9,7 @@ import (
 )
 
 // TokenParams are the token settings common to all users and roles. To support them, embed
-// TokenParams in the stored type, add TokenParamFields to the path, and call Update and Show.
+// TokenParams in the stored type, add TokenGroup to the schema, and call Update and Show.
 type TokenParams struct {
 	Policies    []string      `json:"token_policies,omitempty"`
 	TTL         time.Duration `json:"token_ttl,omitempty"`
@@ -24,10 +24,32 @@ type TokenParams struct {
 	AliasMetadata map[string]string `json:"alias_metadata,omitempty"`
 }
 
-// TokenParamFields are the request fields of TokenParams.
-var TokenParamFields = Fields{
-	"token_policies": Strings, "token_ttl": Seconds, "token_max_ttl": Seconds, "token_explicit_max_ttl": Seconds, "token_period": Seconds,
-	"token_num_uses": Integer, "token_bound_cidrs": Strings, "token_no_default_policy": Boolean, "token_type": Text, "alias_metadata": Pairs,
+// TokenGroup defines the request fields of TokenParams.
+var TokenGroup = Group{Title: "Issued tokens", Fields: []Field{
+	{Name: "token_policies", Kind: Strings,
+		Help: "Policies that each token gets."},
+	{Name: "token_ttl", Kind: Seconds,
+		Help: "Lifetime of a new or renewed token. Defaults to that of the mount."},
+	{Name: "token_max_ttl", Kind: Seconds,
+		Help: "Lifetime that renewals cannot exceed. Defaults to that of the mount."},
+	{Name: "token_explicit_max_ttl", Kind: Seconds,
+		Help: "Hard limit of the lifetime, which also applies to periodic tokens."},
+	{Name: "token_period", Kind: Seconds,
+		Help: "Makes tokens periodic: they live as long as they are renewed within this time."},
+	{Name: "token_num_uses", Kind: Integer,
+		Help: "Number of requests that a token can make. Unlimited by default."},
+	{Name: "token_bound_cidrs", Kind: Strings,
+		Help: "Networks from which tokens can be used, such as 10.0.0.0/8."},
+	{Name: "token_no_default_policy", Kind: Boolean,
+		Help: "Tokens do not get the default policy automatically."},
+	{Name: "token_type", Kind: Text, Default: "default", Choices: []string{"default", "service", "batch"},
+		Help: "Batch tokens are not stored, and cannot be renewed or revoked individually."},
+}}
+
+// TokenCompat returns the Schema.Compat for TokenParams and the named DeprecatedParams. Each login
+// method names those that its Vault counterpart accepts.
+func TokenCompat(deprecated ...string) Fields {
+	return deprecatedFields.Only(deprecated...).With(Fields{"alias_metadata": Pairs})
 }
 
 const maxUses = 1<<31 - 1
@@ -138,9 +160,8 @@ type DeprecatedParams struct {
 	NumUses    uint32        `json:"num_uses,omitempty"`
 }
 
-// DeprecatedFields are the request fields of DeprecatedParams. Each login method uses Only to
-// select those that its Vault counterpart accepts.
-var DeprecatedFields = Fields{"policies": Strings, "ttl": Seconds, "max_ttl": Seconds, "period": Seconds, "bound_cidrs": Strings, "num_uses": Integer}
+// deprecatedFields are the request fields of DeprecatedParams.
+var deprecatedFields = Fields{"policies": Strings, "ttl": Seconds, "max_ttl": Seconds, "period": Seconds, "bound_cidrs": Strings, "num_uses": Integer}
 
 // Only returns the subset of f with the given names.
 func (f Fields) Only(names ...string) Fields {

@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/explainapi"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
@@ -72,7 +73,8 @@ func New(cfg Config) (http.Handler, error) {
 
 // routeTable returns all routes except those of mounted engines, in matching order.
 func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
-	return slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes())
+	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes())
+	return append(routes, explainapi.Route(routes))
 }
 
 func (ro *router) register(routes []request.Route, metrics *metric.Registry) {

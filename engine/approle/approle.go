@@ -35,10 +35,6 @@ func New() engine.Method { return method{} }
 type ops = map[engine.Operation]engine.Handler
 
 var (
-	roleFields = engine.Fields{
-		"bind_secret_id": engine.Boolean, "bound_cidr_list": engine.Strings, "secret_id_bound_cidrs": engine.Strings, "secret_id_num_uses": engine.Integer,
-		"secret_id_ttl": engine.Seconds, "role_id": engine.Text, "local_secret_ids": engine.Boolean,
-	}.With(engine.TokenParamFields, engine.DeprecatedFields.Only("policies", "period"))
 	createSecretFields = engine.Fields{
 		"metadata": engine.Text, "cidr_list": engine.Strings, "token_bound_cidrs": engine.Strings, "num_uses": engine.Integer, "ttl": engine.Seconds,
 	}
@@ -52,7 +48,7 @@ func (method) Paths() []engine.Path {
 	paths := []engine.Path{
 		{Pattern: "login", Login: true, Fields: engine.Fields{"role_id": engine.Text}.With(secretField), Ops: ops{engine.Write: login}},
 		{Pattern: "role", Ops: ops{engine.List: listRoles}},
-		{Pattern: role, Fields: roleFields, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
+		{Pattern: role, Schema: roleSchema, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
 		{Pattern: role + "/secret-id", Fields: createSecretFields, Ops: ops{engine.List: listSecrets, engine.Write: generateSecret}},
 		{Pattern: role + "/custom-secret-id", Fields: createSecretFields.With(secretField), Ops: ops{engine.Write: createCustomSecret}},
 		{Pattern: role + "/secret-id/lookup", Fields: secretField, Ops: ops{engine.Write: lookupSecret}},
@@ -61,6 +57,7 @@ func (method) Paths() []engine.Path {
 		{Pattern: role + "/secret-id-accessor/destroy", Fields: accessorField, Ops: ops{engine.Write: destroyAccessor, engine.Delete: destroyAccessor}},
 		{Pattern: "tidy/secret-id", Ops: ops{engine.Write: tidy}},
 	}
+	roleFields := roleSchema.Kinds()
 	for _, s := range fieldPaths {
 		paths = append(paths, engine.Path{Pattern: role + "/" + s.name, Fields: roleFields.Only(s.fields...), Ops: s.ops()})
 	}

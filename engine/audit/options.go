@@ -29,14 +29,11 @@ type options struct {
 	sink     sink
 }
 
-// commonOptions are accepted by all device types.
-var commonOptions = []string{"log_raw", "hmac_accessor", "elide_list_responses", "format", "prefix", "write_timeout", "fallback", "filter", "exclude", "skip_test"}
-
 // parse decodes the options of d. It rejects unknown options, because a typo would otherwise go
 // unnoticed until the log is needed.
 func (c *Config) parse(d *table.Device) (options, error) {
 	o := options{format: format{hasher: newHasher(d.Salt)}, timeout: defaultWriteTimeout}
-	p := optionParser{options: d.Options, seen: slices.Clone(commonOptions)}
+	p := optionParser{options: d.Options}
 	o.raw = p.boolean("log_raw", false)
 	o.accessors = p.boolean("hmac_accessor", true)
 	o.elide = p.boolean("elide_list_responses", false)
@@ -70,7 +67,7 @@ func (c *Config) parse(d *table.Device) (options, error) {
 	default:
 		return o, fmt.Errorf("unknown backend type: %q: invalid configuration", d.Type)
 	}
-	p.rejectUnknown()
+	p.rejectUnknown(optionNames(d.Type))
 	if p.err != nil {
 		return o, fmt.Errorf("%w: invalid configuration", p.err)
 	}
@@ -80,7 +77,6 @@ func (c *Config) parse(d *table.Device) (options, error) {
 // optionParser parses options and keeps the first error.
 type optionParser struct {
 	options map[string]string
-	seen    []string
 	err     error
 }
 
@@ -91,7 +87,6 @@ func (p *optionParser) fail(form string, args ...any) {
 }
 
 func (p *optionParser) text(name, fallback string) string {
-	p.seen = append(p.seen, name)
 	if v := p.options[name]; v != "" {
 		return v
 	}
@@ -136,17 +131,16 @@ func (p *optionParser) mode(name string) os.FileMode {
 	return os.FileMode(n)
 }
 
-// rejectUnknown fails if any option has not been read.
-func (p *optionParser) rejectUnknown() {
+// rejectUnknown fails if any option is not allowed.
+func (p *optionParser) rejectUnknown(allowed []string) {
 	var names []string
 	for name := range p.options { // order: sorted below
-		if !slices.Contains(p.seen, name) {
+		if !slices.Contains(allowed, name) {
 			names = append(names, name)
 		}
 	}
 	if len(names) > 0 {
 		slices.Sort(names)
-		slices.Sort(p.seen)
-		p.fail("unknown options %q: %q are allowed", names, slices.Compact(p.seen))
+		p.fail("unknown options %q: %q are allowed", names, allowed)
 	}
 }

@@ -3,9 +3,12 @@ package audit
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 )
+
+var socketTypes = []string{"tcp", "tcp4", "tcp6", "udp", "udp4", "udp6", "unix", "unixgram"}
 
 // socket reads the options of a socket device.
 func (p *optionParser) socket(timeout time.Duration) sink {
@@ -13,9 +16,7 @@ func (p *optionParser) socket(timeout time.Duration) sink {
 	if address == "" {
 		p.fail(`"address" is required`)
 	}
-	switch network {
-	case "tcp", "tcp4", "tcp6", "udp", "udp4", "udp6", "unix", "unixgram":
-	default:
+	if !slices.Contains(socketTypes, network) {
 		p.fail("socket_type %q: tcp, udp and unix are allowed", network)
 	}
 	return &socket{network: network, address: address, timeout: timeout}

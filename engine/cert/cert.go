@@ -34,22 +34,14 @@ func New() engine.Method { return method{remote.NewSemaphore(), ocspTimeout} }
 
 type ops = map[engine.Operation]engine.Handler
 
-var (
-	entryFields = engine.Fields{
-		"certificate": engine.Text, "display_name": engine.Text, "required_extensions": engine.Strings, "allowed_metadata_extensions": engine.Strings,
-		"lease": engine.Seconds, // the oldest name of ttl
-	}.With(allowedFields(), ocspFields(), engine.TokenParamFields, engine.DeprecatedFields.Only("policies", "ttl", "max_ttl", "period", "bound_cidrs"))
-	configFields = engine.Fields{"disable_binding": engine.Boolean, "enable_identity_alias_metadata": engine.Boolean, "ocsp_cache_size": engine.Integer}
-)
-
 // Paths implements engine.Method.
 func (m method) Paths() []engine.Path {
 	return []engine.Path{
 		{Pattern: "login", Login: true, Fields: engine.Fields{"name": engine.Text}, Ops: ops{engine.Write: m.login}},
-		{Pattern: "config", Fields: configFields, Ops: ops{engine.Read: readConfig, engine.Write: writeConfig}},
+		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: writeConfig}},
 		{Pattern: "certs", Ops: ops{engine.List: listEntries}},
-		{Pattern: "certs/{name}", Name: engine.LowerCase, Fields: entryFields, Ops: ops{engine.Read: readEntry, engine.Write: writeEntry, engine.Delete: deleteEntry}},
+		{Pattern: "certs/{name}", Name: engine.LowerCase, Schema: entrySchema, Ops: ops{engine.Read: readEntry, engine.Write: writeEntry, engine.Delete: deleteEntry}},
 		{Pattern: "crls", Ops: ops{engine.List: listCRLs}},
-		{Pattern: "crls/{name}", Name: engine.LowerCase, Fields: engine.Fields{"crl": engine.Text, "url": engine.Text}, Ops: ops{engine.Read: readCRL, engine.Write: writeCRL, engine.Delete: deleteCRL}},
+		{Pattern: "crls/{name}", Name: engine.LowerCase, Schema: crlSchema, Ops: ops{engine.Read: readCRL, engine.Write: writeCRL, engine.Delete: deleteCRL}},
 	}
 }

@@ -21,14 +21,6 @@ var nameConstraints = map[string]func(c *x509.Certificate) []string{
 	"allowed_organizational_units": func(c *x509.Certificate) []string { return c.Subject.OrganizationalUnit },
 }
 
-func allowedFields() engine.Fields {
-	f := engine.Fields{}
-	for field := range nameConstraints {
-		f[field] = engine.Strings
-	}
-	return f
-}
-
 func commonName(c *x509.Certificate) []string { return []string{c.Subject.CommonName} }
 
 func uris(c *x509.Certificate) []string {

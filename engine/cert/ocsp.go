@@ -46,13 +46,6 @@ type ocspConfig struct {
 	Retries int64         `json:"retries,omitempty"`
 }
 
-func ocspFields() engine.Fields {
-	return engine.Fields{
-		"ocsp_enabled": engine.Boolean, "ocsp_ca_certificates": engine.Text, "ocsp_servers_override": engine.Strings, "ocsp_fail_open": engine.Boolean,
-		"ocsp_query_all_servers": engine.Boolean, "ocsp_this_update_max_age": engine.Seconds, "ocsp_max_retries": engine.Integer,
-	}
-}
-
 func (s *ocspConfig) show(data map[string]any) {
 	data["ocsp_enabled"], data["ocsp_ca_certificates"], data["ocsp_servers_override"] = s.Enabled, s.Signers, nonNil(s.Servers)
 	data["ocsp_fail_open"], data["ocsp_query_all_servers"] = s.FailOpen, s.All

@@ -85,7 +85,7 @@ func decodeAs[T any](text []byte) (any, error) {
 
 // connection returns the argument for Plugin.Open.
 func (a *account) connection(p Plugin, password string) (*Connection, error) {
-	v, err := a.decode(p.Fields())
+	v, err := a.decode(p.Fields().Kinds())
 	return &Connection{Username: a.Username, Password: password, Values: v}, err
 }
 

@@ -34,20 +34,6 @@ type config struct {
 	Generation int `json:"place,omitempty"`
 }
 
-var configFields = engine.Fields{
-	"plugin_name": engine.Text, "username": engine.Text, "password": engine.Text, "allowed_roles": engine.Strings, "root_rotation_statements": engine.Array,
-	"verify_connection": engine.Boolean, "password_policy": engine.Text, "username_template": engine.Text,
-}
-
-// configFields returns the common fields and those of all plugins.
-func (d *backend) configFields() engine.Fields {
-	all := configFields
-	for _, name := range d.pluginNames() {
-		all = d.plugins[name].Fields().With(all)
-	}
-	return all
-}
-
 func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plugins)) }
 
 // loadConfig loads and decrypts a connection. It fails if the connection does not exist.
@@ -115,7 +101,7 @@ func (d *backend) details(c *config, a *account) (map[string]any, error) {
 	if p == nil {
 		return details, nil
 	}
-	v, err := a.decode(p.Fields())
+	v, err := a.decode(p.Fields().Kinds())
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +150,7 @@ func maskPasswords(text string) string {
 			if strings.Trim(parts[2], "'") == "{{password}}" {
 				return match
 			}
-			return parts[1] + "*****" + parts[3]
+			return parts[1] + engine.Mask + parts[3]
 		})
 	}
 	return text
@@ -228,7 +214,7 @@ func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]str
 	if p == nil {
 		return nil, engine.Invalid("plugin_name %q is not known: allowed are %s", c.Plugin, strings.Join(d.pluginNames(), ", "))
 	}
-	if err := a.updateValues(rq, p.Fields()); err != nil {
+	if err := a.updateValues(rq, p.Fields().Kinds()); err != nil {
 		return nil, err
 	}
 	return append(warnings, d.ignoredFieldWarnings(rq, c.Plugin)...), nil
@@ -236,7 +222,7 @@ func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]str
 
 // ignoredFieldWarnings warns about fields that belong to other plugins and are not stored.
 func (d *backend) ignoredFieldWarnings(rq *engine.Request, plugin string) (warnings []string) {
-	known := d.plugins[plugin].Fields().With(configFields)
+	known := d.plugins[plugin].Fields().Kinds().With(connectionSchema.Kinds())
 	for _, name := range slices.Sorted(maps.Keys(rq.Values)) {
 		if _, ok := known[name]; !ok && name != "name" {
 			warnings = append(warnings, fmt.Sprintf("%s has no %s: the field is ignored", plugin, name))

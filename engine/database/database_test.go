@@ -29,8 +29,14 @@ type server struct {
 	dropped      []string // statements
 }
 
-func (s *server) Fields() engine.Fields {
-	return engine.Fields{"connection_url": engine.Text, "port": engine.Integer, "private_key": engine.Text, "wait": engine.Seconds, "hosts": engine.Strings}
+func (s *server) Fields() engine.Group {
+	return engine.Group{Fields: []engine.Field{
+		{Name: "connection_url", Kind: engine.Text},
+		{Name: "port", Kind: engine.Integer},
+		{Name: "private_key", Kind: engine.Text},
+		{Name: "wait", Kind: engine.Seconds},
+		{Name: "hosts", Kind: engine.Strings},
+	}}
 }
 
 func (s *server) UsernameLength() int { return 40 }

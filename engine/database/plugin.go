@@ -12,7 +12,7 @@ import (
 // is safe for concurrent use.
 type Plugin interface {
 	// Fields returns the plugin-specific configuration fields, such as "connection_url".
-	Fields() engine.Fields
+	Fields() engine.Group
 	// UsernameLength returns the maximum length of a username in bytes.
 	UsernameLength() int
 	// Open validates the configuration and reports problems with engine.Invalid. It need not

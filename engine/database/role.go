@@ -18,11 +18,6 @@ type role struct {
 	MaxTTL     time.Duration `json:"max_ttl,omitempty"`
 }
 
-var roleFields = engine.Fields{
-	"db_name": engine.Text, "creation_statements": engine.Array, "revocation_statements": engine.Array, "renew_statements": engine.Array, "rollback_statements": engine.Array,
-	"default_ttl": engine.Seconds, "max_ttl": engine.Seconds, "credential_type": engine.Text,
-}
-
 func loadRole(rq *engine.Request, name string) (*role, error) {
 	r := &role{}
 	ok, err := rq.Storage.Load(rolePrefix+name, r)

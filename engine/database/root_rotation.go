@@ -53,7 +53,7 @@ func (d *backend) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.R
 // checkRootRotation returns an error if the account's password cannot be rotated now.
 func (db *database) checkRootRotation(now token.Instant) error {
 	url := ""
-	if v, err := db.decode(db.plugin.Fields()); err == nil {
+	if v, err := db.decode(db.plugin.Fields().Kinds()); err == nil {
 		url = v.Text("connection_url")
 	}
 	switch {

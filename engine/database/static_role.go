@@ -26,11 +26,6 @@ type staticRole struct {
 // minPeriod is the minimum rotation_period.
 const minPeriod = 5 * time.Second
 
-var staticFields = engine.Fields{
-	"db_name": engine.Text, "username": engine.Text, "rotation_period": engine.Seconds, "rotation_statements": engine.Array, "credential_type": engine.Text,
-	"rotation_schedule": engine.Text,
-}
-
 // nextRotation returns the time of the next rotation or retry. A password restored from a snapshot
 // may be out of date and is rotated immediately. Snapshots of another cluster are exempt, because a
 // rotation would lock out that cluster's clients.

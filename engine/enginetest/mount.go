@@ -80,7 +80,7 @@ func (m *TestMount) DoIn(ctx context.Context, op engine.Operation, path string, 
 			continue
 		}
 		for name, x := range v {
-			if _, ok := p.Fields[name]; ok {
+			if _, ok := p.Kinds()[name]; ok {
 				vars[name] = x
 			}
 		}

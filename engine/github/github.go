@@ -30,14 +30,11 @@ func New() engine.Method { return &method{servers: remote.NewPool("GitHub")} }
 
 type ops = map[engine.Operation]engine.Handler
 
-var configFields = engine.Fields{"organization": engine.Text, "organization_id": engine.Integer, "base_url": engine.Text}.
-	With(engine.TokenParamFields, engine.DeprecatedFields.Only("ttl", "max_ttl"))
-
 // Paths implements engine.Method.
 func (m *method) Paths() []engine.Path {
 	paths := []engine.Path{
 		{Pattern: "login", Login: true, Fields: engine.Fields{"token": engine.Text}, Ops: ops{engine.Write: m.login}},
-		{Pattern: "config", Fields: configFields, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
+		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
 	}
-	return append(paths, append(teams.paths(), users.paths()...)...)
+	return append(paths, append(teams.paths("team"), users.paths("user")...)...)
 }

@@ -23,10 +23,10 @@ type entry struct {
 	Value string `json:"value"`
 }
 
-func (m mapping) paths() []engine.Path {
+func (m mapping) paths(noun string) []engine.Path {
 	return []engine.Path{
 		{Pattern: string(m), Ops: ops{engine.List: m.list, engine.Read: m.list}},
-		{Pattern: string(m) + "/{key}", Name: engine.LowerCase, Fields: engine.Fields{"value": engine.Strings}, Exists: m.exists, Ops: ops{engine.Read: m.read, engine.Write: m.write, engine.Delete: m.delete}},
+		{Pattern: string(m) + "/{key}", Name: engine.LowerCase, Schema: mappingSchema(noun), Exists: m.exists, Ops: ops{engine.Read: m.read, engine.Write: m.write, engine.Delete: m.delete}},
 	}
 }
 

@@ -53,13 +53,6 @@ const (
 	modeQuery, modeFormPost = "query", "form_post"
 )
 
-var configFields = engine.Fields{
-	"oidc_discovery_url": engine.Text, "oidc_discovery_ca_pem": engine.Text, "oidc_client_id": engine.Text, "oidc_client_secret": engine.Text,
-	"oidc_response_mode": engine.Text, "oidc_response_types": engine.Strings, "jwks_url": engine.Text, "jwks_ca_pem": engine.Text,
-	"default_role": engine.Text, "jwt_validation_pubkeys": engine.Strings, "jwt_supported_algs": engine.Strings, "bound_issuer": engine.Text,
-	"provider_config": engine.Object, "namespace_in_state": engine.Boolean, "jwks_pairs": engine.Array, "unsupported_critical_cert_extensions": engine.Strings,
-}
-
 // loadConfig returns the configuration, or nil if it has not been written.
 func loadConfig(rq *engine.Request) (*config, error) {
 	return engine.LoadOrNil(rq.Storage, "config", new(config))

@@ -79,9 +79,9 @@ func (m *method) Paths() []engine.Path {
 		"state": engine.Text, "code": engine.Text, "id_token": engine.Text, "client_nonce": engine.Text, "error": engine.Text, "error_description": engine.Text,
 	}
 	return []engine.Path{
-		{Pattern: "config", Fields: configFields, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
+		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
 		{Pattern: "role", Ops: ops{engine.List: listRoles}},
-		{Pattern: "role/{name}", Name: engine.LowerCase, Fields: roleFields, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
+		{Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
 		{Pattern: "login", Login: true, Fields: engine.Fields{"role": engine.Text, "jwt": engine.Text}, Ops: ops{engine.Write: m.login}},
 		{
 			Pattern: "oidc/auth_url", Login: true, Fields: engine.Fields{"role": engine.Text, "redirect_uri": engine.Text, "client_nonce": engine.Text},

@@ -57,16 +57,6 @@ type browserConfig struct {
 	MaxAge    time.Duration `json:"max_age,omitempty"`
 }
 
-var (
-	deprecatedFields = engine.DeprecatedFields.Only("policies", "num_uses", "ttl", "max_ttl", "period", "bound_cidrs")
-	roleFields       = engine.Fields{
-		"role_type": engine.Text, "expiration_leeway": engine.SignedSeconds, "not_before_leeway": engine.SignedSeconds, "clock_skew_leeway": engine.SignedSeconds,
-		"bound_subject": engine.Text, "bound_audiences": engine.Strings, "bound_claims_type": engine.Text, "bound_claims": engine.Object,
-		"claim_mappings": engine.Pairs, "user_claim": engine.Text, "user_claim_json_pointer": engine.Boolean, "groups_claim": engine.Text,
-		"oidc_scopes": engine.Strings, "allowed_redirect_uris": engine.Strings, "verbose_oidc_logging": engine.Boolean, "max_age": engine.Seconds,
-	}.With(engine.TokenParamFields, deprecatedFields)
-)
-
 func roleName(rq *engine.Request) string { return strings.ToLower(rq.Text("name")) }
 
 // loadRole returns the named role, or nil if it does not exist.

@@ -37,23 +37,12 @@ func New() engine.Method {
 
 type ops = map[engine.Operation]engine.Handler
 
-var (
-	configFields = engine.Fields{
-		"kubernetes_host": engine.Text, "kubernetes_ca_cert": engine.Text, "token_reviewer_jwt": engine.Text, "pem_keys": engine.Strings, "issuer": engine.Text,
-		"disable_iss_validation": engine.Boolean, "disable_local_ca_jwt": engine.Boolean, "use_annotations_as_alias_metadata": engine.Boolean,
-	}
-	roleFields = engine.Fields{
-		"bound_service_account_names": engine.Strings, "bound_service_account_namespaces": engine.Strings, "bound_service_account_namespace_selector": engine.Text,
-		"audience": engine.Text, "alias_name_source": engine.Text,
-	}.With(engine.TokenParamFields, engine.DeprecatedFields.Only("policies", "ttl", "max_ttl", "period", "bound_cidrs", "num_uses"))
-)
-
 // Paths implements engine.Method.
 func (m *method) Paths() []engine.Path {
 	return []engine.Path{
 		{Pattern: "login", Login: true, Fields: engine.Fields{"role": engine.Text, "jwt": engine.Text}, Ops: ops{engine.Write: m.login}},
-		{Pattern: "config", Fields: configFields, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
+		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
 		{Pattern: "role", Ops: ops{engine.List: listRoles}},
-		{Pattern: "role/{name}", Name: engine.LowerCase, Fields: roleFields, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
+		{Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
 	}
 }

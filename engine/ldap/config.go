@@ -101,25 +101,6 @@ var fixedFields = map[string]struct {
 	"use_pre111_group_cn_behavior": {false, "the legacy behavior is not supported"},
 }
 
-var configFields = directoryFields().With(engine.TokenParamFields)
-
-func directoryFields() engine.Fields {
-	f, c := engine.Fields{"bindpass": engine.Text, "client_tls_cert": engine.Text, "client_tls_key": engine.Text, "max_page_size": engine.Integer}, defaultConfig()
-	for name := range c.stringFields() {
-		f[name] = engine.Text
-	}
-	for name := range c.boolFields() {
-		f[name] = engine.Boolean
-	}
-	for name := range fixedFields {
-		f[name] = engine.Boolean
-	}
-	for name := range c.durationFields() {
-		f[name] = engine.Seconds
-	}
-	return f
-}
-
 // loadConfig returns the configuration, or nil if it has not been written.
 func loadConfig(tx *engine.Tx) (*config, error) {
 	return engine.LoadOrNil(tx, configKey, new(config))

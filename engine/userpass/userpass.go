@@ -42,10 +42,8 @@ type user struct {
 }
 
 var (
-	passwordFields   = engine.Fields{"password": engine.Text, "password_hash": engine.Text}
-	deprecatedFields = engine.DeprecatedFields.Only("policies", "ttl", "max_ttl", "bound_cidrs")
-	userFields       = passwordFields.With(engine.TokenParamFields, deprecatedFields)
-	policyFields     = engine.Fields{"policies": engine.Strings, "token_policies": engine.Strings}
+	passwordFields = userSchema.Kinds().Only("password", "password_hash")
+	policyFields   = userSchema.Kinds().Only("policies", "token_policies")
 )
 
 // Paths implements engine.Method.
@@ -53,7 +51,7 @@ func (m *method) Paths() []engine.Path {
 	return []engine.Path{
 		{Pattern: "login/{username}", Name: engine.LowerCase, Login: true, Fields: engine.Fields{"password": engine.Text}, Ops: ops{engine.Write: m.login}},
 		{Pattern: "users", Ops: ops{engine.List: listUsers}},
-		{Pattern: "users/{username}", Name: engine.LowerCase, Fields: userFields, Exists: userExists, Ops: ops{engine.Read: readUser, engine.Write: m.writeUser, engine.Delete: deleteUser}},
+		{Pattern: "users/{username}", Name: engine.LowerCase, Schema: userSchema, Exists: userExists, Ops: ops{engine.Read: readUser, engine.Write: m.writeUser, engine.Delete: deleteUser}},
 		{Pattern: "users/{username}/password", Name: engine.LowerCase, Fields: passwordFields, Ops: ops{engine.Write: m.changePassword}},
 		{Pattern: "users/{username}/policies", Name: engine.LowerCase, Fields: policyFields, Ops: ops{engine.Write: changePolicies}},
 	}

@@ -21,8 +21,22 @@ const (
 	minSecret = 16
 )
 
-var configFields = engine.Fields{
-	"allowed_urls": engine.Strings, "allowed_hosts": engine.Strings, "ca_pem": engine.Text, "timeout": engine.Seconds, "secret": engine.Text,
+var configSchema = &engine.Schema{
+	Noun:     "configuration",
+	Help:     "The receivers that clients can register. Without any, all public https addresses are allowed.",
+	Deletion: "Clients cannot register new leases. The receivers of existing leases are still called.",
+	Groups: []engine.Group{{Title: "Receivers", Fields: []engine.Field{
+		{Name: "allowed_urls", Kind: engine.Strings,
+			Help: "Allowed prefixes of URLs."},
+		{Name: "allowed_hosts", Kind: engine.Strings,
+			Help: "Hosts that are allowed over https, with a port unless it is 443."},
+		{Name: "secret", Kind: engine.Text, Secret: true,
+			Help: "Signs each call; at least 16 bytes. By default Grove generates one and shows it once."},
+		{Name: "timeout", Kind: engine.Seconds, Default: "10s",
+			Help: "Time to wait for a receiver, at most 20s."},
+		{Name: "ca_pem", Kind: engine.Text, Format: engine.Multiline,
+			Help: "Authority of the receivers. Defaults to those of the system."},
+	}}},
 }
 
 // config is the stored configuration of a mount.

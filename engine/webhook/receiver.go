@@ -19,7 +19,9 @@ type Receiver struct {
 }
 
 // ReceiverFields returns the request fields that Receiver.Update reads.
-func ReceiverFields() engine.Fields { return configFields.With(engine.Fields{"url": engine.Text}) }
+func ReceiverFields() engine.Fields {
+	return configSchema.Kinds().With(engine.Fields{"url": engine.Text})
+}
 
 // OpenReceiver is the inverse of Receiver.Seal.
 func OpenReceiver(s engine.Sealer, name string, sealed []byte) (*Receiver, error) {

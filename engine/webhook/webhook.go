@@ -37,6 +37,11 @@ type backend struct {
 	clients map[clientKey]*http.Client
 }
 
+// Description implements engine.Described.
+func (*backend) Description() string {
+	return "Calls a URL when a lease or its token ends."
+}
+
 var leaseFields = engine.Fields{
 	"url": engine.Text, "ttl": engine.Seconds, "max_ttl": engine.Seconds, "method": engine.Text, "resource": engine.Text, "data": engine.Object,
 }
@@ -44,7 +49,7 @@ var leaseFields = engine.Fields{
 // Paths implements engine.LeaseEngine.
 func (h *backend) Paths() []engine.Path {
 	return []engine.Path{
-		{Pattern: "config", Fields: configFields, Exists: configured, Ops: map[engine.Operation]engine.Handler{
+		{Pattern: "config", Schema: configSchema, Exists: configured, Ops: map[engine.Operation]engine.Handler{
 			engine.Read: readConfig, engine.Write: writeConfig, engine.Delete: deleteConfig,
 		}},
 		{Pattern: "leases", Fields: leaseFields, Ops: map[engine.Operation]engine.Handler{engine.Write: h.register}},

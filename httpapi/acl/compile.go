@@ -19,6 +19,7 @@ type ACL struct {
 
 // permission is the merged rule of all policies for one pattern.
 type permission struct {
+	pattern                string
 	bits                   policy.Capability
 	minWrapTTL, maxWrapTTL time.Duration
 	allowed                constraints
@@ -149,6 +150,6 @@ func (d *permissionBuilder) permission() *permission {
 	return &permission{
 		bits: d.Capabilities, minWrapTTL: d.MinWrappingTTL, maxWrapTTL: d.MaxWrappingTTL,
 		allowed: newConstraints(d.allowed), denied: newConstraints(d.denied), required: d.RequiredParameters,
-		globSegments: globSegments(patternText(&d.Rule)),
+		pattern: patternText(&d.Rule), globSegments: globSegments(patternText(&d.Rule)),
 	}
 }

@@ -41,8 +41,11 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 func (a *ACL) HasUpperCase() bool { return a.upperCase }
 
 func (p *permission) grantsAlways(c policy.Capability) bool {
-	return p != nil && p.bits&c != 0 && p.bits&policy.Deny == 0 && p.minWrapTTL <= 0 && p.maxWrapTTL <= 0 &&
-		len(p.allowed)+len(p.denied)+len(p.required) == 0
+	return p != nil && p.bits&c != 0 && p.bits&policy.Deny == 0 && !p.conditional()
+}
+
+func (p *permission) conditional() bool {
+	return p.minWrapTTL > 0 || p.maxWrapTTL > 0 || len(p.allowed)+len(p.denied)+len(p.required) > 0
 }
 
 // globSegments returns the number of segments of a pattern that ends with "*", and 0 for others.

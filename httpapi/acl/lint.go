@@ -18,23 +18,33 @@ func Review(p *policy.Policy) (warnings []string, err error) {
 	if len(p.Rules) == 0 {
 		return []string{"this policy has no path: it grants nothing"}, nil
 	}
-	for _, r := range p.Rules {
-		path := r.Path
-		if r.Glob {
-			path += "*"
+	for i := range p.Rules {
+		warning, err := reviewRule(&p.Rules[i])
+		if err != nil {
+			return nil, err
 		}
-		switch template := strings.Contains(path, "{{"); {
-		case template && r.Capabilities == policy.Deny:
-			return nil, fmt.Errorf("path %q: a deny on a template would never hold, because Grove has no identities: deny a path without {{…}}", path)
-		case template:
-			warnings = append(warnings, fmt.Sprintf("path %q never matches: Grove has no identities to fill in its template", path))
-		default:
-			if why := unreachableReason(r.Path); why != "" {
-				warnings = append(warnings, fmt.Sprintf("path %q %s", path, why))
-			}
+		if warning != "" {
+			warnings = append(warnings, warning)
 		}
 	}
-	return append(warnings, ignoredKeys(p.Text)...), nil
+	for _, item := range stanzas(p.Text) {
+		warnings = append(warnings, ignoredKeys(item)...)
+	}
+	return warnings, nil
+}
+
+func reviewRule(r *policy.Rule) (warning string, err error) {
+	path := patternText(r)
+	switch template := strings.Contains(path, "{{"); {
+	case template && r.Capabilities == policy.Deny:
+		return "", fmt.Errorf("path %q: a deny on a template would never hold, because Grove has no identities: deny a path without {{…}}", path)
+	case template:
+		return fmt.Sprintf("path %q never matches: Grove has no identities to fill in its template", path), nil
+	}
+	if why := unreachableReason(r.Path); why != "" {
+		return fmt.Sprintf("path %q %s", path, why), nil
+	}
+	return "", nil
 }
 
 // unreachableReason returns the reason that no request can have this path, or "".
@@ -54,21 +64,25 @@ func unreachableReason(path string) string {
 	return ""
 }
 
-// ignoredKeys returns a warning for each key of a valid policy that has no effect.
-func ignoredKeys(text string) (warnings []string) {
+// stanzas returns the path stanzas of a valid policy, in the order of its rules.
+func stanzas(text string) []*ast.ObjectItem {
 	list, err := parseObjects(text)
 	if err != nil {
 		return nil
 	}
-	for _, item := range list.Filter("path").Items {
-		body, ok := item.Val.(*ast.ObjectType)
-		if !ok {
-			continue
-		}
-		for _, key := range ignoredStanzaKeys {
-			if len(body.List.Filter(key).Items) > 0 {
-				warnings = append(warnings, fmt.Sprintf("path %q: %s has no effect in Grove, and restricts nothing", pathOf(item), key))
-			}
+	addJSONPositions(text, list)
+	return list.Filter("path").Items
+}
+
+// ignoredKeys returns a warning for each key of a stanza that has no effect.
+func ignoredKeys(item *ast.ObjectItem) (warnings []string) {
+	body, ok := item.Val.(*ast.ObjectType)
+	if !ok {
+		return nil
+	}
+	for _, key := range ignoredStanzaKeys {
+		if len(body.List.Filter(key).Items) > 0 {
+			warnings = append(warnings, fmt.Sprintf("path %q: %s has no effect in Grove, and restricts nothing", pathOf(item), key))
 		}
 	}
 	return warnings

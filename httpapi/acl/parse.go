@@ -20,6 +20,8 @@ import (
 // MaxText is the maximum size of a policy's text in bytes.
 const MaxText = 1 << 20
 
+var topLevelKeys = []string{"name", "path"}
+
 // Parse parses the text of a policy. Errors have Vault's wording, without its prefix "failed to
 // parse policy: ".
 func Parse(name, text string) (p policy.Policy, err error) {
@@ -33,7 +35,7 @@ func Parse(name, text string) (p policy.Policy, err error) {
 	if err != nil {
 		return policy.Policy{}, err
 	}
-	if err := checkKeys(list, "name", "path"); err != nil {
+	if err := checkKeys(list, topLevelKeys...); err != nil {
 		return policy.Policy{}, err
 	}
 	var head struct {
@@ -192,7 +194,7 @@ const flagMark = "\uFFFFflag:"
 // markFlags replaces booleans in the lists of a JSON policy by marked strings. The HCL parser drops
 // such booleans: a parameter restricted to false would accept any value.
 func markFlags(text string) string {
-	if !strings.HasPrefix(strings.TrimSpace(text), "{") {
+	if !isJSON(text) {
 		return text
 	}
 	sc := jsonscanner.New([]byte(text))

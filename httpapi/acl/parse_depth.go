@@ -18,7 +18,7 @@ const maxDepth = 64
 // parser, so braces in strings and comments do not count.
 func checkDepth(text string) error {
 	next := hclSteps(text)
-	if strings.HasPrefix(strings.TrimSpace(text), "{") {
+	if isJSON(text) {
 		next = jsonSteps(text)
 	}
 	depth := 0

@@ -43,6 +43,23 @@ type question struct {
 	Allowed    bool   `json:"allowed"`
 }
 
+// Grants returns the answer of sys/grove/authorize for a valid token with the policies of rec.
+func Grants(rq *request.Context, rec *token.Record, capability, path string) bool {
+	q := question{Path: path, Capability: capability}
+	return q.grantedTo(rq, rec)
+}
+
+// CheckQuestion refuses an unknown capability, and a path that is not in canonical form.
+func CheckQuestion(capability, path string) error {
+	if err := checkPath(path); err != nil {
+		return apierror.BadRequest("path %.64q %v: want a path such as app/shop/orders/7", path, err)
+	}
+	if capabilities[capability] == 0 {
+		return apierror.BadRequest("capability %.64q: want create, read, update, patch, delete, list or sudo", capability)
+	}
+	return nil
+}
+
 // grantedTo evaluates the policies of rec. The server of an external resource may ignore case, so
 // the rules must also allow its path if case is ignored.
 func (q *question) grantedTo(rq *request.Context, rec *token.Record) bool {
@@ -127,11 +144,8 @@ func (c *Check) readQuestions(list any, fields engine.Values) error {
 
 func (c *Check) addQuestion(fields engine.Values) error {
 	q := question{Path: fields.Text("path"), Capability: fields.Text("capability")}
-	if err := checkPath(q.Path); err != nil {
-		return apierror.BadRequest("path %.64q %v: want a path such as app/shop/orders/7", q.Path, err)
-	}
-	if capabilities[q.Capability] == 0 {
-		return apierror.BadRequest("capability %.64q: want create, read, update, patch, delete, list or sudo", q.Capability)
+	if err := CheckQuestion(q.Capability, q.Path); err != nil {
+		return err
 	}
 	c.questions = append(c.questions, q)
 	return nil

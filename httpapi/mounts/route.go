@@ -29,10 +29,10 @@ func Compile(methods map[string]engine.Method, secrets map[string]engine.LeaseEn
 		Version: "v" + base + BuiltinVersionSuffix,
 	}
 	for name, m := range methods {
-		e.Methods[name] = &request.EngineType{Method: m, Paths: compilePaths(m.Paths()), Timer: r.RouteTimer(name)}
+		e.Methods[name] = &request.EngineType{Method: m, Description: engine.Describe(m), Paths: compilePaths(m.Paths()), Timer: r.RouteTimer(name)}
 	}
 	for name, s := range secrets {
-		e.Secrets[name] = &request.EngineType{Secrets: s, Paths: compilePaths(s.Paths()), Timer: r.RouteTimer(name)}
+		e.Secrets[name] = &request.EngineType{Secrets: s, Description: engine.Describe(s), Paths: compilePaths(s.Paths()), Timer: r.RouteTimer(name)}
 	}
 	return e
 }
@@ -42,6 +42,7 @@ func compilePaths(declared []engine.Path) (paths []request.EnginePath) {
 		pattern, names := compilePattern(&declared[i])
 		paths = append(paths, request.EnginePath{
 			Pattern: pattern, VarNames: names, Route: routeOf(&declared[i]), Canonicalize: engineCanonicalizer(&declared[i]),
+			Schema: declared[i].Schema,
 		})
 	}
 	return paths
@@ -74,7 +75,7 @@ func routeOf(p *engine.Path) *request.Route {
 		rt.Exists = func(rq *request.Context, _ *fsm.Machine) bool { return p.Exists(engineRequest(rq)) }
 	}
 	for op, h := range p.Ops {
-		o := request.Operation{Fields: p.Fields, Run: func(rq *request.Context) (*wire.Response, error) { return runEngine(rq, h) }}
+		o := request.Operation{Fields: p.Kinds(), Run: func(rq *request.Context) (*wire.Response, error) { return runEngine(rq, h) }}
 		switch op {
 		case engine.Write:
 			o.Write = true

@@ -89,6 +89,12 @@ func loadPolicies(m *fsm.Machine, names []string) policySet {
 	return p
 }
 
+// Policies returns those of the named policies that exist.
+func (n *Node) Policies(names []string) (found []policy.Policy) {
+	n.Store.View(func(m *fsm.Machine) { found = loadPolicies(m, names).list })
+	return found
+}
+
 // TokenACL returns the ACL of a token. It compiles outside the state machine's lock, because a long
 // policy would block apply. For anyCase, see acl.CompileCaseInsensitive.
 func (n *Node) TokenACL(rec *token.Record, anyCase int) *acl.ACL {

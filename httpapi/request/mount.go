@@ -69,10 +69,11 @@ func (e *Engines) Of(mt *mount.Mount) *EngineType {
 
 // EngineType is an auth method or a secrets engine with its compiled routes.
 type EngineType struct {
-	Method  engine.Method      // nil for a secrets engine
-	Secrets engine.LeaseEngine // nil for an auth method
-	Paths   []EnginePath
-	Timer   *metric.RouteTimer // measures all requests to mounts of this type
+	Method      engine.Method      // nil for a secrets engine
+	Secrets     engine.LeaseEngine // nil for an auth method
+	Description string
+	Paths       []EnginePath
+	Timer       *metric.RouteTimer // measures all requests to mounts of this type
 }
 
 // EnginePath is one route of an engine.
@@ -80,5 +81,6 @@ type EnginePath struct {
 	Pattern      *regexp.Regexp // matches the path below the mount
 	VarNames     []string
 	Route        *Route
+	Schema       *engine.Schema // may be nil
 	Canonicalize Canonicalizer
 }

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	auditFields       = engine.Fields{"type": engine.Text, "description": engine.Text, "options": engine.Pairs, "local": engine.Boolean}
+	auditFields       = audit.Schema.Kinds()
 	auditHashFields   = engine.Fields{"input": engine.Text}
 	auditHeaderFields = engine.Fields{"hmac": engine.Boolean}
 )

@@ -17,12 +17,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var enableFields = engine.Fields{
-	"path": engine.Text, "type": engine.Text, "description": engine.Text, "config": engine.Object,
-	"local": engine.Boolean, "seal_wrap": engine.Boolean, "external_entropy_access": engine.Boolean,
-	"plugin_name": engine.Text, "plugin_version": engine.Text, "options": engine.Pairs, "identity_token_key": engine.Text,
-}
-
 // showMount renders a mount as the listings do.
 func showMount(n *request.Node, mt mount.Mount) map[string]any {
 	config := map[string]any{

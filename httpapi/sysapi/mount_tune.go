@@ -17,29 +17,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// tuneFields apply to an existing mount. configFields apply to a new one and add force_no_cache.
-var (
-	tuneFields = engine.Fields{
-		"path": engine.Text, "default_lease_ttl": engine.Text, "max_lease_ttl": engine.Text,
-		"description": engine.Text, "token_type": engine.Text, "listing_visibility": engine.Text,
-		"audit_non_hmac_request_keys": engine.Strings, "audit_non_hmac_response_keys": engine.Strings,
-		"passthrough_request_headers": engine.Strings, "allowed_response_headers": engine.Strings,
-		"options": engine.Pairs, "user_lockout_config": engine.Object, "plugin_version": engine.Text,
-		"plugin_name": engine.Text, "delegated_auth_accessors": engine.Strings,
-		"identity_token_key": engine.Text, "trim_request_trailing_slashes": engine.Boolean, "allowed_managed_keys": engine.Strings,
-	}
-	configFields = func() engine.Fields {
-		s := maps.Clone(tuneFields)
-		s["force_no_cache"] = engine.Boolean
-		return s
-	}()
-)
-
-var lockoutFields = engine.Fields{
-	"lockout_threshold": engine.Integer, "lockout_duration": engine.Seconds,
-	"lockout_counter_reset_duration": engine.Seconds, "lockout_disable": engine.Boolean,
-}
-
 // showTuning adds the optional settings of a mount to data.
 func showTuning(mt *mount.Mount, data map[string]any) {
 	t := &mt.Tuning
@@ -226,7 +203,7 @@ func tuneOtherFields(mt *mount.Mount, v engine.Values) error {
 }
 
 func tuneLockout(l *mount.Lockout, config map[string]any) error {
-	v, ignored, _, err := field.Decode(lockoutFields, config, nil)
+	v, ignored, _, err := field.Decode(lockoutGroup.Kinds(), config, nil)
 	switch {
 	case err != nil:
 		return err

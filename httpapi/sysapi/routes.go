@@ -24,7 +24,7 @@ const (
 // Routes returns the routes of this package. The first match wins. slots is the node's limit on
 // concurrent requests.
 func Routes(slots *limit.Concurrency) []request.Route {
-	return slices.Concat(wrappingRoutes(slots), policyRoutes, leaseRoutes, keyringRoutes, auditRoutes, mountRoutes, visibleMountRoutes(slots))
+	return slices.Concat(wrappingRoutes(slots), policyRoutes, leaseRoutes, keyringRoutes, auditRoutes, mountRoutes, visibleMountRoutes(slots), schemaRoutes(slots))
 }
 
 // withSlot runs h in a request slot. The pipeline does not limit unauthenticated routes, so those

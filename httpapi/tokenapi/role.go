@@ -16,15 +16,44 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var roleFields = engine.Fields{
-	"allowed_policies": engine.Strings, "disallowed_policies": engine.Strings,
-	"allowed_policies_glob": engine.Strings, "disallowed_policies_glob": engine.Strings,
-	"orphan": engine.Boolean, "period": engine.Seconds, "path_suffix": engine.Text,
-	"explicit_max_ttl": engine.Seconds, "renewable": engine.Boolean, "bound_cidrs": engine.Strings,
-	"allowed_entity_aliases": engine.Strings, "token_type": engine.Text, "token_period": engine.Seconds,
-	"token_explicit_max_ttl": engine.Seconds, "token_num_uses": engine.Integer,
-	"token_bound_cidrs": engine.Strings, "token_no_default_policy": engine.Boolean,
+// RoleSchema defines the fields of a token role.
+var RoleSchema = &engine.Schema{
+	Noun:     "token role",
+	Help:     "A token role lets its users create tokens with fixed settings, even with policies that they lack.",
+	Deletion: "No more tokens can be created with this role. Existing tokens stay valid until they expire, but cannot be renewed.",
+	Groups: []engine.Group{
+		{Title: "Policies", Fields: []engine.Field{
+			{Name: "allowed_policies", Kind: engine.Strings,
+				Help: "Policies that tokens can have. By default, those of their creator."},
+			{Name: "allowed_policies_glob", Kind: engine.Strings,
+				Help: "Patterns for further allowed policies, such as team-*."},
+			{Name: "disallowed_policies", Kind: engine.Strings,
+				Help: "Policies that tokens cannot have."},
+			{Name: "disallowed_policies_glob", Kind: engine.Strings,
+				Help: "Patterns for further disallowed policies."},
+		}},
+		{Title: "Behavior", Fields: []engine.Field{
+			{Name: "orphan", Kind: engine.Boolean,
+				Help: "Tokens have no parent, so they outlive their creator."},
+			{Name: "renewable", Kind: engine.Boolean, Default: "true",
+				Help: "Tokens can be renewed."},
+			{Name: "token_type", Kind: engine.Text, Default: "default-service", Choices: TypeSettings,
+				Help: "The creator of a token can override a default type."},
+			{Name: "path_suffix", Kind: engine.Text,
+				Help: "Ends the path of the tokens, so that they can be revoked by prefix."},
+		}},
+		engine.TokenGroup.Only("token_period", "token_explicit_max_ttl", "token_num_uses", "token_bound_cidrs", "token_no_default_policy"),
+	},
+	Compat: engine.Fields{
+		"period": engine.Seconds, "explicit_max_ttl": engine.Seconds, "bound_cidrs": engine.Strings,
+		"allowed_entity_aliases": engine.Strings,
+	},
 }
+
+// TypeSettings are the values of token_type in token roles and mounts.
+var TypeSettings = []string{"default-service", "default-batch", "service", "batch"}
+
+var roleFields = RoleSchema.Kinds()
 
 // tokenRole is a role with getters that fall back to the deprecated fields.
 type tokenRole struct{ role.Role }

@@ -38,11 +38,30 @@ type plugin struct{}
 func New() database.Plugin { return plugin{} }
 
 // Fields implements database.Plugin.
-func (plugin) Fields() engine.Fields {
-	return engine.Fields{
-		"connection_url": engine.Text, "max_open_connections": engine.Integer, "max_idle_connections": engine.Integer, "max_connection_lifetime": engine.Seconds,
-		"tls_ca": engine.Text, "tls_certificate_key": engine.Text, "tls_server_name": engine.Text, "tls_skip_verify": engine.Boolean,
-	}
+func (plugin) Fields() engine.Group {
+	return engine.Group{Title: "Server", Fields: []engine.Field{
+		{Name: "connection_url", Kind: engine.Text, Format: engine.Masked, Required: true,
+			Help: "For example {{username}}:{{password}}@tcp(db.example:3306)/"},
+		{Name: "max_open_connections", Kind: engine.Integer,
+			Help: "Maximum number of connections of each node."},
+		{Name: "max_connection_lifetime", Kind: engine.Seconds,
+			Help: "Time after which a connection is replaced."},
+		{Name: "max_idle_connections", Kind: engine.Integer,
+			Help: "Maximum number of unused connections of each node."},
+		{Name: "tls_ca", Kind: engine.Text, Format: engine.Multiline,
+			Help: "Authority of the server in PEM format."},
+		{Name: "tls_certificate_key", Kind: engine.Text, Format: engine.Multiline, Secret: true, Removable: true,
+			Help: "Client certificate and its key in PEM format."},
+		{Name: "tls_server_name", Kind: engine.Text,
+			Help: "Name in the certificate of the server."},
+		{Name: "tls_skip_verify", Kind: engine.Boolean,
+			Help: "Accepts any server certificate, which exposes passwords to attackers."},
+	}}
+}
+
+// Description implements engine.Described.
+func (plugin) Description() string {
+	return "MySQL and MariaDB."
 }
 
 // UsernameLength implements database.Plugin.

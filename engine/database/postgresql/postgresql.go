@@ -29,12 +29,32 @@ type plugin struct{}
 // Fields implements database.Plugin. max_idle_connections and disable_escaping have no effect: idle
 // connections time out, and no value needs escaping. They are stored because clients expect to read
 // back the values that they wrote.
-func (plugin) Fields() engine.Fields {
-	return engine.Fields{
-		"connection_url": engine.Text, "max_open_connections": engine.Integer, "max_connection_lifetime": engine.Seconds, "password_authentication": engine.Text,
-		"max_idle_connections": engine.Integer, "disable_escaping": engine.Boolean,
-		"tls_ca": engine.Text, "tls_certificate": engine.Text, "private_key": engine.Text,
-	}
+func (plugin) Fields() engine.Group {
+	return engine.Group{Title: "Server", Fields: []engine.Field{
+		{Name: "connection_url", Kind: engine.Text, Format: engine.Masked, Required: true,
+			Help: "For example postgresql://{{username}}:{{password}}@db.example:5432/app"},
+		{Name: "password_authentication", Kind: engine.Text, Default: "password", Choices: []string{"password", "scram-sha-256"},
+			Help: "With scram-sha-256, statements contain a hash instead of the password."},
+		{Name: "max_open_connections", Kind: engine.Integer,
+			Help: "Maximum number of connections of each node."},
+		{Name: "max_connection_lifetime", Kind: engine.Seconds,
+			Help: "Time after which a connection is replaced."},
+		{Name: "tls_ca", Kind: engine.Text, Format: engine.Multiline,
+			Help: "Authority of the server in PEM format."},
+		{Name: "tls_certificate", Kind: engine.Text, Format: engine.Multiline,
+			Help: "Client certificate in PEM format."},
+		{Name: "private_key", Kind: engine.Text, Format: engine.Multiline, Secret: true, Removable: true,
+			Help: "Key of the client certificate in PEM format."},
+		{Name: "max_idle_connections", Kind: engine.Integer,
+			Help: "Stored for Vault's clients; has no effect."},
+		{Name: "disable_escaping", Kind: engine.Boolean,
+			Help: "Stored for Vault's clients; has no effect."},
+	}}
+}
+
+// Description implements engine.Described.
+func (plugin) Description() string {
+	return "PostgreSQL."
 }
 
 // UsernameLength implements database.Plugin. The server truncates longer role names.

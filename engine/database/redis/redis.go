@@ -41,8 +41,24 @@ type plugin struct{}
 func New() database.Plugin { return plugin{} }
 
 // Fields implements database.Plugin.
-func (plugin) Fields() engine.Fields {
-	return engine.Fields{"host": engine.Text, "port": engine.Integer, "tls": engine.Boolean, "insecure_tls": engine.Boolean, "ca_cert": engine.Text}
+func (plugin) Fields() engine.Group {
+	return engine.Group{Title: "Server", Fields: []engine.Field{
+		{Name: "host", Kind: engine.Text, Required: true,
+			Help: "Host name or IP address."},
+		{Name: "port", Kind: engine.Integer, Default: "6379",
+			Help: "TCP port of the server."},
+		{Name: "tls", Kind: engine.Boolean,
+			Help: "Connects with TLS."},
+		{Name: "insecure_tls", Kind: engine.Boolean,
+			Help: "Accepts any server certificate, which exposes passwords to attackers."},
+		{Name: "ca_cert", Kind: engine.Text, Format: engine.Multiline,
+			Help: "Authority of the server in PEM format."},
+	}}
+}
+
+// Description implements engine.Described.
+func (plugin) Description() string {
+	return "Redis with ACL users."
 }
 
 // UsernameLength implements database.Plugin. The server itself has no limit.

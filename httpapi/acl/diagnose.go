@@ -1,0 +1,204 @@
+package acl
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hashicorp/hcl/hcl/ast"
+	"github.com/hashicorp/hcl/hcl/token"
+	jsonscanner "github.com/hashicorp/hcl/json/scanner"
+	jsontoken "github.com/hashicorp/hcl/json/token"
+)
+
+// Diagnostic is an error or warning about a part of a policy's text.
+type Diagnostic struct {
+	Line, Column int // from 1; columns count characters
+	Length       int // in characters, at least 1
+	Message      string
+	Warning      bool
+}
+
+// maxDiagnostics bounds the result of Diagnose.
+const maxDiagnostics = 50
+
+// Diagnose locates the problems of a policy: first errors, then warnings, each in the order of the
+// text. The result has an error exactly if Parse or Review refuses the text.
+func Diagnose(text string) []Diagnostic {
+	var errs, warnings []Diagnostic
+	for _, d := range diagnoseItems(text) {
+		if d.Warning {
+			warnings = append(warnings, d)
+		} else {
+			errs = append(errs, d)
+		}
+	}
+	if _, err := Parse("", text); err != nil && len(errs) == 0 {
+		errs = append(errs, syntaxDiagnostic(text, err))
+	}
+	all := append(errs, warnings...)
+	return all[:min(len(all), maxDiagnostics)]
+}
+
+// diagnoseItems checks each stanza separately. It returns nothing for a syntax error.
+func diagnoseItems(text string) (all []Diagnostic) {
+	defer func() { _ = recover() }() // Parse reports the panics of the HCL parser
+	list, err := parseObjects(text)
+	if err != nil {
+		return nil
+	}
+	addJSONPositions(text, list)
+	all = unknownKeys(list, topLevelKeys)
+	for _, item := range list.Filter("path").Items {
+		all = append(all, diagnoseStanza(item)...)
+	}
+	slices.SortStableFunc(all, func(a, b Diagnostic) int { return cmp.Compare(a.Line, b.Line) })
+	return all
+}
+
+func diagnoseStanza(item *ast.ObjectItem) (all []Diagnostic) {
+	body, ok := item.Val.(*ast.ObjectType)
+	if !ok {
+		return []Diagnostic{errorAt(firstToken(item), `a path needs a block: path "a/b" { … }`)}
+	}
+	if unknown := unknownKeys(body.List, stanzaKeys); len(unknown) > 0 {
+		return unknown
+	}
+	r, err := parseRule(pathOf(item), body)
+	if err != nil {
+		return []Diagnostic{errorAt(locateError(item, body, err), err.Error())}
+	}
+	warning, err := reviewRule(&r)
+	if err != nil {
+		return []Diagnostic{errorAt(firstToken(item), err.Error())}
+	}
+	for _, message := range append(ignoredKeys(item), warning) {
+		if message != "" {
+			d := errorAt(firstToken(item), message)
+			d.Warning = true
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+func unknownKeys(list *ast.ObjectList, allowed []string) (all []Diagnostic) {
+	for _, item := range list.Items {
+		if len(item.Keys) == 0 || len(all) == maxDiagnostics {
+			continue
+		}
+		if key, _ := item.Keys[0].Token.Value().(string); !slices.Contains(allowed, key) {
+			message := fmt.Sprintf("invalid key %.64q: want one of %s", key, strings.Join(allowed, ", "))
+			all = append(all, errorAt(item.Keys[0].Token, message))
+		}
+	}
+	return all
+}
+
+// locateError returns the smallest part of a stanza that causes err on its own: the path, a key or
+// an element of a list. It asks the parser, and so needs no knowledge of the rules.
+func locateError(stanza *ast.ObjectItem, body *ast.ObjectType, err error) token.Token {
+	const maxTrials = 200
+	path, trials := pathOf(stanza), 0
+	causes := func(items ...*ast.ObjectItem) bool {
+		if trials++; trials > maxTrials {
+			return false
+		}
+		_, got := parseRule(path, &ast.ObjectType{List: &ast.ObjectList{Items: items}})
+		return got != nil && got.Error() == err.Error()
+	}
+	i := slices.IndexFunc(body.List.Items, func(item *ast.ObjectItem) bool { return causes(item) })
+	if i < 0 || causes() {
+		return firstToken(stanza)
+	}
+	item := body.List.Items[i]
+	if list, ok := item.Val.(*ast.ListType); ok {
+		for _, element := range list.List {
+			literal, ok := element.(*ast.LiteralType)
+			if ok && literal.Token.Pos.IsValid() && causes(&ast.ObjectItem{Keys: item.Keys, Val: &ast.ListType{List: []ast.Node{literal}}}) {
+				return literal.Token
+			}
+		}
+	}
+	return firstToken(item)
+}
+
+func firstToken(item *ast.ObjectItem) token.Token {
+	if len(item.Keys) == 0 {
+		return token.Token{Pos: item.Val.Pos()}
+	}
+	return item.Keys[0].Token
+}
+
+// errorPosition matches a position in an error of the HCL library. Not all errors have it in a
+// field.
+var errorPosition = regexp.MustCompile(`\bAt (\d+):(\d+): |^(\d+):(\d+): |\bat (\d+):(\d+) `)
+
+func errorAt(t token.Token, message string) Diagnostic {
+	return Diagnostic{
+		Line: max(t.Pos.Line, 1), Column: max(t.Pos.Column, 1), Length: max(utf8.RuneCountInString(t.Text), 1),
+		Message: errorPosition.ReplaceAllString(message, ""),
+	}
+}
+
+// tokenNames translates the names of tokens in the errors of the HCL library.
+var tokenNames = strings.NewReplacer(
+	"RBRACE", "}", "LBRACE", "{", "RBRACK", "]", "LBRACK", "[", "ASSIGN", "=", "COMMA", "a comma",
+	"IDENT", "a word", "STRING", "a string", "EOF", "the end of the text",
+)
+
+func syntaxDiagnostic(text string, err error) Diagnostic {
+	var at token.Token
+	var syntax *json.SyntaxError
+	if isJSON(text) && errors.As(json.Unmarshal([]byte(text), new(json.RawMessage)), &syntax) {
+		return errorAt(token.Token{Pos: lastPosition(text[:syntax.Offset])}, syntax.Error())
+	}
+	if m := errorPosition.FindStringSubmatch(err.Error()); m != nil {
+		at.Pos.Line, _ = strconv.Atoi(m[1] + m[3] + m[5])
+		at.Pos.Column, _ = strconv.Atoi(m[2] + m[4] + m[6])
+	}
+	if end := lastPosition(strings.TrimRight(text, " \t\r\n")); at.Pos.Line > end.Line {
+		at.Pos = end
+	}
+	return errorAt(at, tokenNames.Replace(err.Error()))
+}
+
+// lastPosition returns the position of the last character of text.
+func lastPosition(text string) token.Pos {
+	lastLine := text[strings.LastIndexByte(text, '\n')+1:]
+	return token.Pos{Line: strings.Count(text, "\n") + 1, Column: utf8.RuneCountInString(lastLine)}
+}
+
+func isJSON(text string) bool { return strings.HasPrefix(strings.TrimSpace(text), "{") }
+
+// addJSONPositions sets the positions of the strings in a JSON policy, which the parser drops. The
+// tree has them in the order of the text.
+func addJSONPositions(text string, list *ast.ObjectList) {
+	if !isJSON(text) {
+		return
+	}
+	sc := jsonscanner.New([]byte(text))
+	sc.Error = func(jsontoken.Pos, string) {} // the parser has accepted the text
+	locate := func(t *token.Token) {
+		for t.JSON && !t.Pos.IsValid() && !strings.Contains(t.Text, flagMark) {
+			if next := sc.Scan(); next.Text == t.Text || next.Type == jsontoken.EOF {
+				t.Pos = token.Pos{Line: max(next.Pos.Line, 1), Column: next.Pos.Column}
+			}
+		}
+	}
+	ast.Walk(list, func(n ast.Node) (ast.Node, bool) {
+		switch n := n.(type) {
+		case *ast.ObjectKey:
+			locate(&n.Token)
+		case *ast.LiteralType:
+			locate(&n.Token)
+		}
+		return n, true
+	})
+}

@@ -1,0 +1,58 @@
+package acl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// diagnosed lists policies with the start of each diagnostic, as "line:column+length message".
+var diagnosed = []struct {
+	name, text string
+	want       []string
+}{
+	{"valid", `path "a" { capabilities = ["read"] }`, nil},
+	{"capability", "path \"ä\" { capabilities = [\"read\", \"raed\"] }", []string{`1:36+6 path "ä": invalid capability "raed"`}},
+	{"each stanza", "path \"a/+*\" { policy = \"read\" }\r\npath \"b\" {\r\n  caps = []\r\n}", []string{`1:6+6 path "a/+*"`, `3:3+4 invalid key "caps"`}},
+	{"top-level key", "\npaht \"a\" {}", []string{`2:1+4 invalid key "paht"`}},
+	{"not a list", "path \"a\" {\n capabilities = \"read\"\n}", []string{`2:2+12 path "a": this has to be a list`}},
+	{"duration", "path \"a\" {\n min_wrapping_ttl = \"x\"\n}", []string{"2:2+16 error parsing min_wrapping_ttl"}},
+	{"two keys", "\npath \"a\" {\n min_wrapping_ttl = 2\n max_wrapping_ttl = 1\n}", []string{"2:6+3 max_wrapping_ttl cannot"}},
+	{"repeated key", "path \"a\" {\n policy = \"read\"\n policy = \"read\"\n}", []string{"3:2+1 The argument"}},
+	{"deny on a template", "\npath \"{{a}}\" { policy = \"deny\" }", []string{`2:6+7 path "{{a}}": a deny`}},
+	{"missing comma", "path \"a\" {\n capabilities = [\"read\" \"list\"]\n}", []string{"2:25+1 error parsing list"}},
+	{"missing brace", "path \"a\" {\n policy = \"read\"\n\n", []string{"2:16+1 object expected closing }"}},
+	{"warning", `path "v1/a" {}`, []string{`1:6+6 path "v1/a" never matches`}},
+	{"JSON", "{\"path\": {\n\"a\": {\"capabilities\": [\"read\"]},\n\"b\": {\"capabilities\": [\"a\"]}}}", []string{`3:24+3 path "b"`}},
+	{"JSON syntax", "{\"path\": {\n\"a\": x}}", []string{"2:6+1 invalid character 'x'"}},
+}
+
+func TestDiagnose(t *testing.T) {
+	for _, tc := range diagnosed {
+		var got []string
+		for _, d := range Diagnose(tc.text) {
+			got = append(got, fmt.Sprintf("%d:%d+%d %s", d.Line, d.Column, d.Length, d.Message))
+		}
+		if !slices.EqualFunc(got, tc.want, strings.HasPrefix) {
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+// FuzzDiagnose: Diagnose reports an error exactly for the texts that cannot be saved.
+func FuzzDiagnose(f *testing.F) {
+	for _, tc := range diagnosed {
+		f.Add(tc.text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		p, err := Parse("", text)
+		if err == nil {
+			_, err = Review(&p)
+		}
+		got := Diagnose(text)
+		if refused := len(got) > 0 && !got[0].Warning; refused != (err != nil) {
+			t.Errorf("got %+v, but saving returns %v", got, err)
+		}
+	})
+}

@@ -1,0 +1,78 @@
+package explainapi
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/sysapi"
+)
+
+// subject is the token that a question is about. For a list of policies it has nothing else.
+type subject struct {
+	*request.InspectedToken
+	policies []policy.Policy
+}
+
+// findSubject returns the subject of the request, if the caller may see it and all its policies.
+func findSubject(rq *request.Context) (*subject, error) {
+	t, err := findToken(rq)
+	if err != nil {
+		return nil, err
+	}
+	s := &subject{t, rq.Node.Policies(t.Record.Policies)}
+	for _, name := range t.Record.Policies {
+		if err := requireCapability(rq, "read", "sys/policies/acl/"+name, nil); err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(s.policies, func(p policy.Policy) bool { return p.Name == name }) {
+			rq.Warn("policy %q does not exist, and grants nothing", name)
+		}
+	}
+	if cidrs := t.Record.BoundCIDRs; len(cidrs) > 0 {
+		rq.Warn("the token works only from %s", strings.Join(cidrs, ", "))
+	}
+	return s, nil
+}
+
+func findToken(rq *request.Context) (*request.InspectedToken, error) {
+	sent := slices.DeleteFunc([]string{"policies", "accessor", "token"}, func(name string) bool { return !rq.Fields.Has(name) })
+	switch {
+	case len(sent) == 0:
+		return &request.InspectedToken{Record: rq.Caller, Status: rq.Auth.Status}, nil
+	case len(sent) > 1:
+		return nil, apierror.BadRequest("send only one of policies, accessor and token")
+	case sent[0] == "accessor":
+		return lookUpToken(rq, "auth/token/lookup-accessor", "accessor")
+	case sent[0] == "token":
+		return lookUpToken(rq, "auth/token/lookup", "token")
+	}
+	return &request.InspectedToken{Record: token.Record{Policies: engine.ParsePolicies(rq.Fields.Strings("policies"))}}, nil
+}
+
+// lookUpToken finds the token in a field, if the caller could send that field to path.
+func lookUpToken(rq *request.Context, path, field string) (*request.InspectedToken, error) {
+	if err := requireCapability(rq, "update", path, map[string]any{field: rq.Fields.Text(field)}); err != nil {
+		return nil, err
+	}
+	t, err := rq.InspectToken(token.ID(rq.Fields.Text("token")), token.Accessor(rq.Fields.Text("accessor")))
+	if err == nil && t == nil {
+		err = apierror.BadRequest("invalid %s: the token has ended, or never existed", field)
+	}
+	return t, err
+}
+
+func requireCapability(rq *request.Context, capability, path string, data map[string]any) error {
+	path, anyCase := sysapi.PolicyPath(rq, path)
+	if rq.Node.TokenACL(&rq.Caller, anyCase).Allowed(acl.Request{Op: operations[capability], Path: path, Data: data}).Allowed {
+		return nil
+	}
+	return apierror.New(http.StatusForbidden, fmt.Sprintf("the explanation needs the capability %s on %s", capability, path))
+}

@@ -1,0 +1,132 @@
+// Package form turns a schema of the API into the inputs of an HTML form, and a submitted form into
+// the body of a write. It knows no field by name.
+//
+// Contract: a form carries the values that it first showed, and the body has only the fields that
+// the user changed. So an untouched form writes nothing, and a change that another operator made to
+// a different field survives. Fields that the API resets if they are omitted are sent as they are
+// stored. An input never holds a secret.
+package form
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// Form holds the inputs for one object.
+type Form struct {
+	Sections []Section
+	inputs   []*Input
+	stored   map[string]any // nil for a new object
+}
+
+// Section holds the inputs for one group of the schema.
+type Section struct {
+	Title    string
+	Advanced bool
+	Inputs   []*Input
+}
+
+// Open reports whether the section has an error or a value other than the default.
+func (s Section) Open() bool {
+	return slices.ContainsFunc(s.Inputs, func(in *Input) bool {
+		return in.Error != "" || in.Changed || in.Text() != "" && in.Text() != in.Field.Default
+	})
+}
+
+// New returns the form for a variant of a schema. stored is the data of a read, with numbers as
+// json.Number, or nil for a new object.
+func New(schema *engine.Schema, variant string, stored map[string]any) *Form {
+	f := &Form{stored: stored}
+	for _, g := range schema.GroupsOf(variant) {
+		section := Section{Title: g.Title, Advanced: g.Advanced}
+		for _, field := range g.Fields {
+			field.Resets = field.Resets || schema.Replaces
+			if in := newInput(field, g.Parent, stored); !in.ReadOnly || in.Text() != "" {
+				section.Inputs = append(section.Inputs, in)
+			}
+		}
+		f.Sections, f.inputs = append(f.Sections, section), append(f.inputs, section.Inputs...)
+	}
+	return f
+}
+
+// Prefill enters the values of another object, as if the user had typed them.
+func (f *Form) Prefill(other map[string]any) {
+	for _, in := range f.inputs {
+		in.Texts = format(&in.Field, in.find(other))
+	}
+}
+
+// SetReadOnly disables all inputs.
+func (f *Form) SetReadOnly() {
+	for _, in := range f.inputs {
+		in.ReadOnly = true
+	}
+}
+
+// Submit enters the posted values and returns the body of the write. The body is empty if nothing
+// has changed. It must not be sent if Invalid returns an input.
+func (f *Form) Submit(posted url.Values) map[string]any {
+	body := map[string]any{}
+	for _, in := range f.inputs {
+		if value := in.submit(posted); in.Changed {
+			in.put(body, value)
+		}
+	}
+	if len(body) == 0 {
+		return body
+	}
+	for _, in := range f.inputs {
+		switch value := in.find(f.stored); {
+		case in.Changed || !in.Field.Resets || value == nil:
+		case in.MustRepeat:
+			in.Error = "Saving replaces all settings. Enter this value again, or remove it."
+		case !in.Field.Secret:
+			in.put(body, value)
+		}
+	}
+	return body
+}
+
+// Invalid returns the inputs that have an error.
+func (f *Form) Invalid() []*Input {
+	return slices.DeleteFunc(slices.Clone(f.inputs), func(in *Input) bool { return in.Error == "" })
+}
+
+// AttachError puts a refusal of the API beside the input that it most likely concerns. It reports
+// false if the message mentions none.
+func (f *Form) AttachError(message string) bool {
+	var best *Input
+	most := 0
+	for _, in := range f.inputs {
+		if score := in.relevance(message); score > most && !in.ReadOnly {
+			best, most = in, score
+		}
+	}
+	if best != nil {
+		best.Error = message
+	}
+	return best != nil
+}
+
+// relevance rates how clearly a message is about the input. The API keeps Vault's messages, which
+// name a field, quote its value, or spell its name with spaces.
+func (in *Input) relevance(message string) (score int) {
+	name := `(?i)\b` + strings.ReplaceAll(regexp.QuoteMeta(in.Field.Name), "_", "[_ ]") + `\b`
+	if regexp.MustCompile(name).MatchString(message) {
+		score = len(in.Field.Name)
+	}
+	if !in.Changed {
+		return score
+	}
+	for _, line := range lines(in.Text()) {
+		if strings.Contains(message, `"`+line+`"`) {
+			score += len(in.Field.Name)
+		}
+	}
+	return 4 * score // unchanged values have been accepted before
+}

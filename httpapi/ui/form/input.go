@@ -1,0 +1,176 @@
+package form
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// Input is the state of one field in a form. It is posted as Key, with Original as "was." + Key.
+// The checkbox that removes a secret is "remove." + Key.
+type Input struct {
+	Field engine.Field
+	Key   string // the field's name, after that of its parent and a dot
+	// Texts has one element, except for a list of multi-line texts. It has none for an empty input.
+	Texts    []string
+	Original []string // Texts when the form was first shown
+	Error    string
+
+	Editing    bool // the object exists
+	ReadOnly   bool
+	Changed    bool
+	Remove     bool
+	MustRepeat bool // a secret is stored, and a write without it would remove it
+}
+
+func newInput(field engine.Field, parent string, stored map[string]any) *Input {
+	in := &Input{Field: field, Key: strings.TrimPrefix(parent+"."+field.Name, "."), Editing: stored != nil}
+	value := in.find(stored)
+	in.ReadOnly = in.Editing && field.CreateOnly
+	in.MustRepeat = field.Secret && field.Resets && value != nil && value != false && value != ""
+	in.Texts = format(&field, value)
+	in.Original = in.Texts
+	return in
+}
+
+// find returns the input's value in the data of a read, or nil.
+func (in *Input) find(data map[string]any) (value any) {
+	for name := range strings.SplitSeq(cmp.Or(in.Field.ReadAs, in.Key), ".") {
+		value = data[name]
+		data, _ = value.(map[string]any)
+	}
+	return value
+}
+
+// put sets the input's value in the body of a write.
+func (in *Input) put(body map[string]any, value any) {
+	if parent, _, nested := strings.Cut(in.Key, "."); nested {
+		if body[parent] == nil {
+			body[parent] = map[string]any{}
+		}
+		body = body[parent].(map[string]any)
+	}
+	body[in.Field.Name] = value
+}
+
+// submit enters the posted texts, and returns their value if they have changed.
+func (in *Input) submit(posted url.Values) (value any) {
+	if in.ReadOnly {
+		return nil
+	}
+	texts := normalize(posted[in.Key])
+	if in.Required() && len(texts) == 0 {
+		in.Error = "Enter a value."
+	}
+	if in.Field.Secret {
+		in.Remove = in.Field.Removable && posted.Has("remove."+in.Key) && len(texts) == 0
+		in.Changed = in.Remove || len(texts) > 0
+		return strings.Join(texts, "")
+	}
+	in.Texts, in.Original = texts, normalize(posted["was."+in.Key])
+	if in.Changed = !slices.Equal(in.Texts, in.Original); in.Changed && in.Error == "" {
+		value, in.Error = parse(&in.Field, texts)
+	}
+	return value
+}
+
+// normalize drops blank texts, and undoes the browser's conversion of line ends.
+func normalize(posted []string) (texts []string) {
+	for _, text := range posted {
+		if strings.TrimSpace(text) != "" {
+			texts = append(texts, strings.ReplaceAll(text, "\r\n", "\n"))
+		}
+	}
+	return texts
+}
+
+// Text returns the content of an input with a single control.
+func (in *Input) Text() string { return strings.Join(in.Texts, "\n") }
+
+// Required reports whether the input must not be empty.
+func (in *Input) Required() bool { return in.Field.Required && !(in.Field.Secret && in.Editing) }
+
+// Discarded reports whether the user typed a secret that the form does not show again.
+func (in *Input) Discarded() bool { return in.Field.Secret && in.Changed && !in.Remove }
+
+// Control returns checkbox, select, textareas, textarea, password or text.
+func (in *Input) Control() string {
+	switch f := &in.Field; {
+	case f.Kind == engine.Boolean:
+		return "checkbox"
+	case len(f.Choices) > 0:
+		return "select"
+	case isList(f) && f.Format == engine.Multiline:
+		return "textareas"
+	case isList(f), f.Kind == engine.Pairs, f.Kind == engine.Object, f.Format == engine.Multiline:
+		return "textarea"
+	case strings.ContainsAny(in.Text(), "\r\n"): // a text input would drop the line breaks
+		return "textarea"
+	case f.Secret:
+		return "password"
+	}
+	return "text"
+}
+
+// Choices returns the options of a select. They include the stored value, in any spelling.
+func (in *Input) Choices() []string {
+	if slices.Contains(in.Field.Choices, in.Text()) {
+		return in.Field.Choices
+	}
+	return append([]string{in.Text()}, in.Field.Choices...)
+}
+
+// Placeholder returns the meaning or the syntax of an empty input.
+func (in *Input) Placeholder() string {
+	switch f := &in.Field; {
+	case in.Discarded() || in.MustRepeat:
+		return "Enter again"
+	case f.Secret && in.Editing:
+		return "Unchanged"
+	case f.Default != "" || in.ReadOnly || f.Format == engine.Multiline:
+		return f.Default
+	case isDuration(f):
+		return "Such as 90m, 12h or 7d"
+	case isList(f):
+		return "One per line"
+	case f.Kind == engine.Pairs:
+		return "One key=value per line"
+	case f.Kind == engine.Object:
+		return "JSON object"
+	}
+	return ""
+}
+
+// Label returns the field's name in words.
+func (in *Input) Label() string { return Label(in.Field.Name) }
+
+// Label turns a name such as token_max_ttl into words.
+func Label(name string) string {
+	words := strings.Split(name, "_")
+	for i, word := range words {
+		singular := strings.TrimSuffix(word, "s")
+		switch {
+		case slices.Contains(acronyms, word):
+			words[i] = strings.ToUpper(word)
+		case slices.Contains(acronyms, singular):
+			words[i] = strings.ToUpper(singular) + "s"
+		case abbreviations[word] != "":
+			words[i] = abbreviations[word]
+		}
+	}
+	label := strings.Join(words, " ")
+	return strings.ToUpper(label[:1]) + label[1:]
+}
+
+var (
+	acronyms      = strings.Fields("ca cidr crl db dns hmac id json jwks jwt ocsp oidc pem san tls ttl uri url")
+	abbreviations = map[string]string{
+		"algs": "algorithms", "cert": "certificate", "iss": "issuer", "num": "number of", "pubkeys": "public keys",
+		"binddn": "bind DN", "bindpass": "bind password", "discoverdn": "discover DN", "starttls": "StartTLS",
+		"groupattr": "group attribute", "groupdn": "group DN", "groupfilter": "group filter", "upndomain": "UPN domain",
+		"userattr": "user attribute", "userdn": "user DN", "userfilter": "user filter",
+	}
+)
