@@ -77,6 +77,7 @@ type Variant struct {
 type Action struct {
 	Title   string `json:"title"`
 	Help    string `json:"help"`
+	Result  string `json:"result"`  // such as "New secret ID"
 	Pattern string `json:"pattern"` // as Path.Pattern; its variable is the object's name
 	Write   bool   `json:"write,omitempty"`
 }

@@ -27,9 +27,9 @@ var roleSchema = &engine.Schema{
 		engine.TokenGroup,
 	},
 	Actions: []engine.Action{
-		{Title: "Show role ID", Pattern: "role/{role_name}/role-id",
+		{Title: "Show role ID", Result: "Role ID", Pattern: "role/{role_name}/role-id",
 			Help: "An application sends the role ID at each login."},
-		{Title: "Generate secret ID", Pattern: "role/{role_name}/secret-id", Write: true,
+		{Title: "Generate secret ID", Result: "New secret ID", Pattern: "role/{role_name}/secret-id", Write: true,
 			Help: "The new secret ID is shown once. Other secret IDs stay valid."},
 	},
 	Compat: engine.Fields{"bound_cidr_list": engine.Strings, "local_secret_ids": engine.Boolean}.

@@ -64,7 +64,7 @@ func destination(options []engine.Field) []engine.Group {
 
 // optionNames returns the sorted options that a type of device accepts.
 func optionNames(deviceType string) []string {
-	names := []string{"exclude", "fallback", "filter", "format"} // accepted with Vault's defaults only
+	names := []string{"exclude", "fallback", "filter", "format"} // only with their defaults
 	if deviceType == "file" {
 		names = append(names, "path") // the old name of file_path
 	}

@@ -49,9 +49,9 @@ var connectionSchema = engine.Schema{
 		}},
 	},
 	Actions: []engine.Action{
-		{Title: "Reconnect", Pattern: "reset/{name}", Write: true,
+		{Title: "Reset sessions", Result: "Reset the sessions", Pattern: "reset/{name}", Write: true,
 			Help: "Every node closes its connections to the database and opens new ones."},
-		{Title: "Rotate password", Pattern: "rotate-root/{name}", Write: true,
+		{Title: "Rotate password", Result: "Rotated the password", Pattern: "rotate-root/{name}", Write: true,
 			Help: "The current password of the account stops working. The new one is never shown, so only Grove can use the account."},
 	},
 }
@@ -96,7 +96,7 @@ var staticSchema = &engine.Schema{
 			Help: "Statements that change the password, instead of the built-in ones."},
 	}}},
 	Actions: []engine.Action{
-		{Title: "Rotate password", Pattern: "rotate-role/{name}", Write: true,
+		{Title: "Rotate password", Result: "Rotated the password", Pattern: "rotate-role/{name}", Write: true,
 			Help: "The current password stops working. Clients must read the new one."},
 	},
 	Compat: engine.Fields{"credential_type": engine.Text, "rotation_schedule": engine.Text},

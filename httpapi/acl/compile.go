@@ -25,7 +25,6 @@ type permission struct {
 	allowed                constraints
 	denied                 constraints
 	required               []string
-	globSegments           int // 0 unless the pattern ends with "*"
 }
 
 // Compile merges the rules of all policies for the same pattern. The order of ps does not matter:
@@ -150,6 +149,6 @@ func (d *permissionBuilder) permission() *permission {
 	return &permission{
 		bits: d.Capabilities, minWrapTTL: d.MinWrappingTTL, maxWrapTTL: d.MaxWrappingTTL,
 		allowed: newConstraints(d.allowed), denied: newConstraints(d.denied), required: d.RequiredParameters,
-		pattern: patternText(&d.Rule), globSegments: globSegments(patternText(&d.Rule)),
+		pattern: patternText(&d.Rule),
 	}
 }

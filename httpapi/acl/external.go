@@ -25,13 +25,14 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 	if !p.grantsAlways(c) {
 		return false
 	}
-	if p.globSegments == 0 || !strings.HasPrefix(path, ExternalPrefix) {
+	segments := globSegments(p.pattern)
+	if segments == 0 || !strings.HasPrefix(path, ExternalPrefix) {
 		return true
 	}
 	other, hasSlash := strings.CutSuffix(path, "/")
 	if !hasSlash {
 		other += "/"
-	} else if p.globSegments > strings.Count(path, "/") {
+	} else if segments > strings.Count(path, "/") {
 		return true // the slash is part of the pattern
 	}
 	return a.permissionFor(other, false).grantsAlways(c)

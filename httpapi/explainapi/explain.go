@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -95,7 +96,7 @@ func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
 		a.Allowed, a.Reason = true, acl.Granted
 	}
 	switch {
-	case rt != nil && (rt.Unauthenticated || rt.Login):
+	case rt != nil && (rt.Unauthenticated || rt.Login && asked.Mount != nil || rt.Path == oauthapi.TokenPath):
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
 	case s.Status.Locked() && !rt.IgnoresLocks(asked.Op):
 		a.Allowed, a.Reason = false, Locked

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	tokenPath = oauthPath + "token"
+	// TokenPath is the only OAuth2 endpoint that checks no policy.
+	TokenPath = oauthPath + "token"
 	grantType = "client_credentials"
 )
 
@@ -46,7 +47,7 @@ func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
 	if !isAppRoleMount(rq, mount) {
 		return nil, invalidClient("no AppRole method is enabled at the approle_mount of sys/grove/oauth2/config")
 	}
-	rq.Input.EphemeralLogin = rq.Path != tokenPath
+	rq.Input.EphemeralLogin = rq.Path != TokenPath
 	auth, err := login("auth/"+mount+"/login", map[string]any{"role_id": id, "secret_id": secret})
 	switch {
 	case apierror.IsRefusal(err) && apierror.From(err).Status != http.StatusTooManyRequests:
@@ -73,7 +74,7 @@ func checkRequest(rq *request.Context) error {
 		return apierror.BadRequest("OAuth2 responses cannot be wrapped")
 	case form.Has("dry_run") || rq.Input.HTTP.URL.Query().Has("dry_run"):
 		return apierror.BadRequest("OAuth2 has no dry_run: use auth/token/revoke")
-	case rq.Path != tokenPath:
+	case rq.Path != TokenPath:
 		return nil
 	case form.Text("grant_type") == "":
 		return apierror.BadRequest("the body needs grant_type=%s", grantType)

@@ -23,7 +23,7 @@ func (a *api) oauthRoutes() []request.Route {
 	return []request.Route{
 		{Path: oauthPath + "introspect", Login: true, Ops: request.Ops{acl.Update: introspection}},
 		{Path: oauthPath + "revoke", Login: true, Ops: request.Ops{acl.Update: request.Write(fields, revoke)}},
-		{Path: tokenPath, Login: true, Ops: request.Ops{acl.Update: request.Read(refuseBearer)}},
+		{Path: TokenPath, Login: true, Ops: request.Ops{acl.Update: request.Read(refuseBearer)}},
 	}
 }
 

@@ -15,6 +15,8 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/ui/overview"
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/ui/policies"
+	"github.com/tokengrove/grove/httpapi/ui/settings"
 	"github.com/tokengrove/grove/httpapi/ui/signin"
 	"github.com/tokengrove/grove/httpapi/ui/tokenui"
 )
@@ -24,6 +26,8 @@ func families() []page.Family {
 	return []page.Family{
 		overview.Family(),
 		tokenui.Family(),
+		policies.Family(),
+		settings.Family(),
 		signin.Family(),
 	}
 }

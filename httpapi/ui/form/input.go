@@ -2,9 +2,11 @@ package form
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -96,6 +98,21 @@ func (in *Input) Required() bool { return in.Field.Required && !(in.Field.Secret
 // Discarded reports whether the user typed a secret that the form does not show again.
 func (in *Input) Discarded() bool { return in.Field.Secret && in.Changed && !in.Remove }
 
+// Invisible lists the characters in the input that a browser does not show.
+func (in *Input) Invisible() string {
+	var found []string
+	for _, r := range in.Text() {
+		if IsInvisible(r) {
+			found = append(found, fmt.Sprintf("%U", r))
+		}
+	}
+	slices.Sort(found)
+	return strings.Join(slices.Compact(found), ", ")
+}
+
+// IsInvisible reports whether r is a direction mark or a control character other than white space.
+func IsInvisible(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Cf) && !unicode.IsSpace(r) }
+
 // Control returns checkbox, select, textareas, textarea, password or text.
 func (in *Input) Control() string {
 	switch f := &in.Field; {
@@ -130,6 +147,8 @@ func (in *Input) Placeholder() string {
 		return "Enter again"
 	case f.Secret && in.Editing:
 		return "Unchanged"
+	case in.Control() == "textareas" && len(in.Texts) > 0 && !in.ReadOnly:
+		return "Add another"
 	case f.Default != "" || in.ReadOnly || f.Format == engine.Multiline:
 		return f.Default
 	case isDuration(f):

@@ -1,0 +1,99 @@
+// Package catalog holds the parts that the pages of named objects share: searching a list of names,
+// and the checks before an object is created.
+package catalog
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+const pageSize = 100
+
+// Listing is one page of a list of names.
+type Listing struct {
+	Search         string
+	Names          []string
+	Total, Matches int
+	Next           string // the URL of the next page, if any
+}
+
+// NewListing selects names by the parameters "search" and "from" of the request.
+func NewListing(c *page.Context, names []string) Listing {
+	l := Listing{Search: c.Query("search"), Total: len(names)}
+	search := strings.ToLower(strings.TrimSpace(l.Search))
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.Contains(strings.ToLower(name), search) })
+	slices.Sort(names)
+	first, _ := slices.BinarySearch(names, c.Query("from"))
+	l.Names, l.Matches = names[first:], len(names)
+	if len(l.Names) > pageSize {
+		query := c.Request.URL.Query()
+		query.Set("from", l.Names[pageSize])
+		l.Names, l.Next = l.Names[:pageSize], "?"+query.Encode()
+	}
+	return l
+}
+
+// CanCreate reports whether the user can write to any name below parent. A policy may allow only
+// some names, such as team-*, so the check also asks for each pattern of the user's rules.
+func CanCreate(c *page.Context, parent page.APIPath) bool {
+	var rules struct {
+		Exact    map[string]any `json:"exact_paths"`
+		Prefixes map[string]any `json:"glob_paths"`
+	}
+	if c.Read(page.Path("sys/internal/ui/resultant-acl"), nil, &rules) != nil {
+		return true // the API decides in any case
+	}
+	below := parent.String() + "/"
+	candidates := slices.AppendSeq([]string{below + "x"}, maps.Keys(rules.Exact))
+	for prefix := range rules.Prefixes {
+		candidates = append(candidates, prefix+"x")
+	}
+	var needs []page.Permission
+	for _, path := range candidates {
+		if strings.HasPrefix(path, below) {
+			needs = append(needs, page.Need(path, "create"), page.Need(path, "update"))
+		}
+	}
+	return slices.Contains(c.CanEach(needs...), true)
+}
+
+// The errors of CheckFree that concern the name.
+var (
+	ErrTaken      = page.Errorf(http.StatusConflict, "This name is taken. Choose another one, or edit the existing entry.")
+	ErrUnverified = page.Errorf(http.StatusConflict, "Your token can neither read nor list these entries, so the name may be taken.")
+)
+
+// CheckFree returns an error if a write to name below parent could overwrite an object. The form
+// field "overwrite" overrides ErrUnverified. The API has no conditional write, so the check misses
+// an object that is created between it and the write.
+func CheckFree(c *page.Context, parent page.APIPath, name string) error {
+	var stored map[string]any
+	switch err := c.Read(parent.JoinNested(name), nil, &stored); page.Status(err) {
+	case 0, http.StatusNotFound:
+		if stored != nil {
+			return ErrTaken
+		}
+		return nil
+	case http.StatusForbidden, http.StatusBadRequest: // some routes answer 400 for a missing object
+		return checkUnlisted(c, parent, name)
+	default:
+		return err
+	}
+}
+
+func checkUnlisted(c *page.Context, parent page.APIPath, name string) error {
+	names, err := c.List(parent)
+	switch {
+	case slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, strings.TrimSuffix(name, "/")) }):
+		return ErrTaken
+	case page.Status(err) != http.StatusForbidden:
+		return err
+	case c.Form("overwrite") == "" && c.Can(page.Need(parent.JoinNested(name).String(), "update")):
+		return ErrUnverified
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+// Package policies has the list of ACL policies, their editor, and the tester.
+//
+// Contract: the pages interpret no policy. Package acl locates the problems of a text, and
+// sys/grove/explain makes the tester's decisions.
+package policies
+
+import (
+	"embed"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/httpapi/explainapi"
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+const (
+	listURL   = "/ui/policies"
+	testerURL = "/ui/policy-tester"
+)
+
+var (
+	listPath   = page.Path("sys/policies/acl")
+	needTester = page.Need(explainapi.Path, "update")
+	needTokens = page.Need("sys/grove/tokens", "read", "sudo")
+	crumbs     = []page.Crumb{{Label: "Policies", URL: listURL}}
+)
+
+// builtIn describes the policies that cannot be deleted.
+var builtIn = map[string]string{
+	policy.Root:     "Allows everything, and cannot be changed.",
+	policy.Default:  "Attached to every token, unless its creator opts out.",
+	policy.Wrapping: "Reserved for wrapping tokens, and cannot be changed.",
+}
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	return page.Family{
+		Name: "policies", Files: files,
+		Funcs: map[string]any{
+			"policyURL": policyURL, "tokenFilter": tokenFilter, "builtIn": func(name string) string { return builtIn[name] },
+		},
+		Links: []page.Link{
+			{Group: "Access", Label: "Policies", URL: listURL, Icon: "policy", Needs: page.Need("sys/policies/acl/", "list")},
+			{Group: "Access", Label: "Policy tester", URL: testerURL, Icon: "check", Needs: needTester},
+		},
+		Routes: []page.Route{
+			{Pattern: "GET " + listURL, Handle: showList},
+			{Pattern: "GET " + listURL + "/new", Handle: showNew},
+			{Pattern: "POST " + listURL + "/new", Handle: create},
+			{Pattern: "GET " + listURL + "/edit", Handle: showPolicy},
+			{Pattern: "POST " + listURL + "/edit", Handle: update},
+			{Pattern: "POST " + listURL + "/check", Handle: check},
+			{Pattern: "GET " + listURL + "/delete", Handle: confirmDeletion},
+			{Pattern: "POST " + listURL + "/delete", Handle: deletePolicy},
+			{Pattern: "GET " + testerURL, Handle: showTester},
+			{Pattern: "POST " + testerURL, Handle: showTester},
+		},
+	}
+}
+
+// canonicalName returns the name under which the API stores a policy.
+func canonicalName(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
+
+func policyURL(name string) string { return listURL + "/edit?name=" + url.QueryEscape(name) }
+
+// tokenFilter selects the tokens that have a policy.
+func tokenFilter(name string) string { return strconv.Quote(name) + " in policies" }
+
+func readText(c *page.Context, name string) (string, error) {
+	var data struct{ Policy string }
+	err := c.Read(listPath.JoinNested(name), nil, &data)
+	return data.Policy, err
+}
+
+func showList(c *page.Context) error {
+	names, err := c.List(listPath)
+	if err != nil {
+		return err
+	}
+	can := c.CanEach(needTester, needTokens)
+	return c.Render(page.View{Template: "list", Title: "Policies", Data: struct {
+		Listing                       catalog.Listing
+		CanCreate, CanTest, CanSearch bool
+	}{catalog.NewListing(c, names), catalog.CanCreate(c, listPath), can[0], can[1]}})
+}
+
+// deletion is the data of delete.html.
+type deletion struct {
+	Name     string
+	Tokens   struct{ Count uint64 }
+	CountErr error
+	Self     struct{ Policies []string }
+}
+
+func confirmDeletion(c *page.Context) error {
+	d := deletion{Name: canonicalName(c.Query("name"))}
+	if _, err := readText(c, d.Name); err != nil {
+		return err
+	}
+	if err := c.Read(page.Path("auth/token/lookup-self"), nil, &d.Self); err != nil {
+		return err
+	}
+	d.CountErr = c.Read(page.Path(needTokens.Path).Sudo(), url.Values{"filter": {tokenFilter(d.Name)}, "limit": {"0"}}, &d.Tokens)
+	return c.Render(page.View{Template: "delete", Title: "Delete policy " + d.Name + "?", Crumbs: crumbs, Data: d})
+}
+
+func deletePolicy(c *page.Context) error {
+	name := canonicalName(c.Query("name"))
+	if err := c.Delete(listPath.JoinNested(name)); err != nil {
+		return err
+	}
+	return c.RedirectWithFlash(listURL, "Deleted policy "+name+".")
+}

@@ -1,0 +1,89 @@
+package settings
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+// findAction returns the action in the URL.
+func (col *collection) findAction(c *page.Context) (engine.Action, error) {
+	for _, a := range col.Schema.Actions {
+		if a.Title == c.Query("action") {
+			return a, col.checkName(c.Query("name"))
+		}
+	}
+	return engine.Action{}, page.Errorf(http.StatusNotFound, "There is no such action.")
+}
+
+func (col *collection) actionPath(a engine.Action, name string) page.APIPath {
+	path := col.Area.mountPath(col.Mount)
+	for segment := range strings.SplitSeq(a.Pattern, "/") {
+		if strings.HasPrefix(segment, "{") {
+			segment = name
+		}
+		path = path.Join(segment)
+	}
+	return path
+}
+
+func (col *collection) actionNeed(a engine.Action, name string) page.Permission {
+	if a.Write {
+		return page.Need(col.actionPath(a, name).String(), "update")
+	}
+	return page.Need(col.actionPath(a, name).String(), "read")
+}
+
+// confirmAction asks before an action that writes, and runs any other.
+func confirmAction(c *page.Context, col *collection) error {
+	a, err := col.findAction(c)
+	if err != nil {
+		return err
+	}
+	if !a.Write {
+		return runAction(c, col)
+	}
+	name := c.Query("name")
+	return col.render(c, page.View{Template: "confirm", Title: a.Title + " of " + col.describe(name) + "?", Data: confirmation{
+		Consequences: a.Help, Button: a.Title, Back: col.ObjectURL(name),
+	}})
+}
+
+func runAction(c *page.Context, col *collection) error {
+	a, err := col.findAction(c)
+	if err != nil {
+		return err
+	}
+	name := c.Query("name")
+	call := page.Call{Method: http.MethodGet, Path: col.actionPath(a, name)}
+	if a.Write {
+		call.Method = http.MethodPost
+	}
+	rs, err := c.Call(call)
+	if err != nil {
+		return err
+	}
+	return col.showResult(c, rs, a.Result+" of "+col.describe(name), col.ObjectURL(name))
+}
+
+// result is the data of result.html.
+type result struct {
+	Data     map[string]any
+	Once     bool // the data cannot be read again
+	Warnings []string
+	Next     string
+}
+
+// showResult shows the data and warnings of a response. Without any, it continues to the next page.
+func (col *collection) showResult(c *page.Context, rs *page.Response, message, next string) error {
+	r := result{Warnings: rs.Warnings, Next: next, Once: c.Request.Method == http.MethodPost}
+	if err := rs.Decode(&r.Data); err != nil {
+		return err
+	}
+	if len(r.Data) == 0 && len(r.Warnings) == 0 {
+		return c.RedirectWithFlash(next, message+".")
+	}
+	return col.render(c, page.View{Template: "result", Title: message, Data: r})
+}

@@ -1,0 +1,85 @@
+// Package settings has the pages that manage token roles, login methods, lease engines and audit
+// devices.
+//
+// Contract: the pages know no engine. Tabs, forms, help texts and the consequences of a deletion
+// come from sys/grove/schema, so a new engine or field needs no change here.
+//
+// A URL names an area and a verb in its path. Its query selects a collection by "mount" and "tab",
+// and an object by "name".
+package settings
+
+import (
+	"embed"
+	"html/template"
+
+	"github.com/tokengrove/grove/httpapi/ui/form"
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// area is an entry of the navigation.
+type area struct {
+	Link   page.Link
+	table  string // the path below sys/ that lists the mounts or devices
+	prefix string // starts the API paths of the mounts
+}
+
+var (
+	tokenRoles = &area{table: "auth", prefix: "auth/", Link: page.Link{
+		Group: "Access", Label: "Token roles", URL: "/ui/token-roles", Icon: "role", Needs: page.Need("auth/token/roles/", "list"),
+	}}
+	// Every token can list the mounts that it may use, so these two links need no permission.
+	loginMethods = &area{table: "auth", prefix: "auth/", Link: page.Link{
+		Group: "Access", Label: "Login methods", URL: "/ui/login-methods", Icon: "login",
+	}}
+	leaseEngines = &area{table: "mounts", Link: page.Link{
+		Group: "Access", Label: "Lease engines", URL: "/ui/lease-engines", Icon: "engine",
+	}}
+	auditDevices = &area{table: "audit", Link: page.Link{
+		Group: "Access", Label: "Audit devices", URL: "/ui/audit-devices", Icon: "audit", Needs: page.Need("sys/audit", "read", "sudo"),
+	}}
+)
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	f := page.Family{Name: "settings", Files: files, Funcs: template.FuncMap{"label": form.Label}}
+	for _, a := range []*area{tokenRoles, loginMethods, leaseEngines, auditDevices} {
+		f.Links = append(f.Links, a.Link)
+		f.Routes = append(f.Routes,
+			a.route("GET", "", showCollection),
+			a.route("GET", "/new", showNew), a.route("POST", "/new", create),
+			a.route("GET", "/edit", showObject), a.route("POST", "/edit", update),
+			a.route("GET", "/delete", confirmDeletion), a.route("POST", "/delete", deleteObject),
+			a.route("GET", "/action", confirmAction), a.route("POST", "/action", runAction),
+		)
+	}
+	return f
+}
+
+func (a *area) route(method, verb string, handle func(*page.Context, *collection) error) page.Route {
+	return page.Route{Pattern: method + " " + a.Link.URL + verb, Handle: func(c *page.Context) error {
+		col, err := a.findCollection(c)
+		if err != nil {
+			return err
+		}
+		return handle(c, col)
+	}}
+}
+
+// tablePath returns the path that enables, tunes and disables the area's mounts or devices.
+func (a *area) tablePath() page.APIPath {
+	if a == leaseEngines {
+		return page.Path("sys", a.table)
+	}
+	return page.Path("sys", a.table).Sudo()
+}
+
+// tableNeed returns the permission for an operation on a path below tablePath.
+func (a *area) tableNeed(path page.APIPath, capability string) page.Permission {
+	if a == leaseEngines {
+		return page.Need(path.String(), capability)
+	}
+	return page.Need(path.String(), capability, "sudo")
+}

@@ -1,0 +1,101 @@
+package ui
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+)
+
+const shopPolicy = `# Staff of the shop
+path "app/shop/*" {
+  capabilities = ["read", "list"]
+}
+
+path "app/shop/payments/*" {
+  capabilities = ["deny"]
+}
+`
+
+func TestPolicyEditorAndTesterInBrowser(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	b := s.browse(s.Root)
+	b.open("/ui/policies")
+	b.audit("policies")
+	b.follow("#create")
+	b.fill("#name", "Shop")
+	b.fill("#policy", shopPolicy+"\npath \"🌳\" { capabilities = [\"raed\"] }\npath \"v1/a\" {}")
+	b.waitText("1 error, 1 warning")
+	b.waitFor(`document.querySelector(".line:nth-child(10) .error").textContent === '"raed"'`)
+	b.audit("policy-errors")
+	b.click("#problems a")
+	b.press(`"read"`) // replaces the selected error
+	b.waitText("0 errors, 1 warning")
+	b.follow("#save")
+	b.waitText("Saved policy shop")
+
+	b.follow("#test")
+	b.fill("#path", "/v1/app/shop/payments/7")
+	b.follow("#test")
+	b.waitText("A rule denies this path")
+	b.audit("policy-tester")
+	b.follow(".rules a")
+	b.waitFor(`document.querySelector(".linked")?.textContent.includes("payments")`)
+
+	s.api("POST", "auth/token/create", obj{"policies": []string{"shop"}})
+	b.follow("#delete")
+	b.waitText("applies to 1 token")
+	b.audit("policy-delete")
+	b.follow("#proceed")
+	b.waitText("2 policies")
+}
+
+func TestHostilePolicyInBrowser(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	name := `<i>"a'?#%2f` + strings.Repeat("w", 200)
+	s.api("PUT", "sys/policies/acl/"+url.PathEscape(name), obj{"policy": "\n# </textarea>" + hostileText + "\r\n" + shopPolicy})
+	b := s.browse(s.Root)
+	b.open("/ui/policies")
+	b.follow("tbody a")
+	b.follow("#save")
+	b.waitText("There were no changes")
+	b.waitText("0 errors, 1 warning")
+	b.waitFor(`document.querySelector("#policy").scrollHeight === document.querySelector("#lines").scrollHeight`)
+	b.audit("policy-hostile")
+}
+
+func TestPolicyIsNotOverwrittenSilently(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	u := s.signIn(s.Root)
+	blank := u.get("/ui/policies/new")
+	u.submit(blank, entries{"name": "shop", "policy": "\npaht {}"}).want(400, "Error in line 2, column 1", "paht {}")
+	page := u.submit(blank, entries{"name": "shop"}).want(200, "Saved")
+	u.submit(blank, entries{"name": " SHOP", "policy": "# mine"}).want(409, "This name is taken", "# mine")
+
+	s.api("PUT", "sys/policies/acl/shop", obj{"policy": "# theirs"})
+	u.submit(page, nil).want(200, "There were no changes", "# theirs")
+	page = u.submit(page, entries{"policy": "# mine"}).want(409, "# theirs", "# mine")
+	page = u.submit(page, nil).want(200, "Saved", "# mine")
+
+	s.api("DELETE", "sys/policies/acl/shop", nil)
+	page = u.submit(page, entries{"policy": "# again"}).want(409, "was deleted")
+	u.submit(page, nil).want(200, "Saved", "# again")
+}
+
+func TestPolicyPagesFollowPermissions(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("PUT", "sys/policies/acl/shop", obj{"policy": shopPolicy})
+	token := s.tokenWithPolicy(`path "sys/policies/acl/default" { capabilities = ["read"] }
+		path "sys/grove/explain" { capabilities = ["update"] }`)
+	u := s.signIn(token)
+	u.get("/ui/policies").want(403, "list on sys/policies/acl")
+	u.get("/ui/policies/edit?name=default").want(200, "only view").wantNo(`id="save"`)
+	u.get("/ui/policy-tester?policy=default&path=cubbyhole/a").want(200, "Allowed", "cubbyhole/*")
+	u.get("/ui/policy-tester?policy=shop&path=app/shop/a").want(403, "read on sys/policies/acl/shop").wantNo("app/shop/*")
+
+	question := url.Values{"subject": {"token"}, "token": {token}, "path": {"sys/audit"}}
+	s.signIn(s.Root).post("/ui/policy-tester", question).want(200, "Denied", "No rule matches").wantNo(token)
+}
