@@ -12,15 +12,26 @@ func (d *backend) configSchema() *engine.Schema {
 	s := connectionSchema
 	for _, name := range d.pluginNames() {
 		plugin := d.plugins[name]
-		group := plugin.Fields()
-		for i := range group.Fields {
-			if f := &group.Fields[i]; !f.Secret {
-				f.ReadAs = "connection_details." + f.Name
-			}
-		}
-		s.Variants = append(s.Variants, engine.Variant{Name: name, Help: engine.Describe(plugin), Groups: []engine.Group{group}})
+		s.Variants = append(s.Variants, engine.Variant{Name: name, Help: engine.Describe(plugin), Groups: pluginGroups(plugin)})
 	}
 	return &s
+}
+
+// pluginGroups separates the required fields of a plugin from its options.
+func pluginGroups(plugin Plugin) []engine.Group {
+	all := plugin.Fields()
+	required, options := engine.Group{Title: all.Title}, engine.Group{Title: all.Title + " options", Advanced: true}
+	for _, f := range all.Fields {
+		if !f.Secret {
+			f.ReadAs = "connection_details." + f.Name
+		}
+		if f.Required {
+			required.Fields = append(required.Fields, f)
+		} else {
+			options.Fields = append(options.Fields, f)
+		}
+	}
+	return []engine.Group{required, options}
 }
 
 var connectionSchema = engine.Schema{

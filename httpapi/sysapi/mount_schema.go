@@ -74,7 +74,7 @@ var mountCompat = engine.Fields{
 
 func tuneSchema(groups ...engine.Group) *engine.Schema {
 	return &engine.Schema{
-		Noun: "settings", Help: "Limits and defaults for the whole mount.", Groups: groups,
+		Noun: "mount settings", Help: "Limits and defaults for the whole mount.", Groups: groups,
 		Compat: mountCompat.With(engine.Fields{
 			"passthrough_request_headers": engine.Strings, "allowed_response_headers": engine.Strings,
 			"delegated_auth_accessors": engine.Strings, "allowed_managed_keys": engine.Strings,

@@ -61,7 +61,7 @@ func TestHostilePolicyInBrowser(t *testing.T) {
 	b.follow("#save")
 	b.waitText("There were no changes")
 	b.waitText("0 errors, 1 warning")
-	b.waitFor(`document.querySelector("#policy").scrollHeight === document.querySelector("#lines").scrollHeight`)
+	b.waitFor(`policy.clientHeight === policy.scrollHeight && policy.clientHeight === lines.scrollHeight`)
 	b.audit("policy-hostile")
 }
 

@@ -145,7 +145,7 @@ func newFormCase(schema *engine.Schema, variant string, samples entries) formCas
 // TestEveryFormKeepsItsValues fills in all fields of every schema that the API publishes.
 func TestEveryFormKeepsItsValues(t *testing.T) {
 	t.Parallel()
-	s, samples := startServer(t), restrictedSamples(t)
+	samples, s := restrictedSamples(t), startServer(t)
 	u := s.signIn(s.Root)
 	for _, area := range []struct{ url, table, prefix string }{{"/ui/login-methods", "auth", "auth/"}, {"/ui/lease-engines", "mounts", ""}} {
 		enable := readSchema[*engine.Schema](s, area.table)

@@ -2,6 +2,8 @@ package ui
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -20,6 +22,7 @@ func TestRefusedFormsKeepTheirInput(t *testing.T) {
 	t.Parallel()
 	s := startServerWithUser(t)
 	u := s.signIn(s.Root)
+	u.submit(u.get(newUserURL), entries{"name": "bob"}).want(400, `id="password-error"`)
 	const newMountURL = "/ui/login-methods/new?type=approle"
 	for _, tc := range []struct {
 		url   string
@@ -84,6 +87,21 @@ func TestGeneratedSecretIsShownOnce(t *testing.T) {
 	page := u.submit(u.get("/ui/lease-engines/new?type=webhook"), nil).want(200, "Not saved yet")
 	_, secret, _ := strings.Cut(u.submit(page, nil).want(200, "Copy the secret").Body, "<code><bdi>")
 	u.get("/ui/lease-engines?mount=webhook").want(200).wantNo(secret[:20], "Not saved yet")
+}
+
+func TestDisablingAnEngineCountsItsLeases(t *testing.T) {
+	t.Parallel()
+	receiver := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(receiver.Close)
+	s := startServer(t)
+	for _, mount := range []string{"hooks", "hooks2"} {
+		s.api("POST", "sys/mounts/"+mount, obj{"type": "webhook"})
+		s.api("POST", mount+"/config", obj{"allowed_urls": receiver.URL})
+		s.api("POST", mount+"/leases", obj{"url": receiver.URL})
+	}
+	u := s.signIn(s.Root)
+	u.get("/ui/lease-engines/delete?name=hooks") // must revoke nothing
+	u.get("/ui/lease-engines/delete?name=hooks").want(200, "Leases that end</dt><dd>1<")
 }
 
 func TestLongListsHavePages(t *testing.T) {

@@ -97,14 +97,21 @@ func (f *Form) Invalid() []*Input {
 	return slices.DeleteFunc(slices.Clone(f.inputs), func(in *Input) bool { return in.Error == "" })
 }
 
-// AttachError puts a refusal of the API beside the input that it most likely concerns. It reports
-// false if the message mentions none.
+// AttachError puts a refusal of the API beside the first input that it mentions. Changed inputs
+// take precedence, because the others have been accepted before. It reports false if there is none.
 func (f *Form) AttachError(message string) bool {
 	var best *Input
-	most := 0
+	first := 0
 	for _, in := range f.inputs {
-		if score := in.relevance(message); score > most && !in.ReadOnly {
-			best, most = in, score
+		at := in.mentionIn(message)
+		if at < 0 || in.ReadOnly {
+			continue
+		}
+		if !in.Changed {
+			at += len(message)
+		}
+		if best == nil || at < first {
+			best, first = in, at
 		}
 	}
 	if best != nil {
@@ -113,20 +120,17 @@ func (f *Form) AttachError(message string) bool {
 	return best != nil
 }
 
-// relevance rates how clearly a message is about the input. The API keeps Vault's messages, which
-// name a field, quote its value, or spell its name with spaces.
-func (in *Input) relevance(message string) (score int) {
+// mentionIn returns the offset at which a message mentions the input, or -1. The API keeps Vault's
+// messages, which name a field, spell its name with spaces, or only quote its value.
+func (in *Input) mentionIn(message string) int {
 	name := `(?i)\b` + strings.ReplaceAll(regexp.QuoteMeta(in.Field.Name), "_", "[_ ]") + `\b`
-	if regexp.MustCompile(name).MatchString(message) {
-		score = len(in.Field.Name)
-	}
-	if !in.Changed {
-		return score
+	if match := regexp.MustCompile(name).FindStringIndex(message); match != nil {
+		return match[0]
 	}
 	for _, line := range lines(in.Text()) {
-		if strings.Contains(message, `"`+line+`"`) {
-			score += len(in.Field.Name)
+		if at := strings.Index(message, `"`+line+`"`); at >= 0 && in.Changed {
+			return at
 		}
 	}
-	return 4 * score // unchanged values have been accepted before
+	return -1
 }

@@ -146,7 +146,7 @@ func (col *collection) read(c *page.Context, name string) (data map[string]any, 
 func (col *collection) render(c *page.Context, v page.View) error {
 	trail := []page.Crumb{{Label: col.Area.Link.Label, URL: col.Area.Link.URL}}
 	if col.HasTabs() {
-		trail = append(trail, page.Crumb{Label: col.Mount.Name + "/", URL: col.URL("")})
+		trail = append(trail, page.Crumb{Label: col.Mount.Name, URL: col.URL("")})
 	}
 	if last := len(trail) - 1; v.Title == "" {
 		v.Title, trail = trail[last].Label, trail[:last]
