@@ -29,7 +29,7 @@ func TestPicturesOfTheManual(t *testing.T) {
 	s := startCluster(t)
 	top := s.createSampleForest()
 	b := s.browse(s.Root)
-	b.do(chromedp.EmulateViewport(1280, 830))
+	b.do(chromedp.EmulateViewport(1280, 806))
 	b.open("/ui/trees/" + top)
 	b.waitLive()
 	b.savePicture("ui-forest.png")
