@@ -34,10 +34,11 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 		case wait == 0:
 			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // leases and locks expire as time advances
 		case pending:
-			// Reclaiming is not urgent. It runs at half speed to leave CPU time for requests.
+			// Reclaiming is not urgent. It takes a fifth of the time, because reads on a slower
+			// follower wait for all entries that it has not yet applied.
 			begin := time.Now()
 			_, err = l.proposer.Apply(ctx, &fsm.Tick{})
-			task.Sleep(ctx, min(time.Since(begin), expiryPause))
+			task.Sleep(ctx, min(4*time.Since(begin), expiryPause))
 		default:
 			l.sleepUntilApplied(ctx, wait)
 		}

@@ -220,9 +220,7 @@ func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, erro
 	}
 	report := s.reportTokens(targets, revoked)
 	report.Leases = s.countLeases(revoked, &scope)
-	for ref := range revoked.All {
-		report.IncludesCaller = report.IncludesCaller || s.view.Hash(ref) == caller
-	}
+	report.IncludesCaller = revoked.HasHash(caller)
 	return report, nil
 }
 

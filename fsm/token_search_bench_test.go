@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -11,6 +12,8 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
 )
+
+var uniqueMeta = flag.Bool("unique-meta", false, "benchmark the slow case: no two tokens have the same metadata")
 
 // millionOwnedTokens returns a machine whose root token has a million children. They belong to
 // 50,000 owners in random order, and a fifth of them has the policy "ci".
@@ -23,9 +26,13 @@ func millionOwnedTokens(b *testing.B) *Machine {
 			b.Fatal(err)
 		}
 		owner := fmt.Sprint("team-", n%50_000)
+		meta := map[string]string{"owner": owner}
+		if *uniqueMeta {
+			meta["job"] = fmt.Sprint(i)
+		}
 		_, err = m.tokens.forest.Insert(&token.Record{
 			Hash: nthHash(i), Accessor: token.Accessor(nthHash(i).String()[:token.AccessorLength]), Type: token.Service,
-			DisplayName: owner, Meta: map[string]string{"owner": owner}, Path: "auth/token/create",
+			DisplayName: owner, Meta: meta, Path: "auth/token/create",
 			Policies: []string{[]string{"ci", "app", "build", "cron", "db"}[n%5], "default"},
 			Created:  m.meta.at.Add(time.Duration(i - million)), Deadline: m.meta.at.Add(time.Duration(1+n) * time.Second),
 		}, root)
@@ -43,6 +50,7 @@ func BenchmarkSearch(b *testing.B) {
 		descending   bool
 	}{
 		{"owner-policy-expiry", `meta.owner == "team-5" and "ci" in policies and expires < "24h"`, filter.Created, false},
+		{"policy-expiry", `"ci" in policies and expires < "24h"`, filter.Created, false},
 		{"pattern", `meta.owner matches "^team-5.*7$"`, filter.Created, false},
 		{"unused", `last_used > "30d"`, filter.Created, false},
 		{"orphans", `orphan == true`, filter.Created, false},

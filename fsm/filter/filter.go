@@ -53,6 +53,24 @@ func (f *Filter) Conditions() []*Condition {
 	return f.conditions
 }
 
+// Required returns conditions that every matching token satisfies.
+func (f *Filter) Required() []*Condition {
+	if f.Empty() {
+		return nil
+	}
+	return f.root.required()
+}
+
+func (e *expression) required() []*Condition {
+	switch {
+	case e.negated:
+		return nil
+	case e.condition != nil:
+		return []*Condition{e.condition}
+	}
+	return append(e.left.required(), e.right.required()...)
+}
+
 // Uses reports whether a condition reads the field.
 func (f *Filter) Uses(field Field) bool {
 	return slices.ContainsFunc(f.Conditions(), func(c *Condition) bool { return c.Field == field })

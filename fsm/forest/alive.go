@@ -132,6 +132,23 @@ func (s refSet) count() (n int) {
 	return n
 }
 
+// batches yields the members in ascending groups, each valid until the next.
+func (s refSet) batches(yield func([]uint32) bool) {
+	const size = 256
+	batch := make([]uint32, 0, size+64)
+	for i, word := range s {
+		for ; word != 0; word &= word - 1 {
+			batch = append(batch, uint32(i*64+bits.TrailingZeros64(word)))
+		}
+		if len(batch) >= size || i == len(s)-1 {
+			if !yield(batch) {
+				return
+			}
+			batch = batch[:0]
+		}
+	}
+}
+
 func (s refSet) all(yield func(Ref) bool) {
 	for i, word := range s {
 		for ; word != 0; word &= word - 1 {

@@ -23,13 +23,14 @@
 // # Search
 //
 // Filters need no index. A LiveView scans the nodes once, 64 at a time, and evaluates a condition
-// on shared properties or a source path only for the first token that has them.
+// on shared properties or a source path only for the first token that has them. For tokens that
+// share nothing, a Bloom filter of 32 bits rejects most properties without reading their texts.
 //
 // # Memory
 //
 // A node has 144 bytes and no pointers; links are 32-bit Refs. Nodes are in pages of 128, which
 // Freeze shares and the writer copies before its first write. Properties that tokens have in common
-// (policies, metadata, TTLs) are stored once for each distinct set. The indexes by hash and
+// (policies, metadata, limits) are stored once for each distinct set. The indexes by hash and
 // accessor have 5 bytes a slot. No plain slice grows with the tokens, because one insertion would
 // copy it.
 //

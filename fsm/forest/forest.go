@@ -85,7 +85,7 @@ func (f *Forest) addNode(rec *token.Record, seq uint64, state State, path uint32
 	r := Ref(f.nodes.alloc())
 	n := f.nodes.mutable(r)
 	n.fill(rec, seq, state)
-	n.properties = f.properties.acquire(rec)
+	n.properties, n.ttlOmitted = f.properties.acquire(rec)
 	f.index.add(r)
 	f.paths.addToken(path, r)
 	if state == Active {
@@ -148,8 +148,15 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 	if f.nodes.get(r).state != Active {
 		return
 	}
-	t := &f.nodes.mutable(r).terms
-	t.deadline, t.renewed, t.leaseTTL = deadline, renewed, leaseTTL
+	n := f.nodes.mutable(r)
+	if leaseTTL != n.terms.leaseTTL {
+		// The properties must become those that a restored replica would give this token.
+		rec, previous := f.Record(r), n.properties
+		rec.LeaseTTL = leaseTTL
+		n.properties, n.ttlOmitted = f.properties.acquire(&rec)
+		f.properties.release(previous)
+	}
+	n.terms.deadline, n.terms.renewed, n.terms.leaseTTL = deadline, renewed, leaseTTL
 	f.deadlines.set(r, deadline)
 }
 

@@ -1,6 +1,7 @@
 package forest
 
 import (
+	"hash/fnv"
 	"slices"
 	"strings"
 
@@ -107,7 +108,7 @@ func (p *properties) satisfies(c *filter.Condition, match func(string) bool) boo
 	for range 4 { // TTL, explicit max, period, uses
 		d.uvarint()
 	}
-	if d.rest == "" {
+	if d.done() {
 		return match("")
 	}
 	d.text() // mount
@@ -116,10 +117,46 @@ func (p *properties) satisfies(c *filter.Condition, match func(string) bool) boo
 
 // afterPolicies returns a decoder whose next text is the display name.
 func (p *properties) afterPolicies() decoder {
-	d := decoder{p.text[2:]}
+	d := decoder{p.text, flagBytes}
 	d.text()
 	for range d.uvarint() {
 		d.text()
 	}
 	return d
+}
+
+// bloomFilter summarizes the labels of a token: its policies, metadata and display name. A scan
+// uses it to reject most properties without reading their encoding.
+type bloomFilter uint32
+
+// mayContain is false only if one of the labels in want is certainly missing.
+func (b bloomFilter) mayContain(want bloomFilter) bool { return b&want == want }
+
+// labelBits returns the three bits of one label.
+func labelBits(text string) bloomFilter {
+	hash := fnv.New64a()
+	hash.Write([]byte(text))
+	h := hash.Sum64() * 0x9e3779b97f4a7c15 // spreads the last bytes over the high bits
+	return 1<<(h>>59) | 1<<(h>>54%32) | 1<<(h>>49%32)
+}
+
+func labelsOf(rec *token.Record) bloomFilter {
+	labels := labelBits(rec.DisplayName)
+	for _, name := range rec.Policies {
+		labels |= labelBits(name)
+	}
+	for _, value := range rec.Meta { // order: a union
+		labels |= labelBits(value)
+	}
+	return labels
+}
+
+// requiredLabel returns the label that all tokens have which satisfy c, or 0 if there is none. The
+// empty text is no label, because it also equals missing metadata.
+func requiredLabel(c *filter.Condition) bloomFilter {
+	isLabel := c.Field == filter.Policies || c.Field == filter.MetaValue || c.Field == filter.DisplayName
+	if !isLabel || c.Operator != filter.Equal || c.Value == "" {
+		return 0
+	}
+	return labelBits(c.Value)
 }

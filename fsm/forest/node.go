@@ -37,6 +37,7 @@ type node struct {
 	accessLen  uint8 // longAccessor if the accessor is in the properties
 	limited    bool
 	state      State
+	ttlOmitted bool // from the properties: the initial TTL equals terms.leaseTTL
 }
 
 const longAccessor = 0xff
@@ -97,6 +98,9 @@ func (n *node) copyTo(rec *token.Record, p *path) {
 	rec.Deadline = n.terms.deadline
 	rec.Renewed = n.terms.renewed
 	rec.LeaseTTL = n.terms.leaseTTL
+	if n.ttlOmitted {
+		rec.TTL = n.terms.leaseTTL
+	}
 	if n.accessLen != longAccessor {
 		rec.Accessor = token.Accessor(n.accessor[:n.accessLen])
 	}

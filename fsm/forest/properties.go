@@ -21,6 +21,7 @@ import (
 type properties struct {
 	text   string
 	tokens uint32 // reference count
+	labels bloomFilter
 }
 
 // LargeProperties is the size in bytes above which the properties of a token count as large.
@@ -45,19 +46,25 @@ func (t *propertyTable) init() {
 	t.byText = newIndex(func(i uint32) uint64 { return maphash.String(t.seed, t.at(i).text) })
 }
 
-// acquire interns the properties of rec and increments their reference count.
-func (t *propertyTable) acquire(rec *token.Record) uint32 {
-	t.scratch = appendProperties(t.scratch[:0], rec)
+// acquire interns the properties of rec and increments their reference count. It omits a TTL that
+// equals the node's lease TTL, so tokens that differ only in their TTLs share their properties.
+// Large properties always keep it, because ExcessBytes decides replicated results.
+func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
+	t.scratch = appendProperties(t.scratch[:0], rec, 0)
+	ttlOmitted = rec.TTL == rec.LeaseTTL && len(t.scratch)+binary.MaxVarintLen64 <= LargeProperties
+	if !ttlOmitted {
+		t.scratch = appendProperties(t.scratch[:0], rec, rec.TTL)
+	}
 	h := maphash.Bytes(t.seed, t.scratch)
-	i := t.byText.find(h, func(i uint32) bool { return t.at(i).text == string(t.scratch) })
+	i = t.byText.find(h, func(i uint32) bool { return t.at(i).text == string(t.scratch) })
 	if i == 0 {
 		i = t.alloc()
-		t.edit(i).text = string(t.scratch)
+		*t.edit(i) = properties{text: string(t.scratch), labels: labelsOf(rec)}
 		t.excess += excess(len(t.scratch))
 		t.byText.add(h, i)
 	}
 	t.edit(i).tokens++
-	return i
+	return i, ttlOmitted
 }
 
 // release decrements the reference count and frees unused properties.
@@ -77,7 +84,7 @@ func excess(size int) int { return max(0, size-LargeProperties) }
 // exceed LargeProperties. Each distinct set counts once.
 func (f *Forest) ExcessBytes() int { return f.properties.excess }
 
-func appendProperties(b []byte, rec *token.Record) []byte {
+func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	var renewable byte
 	if rec.Renewable {
 		renewable = 1
@@ -98,7 +105,7 @@ func appendProperties(b []byte, rec *token.Record) []byte {
 		}
 	}
 	b = appendTexts(b, rec.BoundCIDRs)
-	b = binary.AppendVarint(b, int64(rec.TTL))
+	b = binary.AppendVarint(b, int64(ttl))
 	b = binary.AppendVarint(b, int64(rec.ExplicitMax))
 	b = binary.AppendVarint(b, int64(rec.Period))
 	b = binary.AppendUvarint(b, uint64(rec.NumUses))
@@ -123,7 +130,7 @@ func appendTexts(b []byte, list []string) []byte {
 // copyTo decodes the properties into rec; the strings share the memory of the encoding,
 // which never changes.
 func (p *properties) copyTo(rec *token.Record) {
-	d := decoder{p.text}
+	d := decoder{data: p.text}
 	rec.Renewable = d.byte() == 1
 	rec.Type = token.Type(d.byte())
 	if long := d.text(); long != "" {
@@ -144,14 +151,14 @@ func (p *properties) copyTo(rec *token.Record) {
 	rec.ExplicitMax = time.Duration(d.varint())
 	rec.Period = time.Duration(d.varint())
 	rec.NumUses = uint32(d.uvarint())
-	if d.rest != "" {
+	if !d.done() {
 		rec.Login = token.Login{Mount: d.text(), Entity: d.text(), Data: d.text()}
 	}
 }
 
 // longAccessor returns the accessor if it does not fit into a node.
 func (p *properties) longAccessor() string {
-	d := decoder{p.text[2:]}
+	d := decoder{p.text, flagBytes}
 	return d.text()
 }
 
@@ -162,7 +169,7 @@ func (p *properties) hasPolicy(name string) bool {
 
 // anyPolicy reports whether one of the policies satisfies the predicate.
 func (p *properties) anyPolicy(match func(string) bool) bool {
-	d := decoder{p.text[2:]}
+	d := decoder{p.text, flagBytes}
 	d.text()
 	for range d.uvarint() {
 		if match(d.text()) {
@@ -172,19 +179,51 @@ func (p *properties) anyPolicy(match func(string) bool) bool {
 	return false
 }
 
-// decoder reads the output of appendProperties. It gets no other input and does not validate.
-type decoder struct{ rest string }
-
-func (d *decoder) byte() byte {
-	c := d.rest[0]
-	d.rest = d.rest[1:]
-	return c
+// encodedPolicies returns the part of the encoding that holds the list of policies.
+func (p *properties) encodedPolicies() string {
+	d := decoder{p.text, flagBytes}
+	d.text()
+	start := d.offset
+	for range d.uvarint() {
+		d.text()
+	}
+	return p.text[start:d.offset]
 }
 
-func (d *decoder) uvarint() uint64 {
-	var v uint64
-	for shift := 0; ; shift += 7 {
-		c := d.byte()
+// prefetch loads the start of each encoding into the processor's cache. Encodings are scattered
+// over the heap. In this short loop the cache misses overlap; a decoder would wait for each one.
+// The result only keeps the compiler from removing the loads.
+//
+//go:noinline
+func prefetch(table *frozenArena[properties], indexes []uint32) (sum byte) {
+	const cacheLine = 64
+	for _, i := range indexes {
+		text := table.at(i).text
+		sum += text[0] + text[min(len(text)-1, cacheLine)]
+	}
+	return sum
+}
+
+// decoder reads the output of appendProperties. It gets no other input and does not validate.
+type decoder struct {
+	data   string
+	offset int
+}
+
+// flagBytes is the offset of the first text in an encoding.
+const flagBytes = 2
+
+func (d *decoder) done() bool { return d.offset == len(d.data) }
+
+func (d *decoder) byte() byte {
+	d.offset++
+	return d.data[d.offset-1]
+}
+
+func (d *decoder) uvarint() (v uint64) {
+	for shift := uint(0); ; shift += 7 {
+		c := d.data[d.offset]
+		d.offset++
 		v |= uint64(c&0x7f) << shift
 		if c < 0x80 {
 			return v
@@ -198,10 +237,9 @@ func (d *decoder) varint() int64 {
 }
 
 func (d *decoder) text() string {
-	n := d.uvarint()
-	s := d.rest[:n]
-	d.rest = d.rest[n:]
-	return s
+	n := int(d.uvarint())
+	d.offset += n
+	return d.data[d.offset-n : d.offset]
 }
 
 func (d *decoder) texts() []string {

@@ -34,11 +34,27 @@ func (c *LiveView) blockOf(r Ref) block {
 // where returns the candidates that satisfy the predicate.
 func (b block) where(candidates uint64, predicate func(Ref, *node) bool) (matches uint64) {
 	for ; candidates != 0; candidates &= candidates - 1 {
-		if i := bits.TrailingZeros64(candidates) & 63; predicate(b.first+Ref(i), &b.nodes[i]) {
-			matches |= 1 << i
-		}
+		i := bits.TrailingZeros64(candidates) & 63
+		matches |= bit(predicate(b.first+Ref(i), &b.nodes[i])) << i
 	}
 	return matches
+}
+
+// bit compiles to no branch, which the processor would often mispredict.
+func bit(set bool) uint64 {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+// siblingsFrom returns the node first and the nodes with the same parent that directly follow it.
+func (b block) siblingsFrom(first int) uint64 {
+	parent, end := b.nodes[first].links.parent, first+1
+	for end < len(b.nodes) && b.nodes[end].links.parent == parent {
+		end++
+	}
+	return 1<<end - 1<<first
 }
 
 // scan passes each block with its live tokens to visit. Reading the nodes from memory is most of
@@ -78,13 +94,15 @@ func (c *LiveView) findLiving(b block) {
 	if c.first != 0 || len(c.prefixRevocations) > 0 {
 		alive &^= b.where(alive, func(_ Ref, n *node) bool { return c.isDead(c.paths.at(n.source.path)) })
 	}
-	for i := range b.nodes {
-		switch parent := b.nodes[i].links.parent; {
-		case parent == 0 || alive&(1<<i) == 0:
-		case c.alive.holds.has(parent) || c.Alive(b.first+Ref(i)):
-			c.children.increment(uint32(parent))
+	for open := alive; open != 0; {
+		first := bits.TrailingZeros64(open)
+		parent, siblings := b.nodes[first].links.parent, open&b.siblingsFrom(first)
+		switch open &^= siblings; {
+		case parent == 0:
+		case c.alive.holds.has(parent) || c.Alive(b.first+Ref(first)):
+			c.children.add(uint32(parent), bits.OnesCount64(siblings))
 		default:
-			alive &^= 1 << i
+			alive &^= siblings
 		}
 	}
 	c.alive.known[b.first/64], c.alive.holds[b.first/64] = ^uint64(0), alive
@@ -93,11 +111,11 @@ func (c *LiveView) findLiving(b block) {
 // counters holds a number for each item of an arena. Pages of zeros are not allocated.
 type counters []*[pageSize]uint32
 
-func (c counters) increment(i uint32) {
+func (c counters) add(i uint32, n int) {
 	if c[i/pageSize] == nil {
 		c[i/pageSize] = new([pageSize]uint32)
 	}
-	c[i/pageSize][i%pageSize]++
+	c[i/pageSize][i%pageSize] += uint32(n)
 }
 
 func (c counters) get(i uint32) uint64 {
@@ -214,14 +232,53 @@ func (m *matcher) compileInterned(c *filter.Condition) blockTest {
 			})
 		}
 	}
-	cache := newResultCache(len(m.view.properties.pages))
+	return m.compileProperties(c, match)
+}
+
+// compileLabels returns a test for the tokens that may have all the labels. It reads the Bloom
+// filters in the order of memory, which is faster than in the order of the tokens.
+func (m *matcher) compileLabels(labels bloomFilter) blockTest {
+	if labels == 0 {
+		return func(_ block, open uint64) uint64 { return open }
+	}
+	pages := m.view.properties.pages
+	passed, screened := newRefSet(len(pages)), make([]bool, len(pages))
 	return func(b block, open uint64) uint64 {
 		return b.where(open, func(_ Ref, n *node) bool {
-			if i := n.properties; !cache.known.has(Ref(i)) {
-				cache.set(Ref(i), m.view.properties.at(i).satisfies(c, match))
+			if p := n.properties / pageSize; !screened[p] {
+				screened[p] = true
+				screenPage(pages[p], labels, passed[p*pageSize/64:])
 			}
-			return cache.holds.has(Ref(n.properties))
+			return passed.has(Ref(n.properties))
 		})
+	}
+}
+
+// screenPage adds the positions of the properties that may have the labels to passed.
+func screenPage(page *[pageSize]properties, labels bloomFilter, passed refSet) {
+	for i := range uint(pageSize) {
+		passed[i/64] |= bit(page[i].labels.mayContain(labels)) << (i % 64)
+	}
+}
+
+// compileProperties compiles a condition on the properties. match tests one of their texts.
+func (m *matcher) compileProperties(c *filter.Condition, match func(string) bool) blockTest {
+	table, screen := &m.view.properties, m.compileLabels(requiredLabel(c))
+	cache := newResultCache(len(table.pages))
+	return func(b block, open uint64) uint64 {
+		open = screen(b, open)
+		unknown := make([]uint32, 0, len(b.nodes))
+		for rest := open; rest != 0; rest &= rest - 1 {
+			if i := b.nodes[bits.TrailingZeros64(rest)].properties; !cache.known.has(Ref(i)) {
+				cache.known.add(Ref(i))
+				unknown = append(unknown, i)
+			}
+		}
+		prefetch(table, unknown)
+		for _, i := range unknown {
+			cache.set(Ref(i), table.at(i).satisfies(c, match))
+		}
+		return b.where(open, func(_ Ref, n *node) bool { return cache.holds.has(Ref(n.properties)) })
 	}
 }
 
@@ -283,11 +340,30 @@ func (z *Frozen) hasAccessor(n *node, a string) bool {
 	return string(n.accessor[:n.accessLen]) == a
 }
 
-// scanMatches is scan for the tokens that match a filter.
-func (c *LiveView) scanMatches(f *filter.Filter, env Environment, visit func(b block, matches uint64)) error {
-	m := matcher{view: c}
-	test := m.compile(f, env)
-	c.scan(func(b block, alive uint64) { visit(b, test(b, alive)) })
+// compileReordered is compile, but first tests the parts of the filter that read no text. That
+// lowers the cost, so it must not decide a replicated result.
+func (m *matcher) compileReordered(f *filter.Filter, env Environment) blockTest {
+	var labels bloomFilter
+	var ranges []blockTest
+	for _, c := range f.Required() {
+		labels |= requiredLabel(c)
+		if c.Field == filter.Expires || c.Field == filter.Created {
+			ranges = append(ranges, m.compileCondition(c, env))
+		}
+	}
+	screen, whole := m.compileLabels(labels), m.compile(f, env)
+	return func(b block, open uint64) uint64 {
+		open = screen(b, open)
+		for _, test := range ranges {
+			open = test(b, open)
+		}
+		return whole(b, open)
+	}
+}
+
+// scan is LiveView.scan for the tokens that pass a test of this matcher.
+func (m *matcher) scan(test blockTest, visit func(b block, matches uint64)) error {
+	m.view.scan(func(b block, alive uint64) { visit(b, test(b, alive)) })
 	if m.cost > maxScanCost {
 		return ErrTooExpensive
 	}
@@ -296,8 +372,8 @@ func (c *LiveView) scanMatches(f *filter.Filter, env Environment, visit func(b b
 
 // Select returns the live tokens that match a filter.
 func (c *LiveView) Select(f *filter.Filter, env Environment) (*Selection, error) {
-	s := c.NewSelection()
-	return s, c.scanMatches(f, env, func(b block, matches uint64) { s.members[b.first/64] = matches })
+	s, m := c.NewSelection(), matcher{view: c}
+	return s, m.scan(m.compile(f, env), func(b block, matches uint64) { s.members[b.first/64] = matches })
 }
 
 // Matcher returns a function that reports whether a token is alive and matches the filter.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Selection is a set of live tokens of a view.
@@ -24,6 +25,19 @@ func (s *Selection) Add(r Ref) { s.members.add(r) }
 // Has reports whether r is selected.
 func (s *Selection) Has(r Ref) bool { return s.members.has(r) }
 
+// HasHash reports whether the token with hash h is selected. It reads all selected tokens.
+func (s *Selection) HasHash(h token.Hash) bool {
+	for refs := range s.members.batches {
+		for _, r := range refs {
+			// Comparing one byte needs no call, so the cache misses overlap.
+			if n := s.view.nodes.at(r); n.hash[0] == h[0] && n.hash == h {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Len counts the tokens.
 func (s *Selection) Len() int { return s.members.count() }
 
@@ -40,15 +54,11 @@ type member struct {
 // loop that only copies their fields lets the processor wait for many cache misses at once.
 func (s *Selection) batches(yield func([]member) bool) {
 	var batch []member
-	for word := 0; word < len(s.members); word += 32 {
-		batch = batch[:0]
-		for r := range s.members[word:min(word+32, len(s.members))].all {
-			batch = append(batch, member{token: numbered{ref: uint32(word*64) + uint32(r)}})
-		}
-		for i := range batch {
-			t := &batch[i]
-			n := s.view.nodes.at(t.token.ref)
-			t.token.seq, t.path, t.properties = n.seq, n.source.path, n.properties
+	for refs := range s.members.batches {
+		batch = slices.Grow(batch[:0], len(refs))[:len(refs)]
+		for i, r := range refs {
+			t, n := &batch[i], s.view.nodes.at(r)
+			t.token.ref, t.token.seq, t.path, t.properties = r, n.seq, n.source.path, n.properties
 		}
 		if !yield(batch) {
 			return
@@ -94,29 +104,25 @@ type Summary struct {
 // Summarize returns a summary with at most the given numbers of names of each kind and of tokens.
 func (s *Selection) Summarize(names, tokens int) Summary {
 	v := s.view
-	byPath, byProperties := make(counters, len(v.paths.pages)), make(counters, len(v.properties.pages))
+	byPath, byPolicy := make(counters, len(v.paths.pages)), newPolicyCounter(&v.properties)
 	oldest := smallest[numbered]{limit: tokens, compare: compareNumbers}
 	for batch := range s.batches {
 		for _, t := range batch {
-			byPath.increment(t.path)
-			byProperties.increment(t.properties)
-			oldest.add(t.token)
+			byPath.add(t.path, 1)
+			byPolicy.add(t.properties)
+			if oldest.cutoff == nil || t.token.seq < oldest.cutoff.seq {
+				oldest.add(t.token)
+			}
 		}
 	}
 	paths := smallest[NameCount]{limit: names, compare: func(a, b NameCount) int {
 		return cmp.Or(cmp.Compare(b.Tokens, a.Tokens), strings.Compare(a.Name, b.Name))
 	}}
-	policies, byPolicy := paths, map[string]uint64{}
+	policies := paths
 	for i, n := range byPath.all {
 		paths.add(NameCount{v.paths.at(i).name, n})
 	}
-	for i, n := range byProperties.all {
-		v.properties.at(i).anyPolicy(func(name string) bool {
-			byPolicy[name] += n
-			return false
-		})
-	}
-	for name, n := range byPolicy { // order: sorted below
+	for name, n := range byPolicy.totals() { // order: sorted below
 		policies.add(NameCount{name, n})
 	}
 	summary := Summary{Paths: paths.sorted(), Policies: policies.sorted()}
@@ -124,6 +130,49 @@ func (s *Selection) Summarize(names, tokens int) Summary {
 		summary.Oldest = append(summary.Oldest, Ref(t.ref))
 	}
 	return summary
+}
+
+// policyCounter counts tokens by policy. It reads each set of properties once, and splits
+// each distinct list of policies once.
+type policyCounter struct {
+	table   *frozenArena[properties]
+	seen    refSet   // properties of at least one token
+	repeats counters // their further tokens; needs no memory if tokens share nothing
+}
+
+func newPolicyCounter(table *frozenArena[properties]) *policyCounter {
+	return &policyCounter{table, newRefSet(len(table.pages)), make(counters, len(table.pages))}
+}
+
+// add counts one token with the properties i.
+func (c *policyCounter) add(i uint32) {
+	if c.seen.has(Ref(i)) {
+		c.repeats.add(i, 1)
+	}
+	c.seen.add(Ref(i))
+}
+
+func (c *policyCounter) totals() map[string]uint64 {
+	byList, byName := map[string]*uint64{}, map[string]uint64{}
+	for batch := range c.seen.batches {
+		prefetch(c.table, batch)
+		for _, i := range batch {
+			list := c.table.at(i).encodedPolicies()
+			count := byList[list]
+			if count == nil {
+				count = new(uint64)
+				byList[list] = count
+			}
+			*count += 1 + c.repeats.get(i)
+		}
+	}
+	for list, count := range byList { // order: sums
+		d := decoder{data: list}
+		for _, name := range d.texts() {
+			byName[name] += *count
+		}
+	}
+	return byName
 }
 
 // smallest keeps the smallest items of a stream. The limit must be positive.
@@ -194,8 +243,12 @@ func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, 
 	if q.Sort == filter.DisplayName || q.Sort == filter.Path {
 		add, p.texts = p.addByText, make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
 	}
-	err = c.scanMatches(q.Filter, env, func(b block, matches uint64) {
+	m := matcher{view: c}
+	err = m.scan(m.compileReordered(q.Filter, env), func(b block, matches uint64) {
 		count += bits.OnesCount64(matches)
+		if q.Sort == filter.DisplayName {
+			p.prefetchNames(b, matches)
+		}
 		for ; matches != 0 && q.Limit > 0; matches &= matches - 1 {
 			i := bits.TrailingZeros64(matches)
 			add(b.first+Ref(i), &b.nodes[i])
@@ -251,6 +304,17 @@ func (p *pageBuilder) addByNumber(r Ref, n *node) {
 	p.add(r, at)
 }
 
+// prefetchNames loads the properties that addByText will read.
+func (p *pageBuilder) prefetchNames(b block, matches uint64) {
+	unranked := make([]uint32, 0, len(b.nodes))
+	for ; matches != 0; matches &= matches - 1 {
+		if i := b.nodes[bits.TrailingZeros64(matches)].properties; p.texts[i] == 0 {
+			unranked = append(unranked, i)
+		}
+	}
+	prefetch(&p.view.properties, unranked)
+}
+
 func (p *pageBuilder) addByText(r Ref, n *node) {
 	q, cutoff, rank := p.query, p.best.cutoff, &p.texts[n.properties]
 	if q.Sort == filter.Path {
@@ -272,7 +336,9 @@ func (p *pageBuilder) addByText(r Ref, n *node) {
 	if cutoff != nil {
 		*rank |= q.rank(cutoff.Position, at, atCutoff)
 	}
-	p.add(r, at)
+	if *rank&outsidePage == 0 {
+		p.add(r, at)
+	}
 }
 
 // rank returns tie for equal texts, and outsidePage if the text of a precedes that of b.
