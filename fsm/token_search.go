@@ -48,11 +48,15 @@ func (s *Search) Index() uint64 { return s.index }
 
 // Select returns the tokens that match a filter.
 func (s *Search) Select(f *filter.Filter) (*forest.Selection, error) {
-	selection, err := s.view.Select(f, s.env)
-	if err != nil {
-		return nil, Errorf(Invalid, "%v", err)
+	selection := s.view.NewSelection()
+	return selection, s.addMatches(selection, f)
+}
+
+func (s *Search) addMatches(selection *forest.Selection, f *filter.Filter) error {
+	if err := selection.AddMatches(f, s.env); err != nil {
+		return Errorf(Invalid, "%v", err)
 	}
-	return selection, nil
+	return nil
 }
 
 // ListedToken is a token with its place in the forest. The CBOR keys are on disk: never reuse one.
@@ -149,11 +153,11 @@ func (sc *Scope) coversPath(path string) bool {
 	})
 }
 
-func (s *Search) selectScope(scope *Scope) (targets *forest.Selection, err error) {
-	if scope.Filter == nil {
-		targets = s.view.NewSelection()
-	} else if targets, err = s.Select(scope.Filter); err != nil {
-		return nil, err
+func (s *Search) addScope(targets *forest.Selection, scope *Scope) error {
+	if scope.Filter != nil {
+		if err := s.addMatches(targets, scope.Filter); err != nil {
+			return err
+		}
 	}
 	if scope.Accessor != "" {
 		if ref := s.view.FindAccessor(scope.Accessor); ref != 0 {
@@ -169,14 +173,14 @@ func (s *Search) selectScope(scope *Scope) (targets *forest.Selection, err error
 			}
 		}
 	}
-	return targets, nil
+	return nil
 }
 
 // TreeStats measures the trees of the tokens in scope. It describes at most limit branches, down to
 // depth levels below their tops.
 func (s *Search) TreeStats(scope Scope, limit, depth int) (forest.TreeStats, error) {
-	tops, err := s.selectScope(&scope)
-	if err != nil {
+	tops := s.view.NewSelection()
+	if err := s.addScope(tops, &scope); err != nil {
 		return forest.TreeStats{}, err
 	}
 	return s.view.TreeStatsToDepth(slices.Collect(tops.All), limit, depth), nil
@@ -210,24 +214,22 @@ type RevocationReport struct {
 
 // Preview returns the effect that revoking the scope would have. caller is the requesting token.
 func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, error) {
-	targets, err := s.selectScope(&scope)
-	if err != nil {
+	revoked := s.view.NewRevocation(maxReportSample, caller)
+	if err := s.addScope(revoked.Selection, &scope); err != nil {
 		return RevocationReport{}, err
 	}
-	revoked := targets
 	if !scope.KeepChildren {
-		revoked = targets.WithDescendants()
+		revoked.AddDescendants()
 	}
-	report := s.reportTokens(targets, revoked)
+	report := s.reportTokens(revoked)
 	report.Leases = s.countLeases(revoked, &scope)
-	report.IncludesCaller = revoked.HasHash(caller)
 	return report, nil
 }
 
-func (s *Search) reportTokens(targets, revoked *forest.Selection) RevocationReport {
-	summary := revoked.Summarize(maxReportNames+1, maxReportSample)
+func (s *Search) reportTokens(revoked *forest.Revocation) RevocationReport {
+	summary := revoked.Summarize(maxReportNames + 1)
 	r := RevocationReport{
-		Matched: uint64(targets.Len()), Tokens: uint64(revoked.Len()),
+		Matched: summary.Targets, Tokens: uint64(revoked.Len()), IncludesCaller: summary.HasCaller,
 		ByPath: boundedCounts(summary.Paths), ByPolicy: boundedCounts(summary.Policies),
 	}
 	r.Truncated = len(r.ByPath) < len(summary.Paths) || len(r.ByPolicy) < len(summary.Policies)
@@ -253,7 +255,7 @@ func boundedCounts(names []forest.NameCount) map[string]uint64 {
 }
 
 // countLeases counts the live leases that are in scope or belong to a revoked token.
-func (s *Search) countLeases(revoked *forest.Selection, scope *Scope) map[string]uint64 {
+func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[string]uint64 {
 	counts, paths, byOwner := map[string]uint64{}, map[string]string{}, map[token.Hash][]*lease.Lease{}
 	inScope := func(l *lease.Lease) bool { return l.ID == scope.Lease || scope.coversPath(l.ID) }
 	anyInScope := false
@@ -305,15 +307,15 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, "the filter is empty or invalid")
 	}
 	s := searchInPlace(m)
-	targets, err := s.Select(f)
-	if err != nil {
+	revoked := s.view.NewRevocation(maxReportSample, token.Hash{})
+	if err := s.addMatches(revoked.Selection, f); err != nil {
 		return refuse(Invalid, "%v", err)
 	}
-	revoked := targets.WithDescendants()
+	revoked.AddDescendants()
 	if n := uint64(revoked.Len()); c.Expect != nil && *c.Expect != n {
 		return refuse(Conflict, "the filter selects %d tokens with their descendants, but expect is %d: nothing was revoked", n, *c.Expect)
 	}
-	report := s.reportTokens(targets, revoked)
+	report := s.reportTokens(revoked)
 	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.caller), m.leases.TooManyToReport()
 	if !report.LeasesUncounted {
 		report.Leases = s.countLeases(revoked, &Scope{})
@@ -322,7 +324,7 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 	if err != nil {
 		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
 	}
-	m.tokens.forest.SetRevocations().Add(targets)
+	m.tokens.forest.SetRevocations().Add(revoked)
 	m.tokens.receipts.RevokeAll()
 	if report.Matched > 0 {
 		m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causeFilter, More: true, Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens}})

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/receipt"
@@ -161,29 +160,6 @@ func ParseLeaseID(id string) (path string, h token.Hash, ok bool) {
 
 // MaxBranches is the largest number of branches in a TreeStats.
 const MaxBranches = 10_000
-
-// TreeStats counts the live tokens of all trees. A path selects only the trees that RevokePrefix
-// would revoke. The result has at most limit branches, largest first.
-func (f *Frozen) TreeStats(path string, limit int, now token.Instant) forest.TreeStats {
-	scope := Scope{Prefixes: []string{path}}
-	if path == "" {
-		scope = Scope{Filter: new(filter.Filter)}
-	}
-	stats, _ := f.Search(now).TreeStats(scope, limit, limit) // only regular expressions can fail
-	return stats
-}
-
-// TokenTreeStats is TreeStats for the tree of one token. It returns false if the token is not
-// alive.
-func (f *Frozen) TokenTreeStats(top token.Hash, limit int, now token.Instant) (forest.TreeStats, bool) {
-	c := f.forest.LiveView(max(f.header.At, now))
-	for ref := range c.Tokens {
-		if c.Hash(ref) == top {
-			return c.TreeStats([]forest.Ref{ref}, limit), true
-		}
-	}
-	return forest.TreeStats{}, false
-}
 
 // TokenCount returns the number of live tokens.
 func (f *Frozen) TokenCount(now token.Instant) (n uint64) {

@@ -2,6 +2,8 @@ package forest
 
 import (
 	"hash/maphash"
+	"slices"
+	"sort"
 	"strings"
 )
 
@@ -101,4 +103,115 @@ func (t *pathTable) removeToken(r Ref) (empty bool) {
 		p.active--
 	}
 	return p.tokens == 0
+}
+
+// chunkSize is the largest number of items in a chunk of a pathIndex.
+const chunkSize = 512
+
+// pathIndex is a sorted set of paths: a B-tree of two levels. The upper level is a plain slice.
+// Each split shifts it, which moves 160 kB for five million paths every few hundred insertions.
+type pathIndex struct {
+	chunks [][]uint32
+	name   func(uint32) string
+}
+
+// seek returns the chunk and offset of the first item whose name is ≥ key. The chunk is len(chunks)
+// if there is none.
+func (o *pathIndex) seek(key string) (c, i int) {
+	c = sort.Search(len(o.chunks), func(c int) bool {
+		chunk := o.chunks[c]
+		return o.name(chunk[len(chunk)-1]) >= key
+	})
+	if c == len(o.chunks) {
+		return c, 0
+	}
+	return c, sort.Search(len(o.chunks[c]), func(i int) bool { return o.name(o.chunks[c][i]) >= key })
+}
+
+// add inserts an item whose name is not in the set.
+func (o *pathIndex) add(item uint32) {
+	c, i := o.seek(o.name(item))
+	if c == len(o.chunks) {
+		if c == 0 {
+			o.chunks = [][]uint32{{item}}
+			return
+		}
+		c--
+		i = len(o.chunks[c])
+	}
+	chunk := slices.Insert(o.chunks[c], i, item)
+	o.chunks[c] = chunk
+	if len(chunk) > chunkSize {
+		half := len(chunk) / 2
+		if c == len(o.chunks)-1 && i == len(chunk)-1 {
+			half = len(chunk) - 1 // keep chunks full when names arrive in order
+		}
+		o.chunks[c] = slices.Clone(chunk[:half])
+		o.chunks = slices.Insert(o.chunks, c+1, slices.Clone(chunk[half:]))
+	}
+}
+
+// remove deletes an item, which must be in the set.
+func (o *pathIndex) remove(item uint32) {
+	c, i := o.seek(o.name(item))
+	o.chunks[c] = slices.Delete(o.chunks[c], i, i+1)
+	o.mergeChunk(c)
+}
+
+// mergeChunk drops chunk c if it is empty and joins it with the next if both are small.
+func (o *pathIndex) mergeChunk(c int) {
+	if len(o.chunks[c]) == 0 {
+		o.chunks = slices.Delete(o.chunks, c, c+1)
+		return
+	}
+	if c+1 < len(o.chunks) && len(o.chunks[c])+len(o.chunks[c+1]) < chunkSize/2 {
+		o.chunks[c] = append(o.chunks[c], o.chunks[c+1]...)
+		o.chunks = slices.Delete(o.chunks, c+1, c+2)
+	}
+}
+
+// walk yields the items whose name starts with prefix, in order.
+func (o *pathIndex) walk(prefix string, yield func(uint32) bool) { o.walkFrom(prefix, "", yield) }
+
+// walkFrom is walk for the names greater than after.
+func (o *pathIndex) walkFrom(prefix, after string, yield func(uint32) bool) {
+	from := prefix
+	if after != "" {
+		from = max(from, after+"\x00")
+	}
+	for c, i := o.seek(from); c < len(o.chunks); c, i = c+1, 0 {
+		for _, item := range o.chunks[c][i:] {
+			if !strings.HasPrefix(o.name(item), prefix) || !yield(item) {
+				return
+			}
+		}
+	}
+}
+
+// removePrefix deletes all items whose name starts with prefix and returns them in order.
+func (o *pathIndex) removePrefix(prefix string) []uint32 {
+	var items []uint32
+	o.walk(prefix, func(item uint32) bool {
+		items = append(items, item)
+		return true
+	})
+	if len(items) == 0 {
+		return nil
+	}
+	c, i := o.seek(prefix)
+	left := len(items)
+	n := min(left, len(o.chunks[c])-i)
+	o.chunks[c] = slices.Delete(o.chunks[c], i, i+n)
+	left -= n
+	last := c + 1
+	for left > 0 && left >= len(o.chunks[last]) {
+		left -= len(o.chunks[last])
+		last++
+	}
+	if left > 0 {
+		o.chunks[last] = slices.Delete(o.chunks[last], 0, left)
+	}
+	o.chunks = slices.Delete(o.chunks, c+1, last)
+	o.mergeChunk(c)
+	return items
 }

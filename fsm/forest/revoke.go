@@ -112,15 +112,11 @@ func (s *revokedSets) freeze() revokedSets {
 	return revokedSets{slices.Clone(s.members), s.count, slices.Clone(s.queue)}
 }
 
-// Add revokes the tokens of a selection from NewLiveView, and their descendants.
-func (s SetRevocations) Add(selection *Selection) {
-	f := s.forest
-	tokens := make([]numbered, 0, selection.Len())
-	for batch := range selection.batches {
-		for _, t := range batch {
-			tokens = append(tokens, t.token)
-			f.revoked.add(Ref(t.token.ref))
-		}
+// Add applies a revocation that was selected in a NewLiveView.
+func (s SetRevocations) Add(revocation *Revocation) {
+	f, tokens := s.forest, slices.Concat(revocation.targets...)
+	for _, t := range tokens {
+		f.revoked.add(Ref(t.ref))
 	}
 	if len(tokens) > 0 {
 		f.revoked.queue = append(f.revoked.queue, revokedSet{radixSort(tokens, f.nextSeq), f.queue.requests.current})

@@ -16,9 +16,15 @@ const maxScanCost = 1 << 28
 // tokens and not on their order in memory, so all replicas agree. The text must not change.
 var ErrTooExpensive = errors.New("the filter is too expensive for these tokens: simplify its regular expressions, or start with a narrower condition")
 
-// scanStride is the distance of the pages that a scan visits first. This sample gives a sorted list
-// a good cut-off early, even if memory is in the opposite order.
-const scanStride = 64
+// scanOrder is the distance of the pages that a scan visits first.
+type scanOrder int
+
+const (
+	// memoryOrder is the order of creation until slots are reused.
+	memoryOrder scanOrder = 1
+	// sampleFirst gives a sorted list a good cut-off early, even if memory is in the opposite order.
+	sampleFirst scanOrder = 64
+)
 
 // block is the 64 nodes that one word of a refSet covers.
 type block struct {
@@ -59,14 +65,14 @@ func (b block) siblingsFrom(first int) uint64 {
 
 // scan passes each block with its live tokens to visit. Reading the nodes from memory is most of
 // the cost, so the first scan of a view also counts the children of all tokens.
-func (c *LiveView) scan(visit func(b block, alive uint64)) {
+func (c *LiveView) scan(order scanOrder, visit func(b block, alive uint64)) {
 	first := c.children == nil
 	if first {
 		c.children = make(counters, len(c.nodes.pages))
 	}
 	for _, sample := range []bool{true, false} {
 		for p, page := range c.nodes.pages {
-			if page == nil || (p%scanStride == 0) != sample {
+			if page == nil || (p%int(order) == 0) != sample {
 				continue
 			}
 			for r := Ref(p * pageSize); r < Ref(p+1)*pageSize; r += 64 {
@@ -362,18 +368,12 @@ func (m *matcher) compileReordered(f *filter.Filter, env Environment) blockTest 
 }
 
 // scan is LiveView.scan for the tokens that pass a test of this matcher.
-func (m *matcher) scan(test blockTest, visit func(b block, matches uint64)) error {
-	m.view.scan(func(b block, alive uint64) { visit(b, test(b, alive)) })
+func (m *matcher) scan(order scanOrder, test blockTest, visit func(b block, matches uint64)) error {
+	m.view.scan(order, func(b block, alive uint64) { visit(b, test(b, alive)) })
 	if m.cost > maxScanCost {
 		return ErrTooExpensive
 	}
 	return nil
-}
-
-// Select returns the live tokens that match a filter.
-func (c *LiveView) Select(f *filter.Filter, env Environment) (*Selection, error) {
-	s, m := c.NewSelection(), matcher{view: c}
-	return s, m.scan(m.compile(f, env), func(b block, matches uint64) { s.members[b.first/64] = matches })
 }
 
 // Matcher returns a function that reports whether a token is alive and matches the filter.
@@ -388,7 +388,7 @@ func (c *LiveView) Matcher(f *filter.Filter, env Environment) func(Ref) bool {
 
 // FindAccessor returns the live token with accessor a, or 0. A view has no index, so this scans.
 func (c *LiveView) FindAccessor(a token.Accessor) (found Ref) {
-	c.scan(func(b block, alive uint64) {
+	c.scan(memoryOrder, func(b block, alive uint64) {
 		if found != 0 {
 			return
 		}
@@ -408,6 +408,6 @@ func (c *LiveView) Children(r Ref) uint64 {
 // ensureScanned completes the sets of living tokens and the numbers of children.
 func (c *LiveView) ensureScanned() {
 	if c.children == nil {
-		c.scan(func(block, uint64) {})
+		c.scan(memoryOrder, func(block, uint64) {})
 	}
 }

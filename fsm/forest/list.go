@@ -1,0 +1,187 @@
+package forest
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/filter"
+)
+
+// smallest keeps the smallest items of a stream. The limit must be positive.
+type smallest[T any] struct {
+	limit   int
+	compare func(a, b T) int
+	items   []T
+	cutoff  *T // only smaller items can be in the result; nil until enough are known
+}
+
+func (s *smallest[T]) add(item T) {
+	if s.cutoff != nil && s.compare(item, *s.cutoff) >= 0 {
+		return
+	}
+	if s.items = append(s.items, item); len(s.items) == 2*s.limit {
+		s.cutoff = &s.sorted()[s.limit-1]
+	}
+}
+
+func (s *smallest[T]) sorted() []T {
+	slices.SortFunc(s.items, s.compare)
+	s.items = s.items[:min(len(s.items), s.limit)]
+	return s.items
+}
+
+// maxSortText is the length of the prefix by which texts are sorted. It bounds a cursor.
+const maxSortText = 256
+
+// Position is the place of a token in a sorted list. It means the same on all replicas, and remains
+// valid after the token's death.
+type Position struct {
+	Number int64  // a time, or the first bytes of an accessor
+	Text   string // "" in a list that is sorted by a time
+	Seq    uint64 // the creation number, which breaks ties
+}
+
+// Query selects one page of a sorted list.
+type Query struct {
+	Filter *filter.Filter
+	// Sort is Created, Expires, LastUsed, DisplayName, Path or Accessor.
+	Sort       filter.Field
+	Descending bool
+	After      *Position // nil for the first page
+	Limit      int       // 0 only counts
+}
+
+func (q *Query) compare(a, b Position) int {
+	if q.Descending {
+		a, b = b, a
+	}
+	return cmp.Or(cmp.Compare(a.Number, b.Number), strings.Compare(a.Text, b.Text), cmp.Compare(a.Seq, b.Seq))
+}
+
+// precedes reports whether the numbers of two positions suffice to put a before b.
+func (q *Query) precedes(a, b int64) bool { return a != b && a < b != q.Descending }
+
+// ListEntry is a token in a sorted list.
+type ListEntry struct {
+	Ref      Ref
+	Position Position
+}
+
+// List returns a page and the number of matches on all pages, in one scan.
+func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, err error) {
+	p := pageBuilder{view: c, query: &q}
+	p.best = smallest[ListEntry]{limit: q.Limit, compare: func(a, b ListEntry) int { return q.compare(a.Position, b.Position) }}
+	add := p.addByNumber
+	if q.Sort == filter.DisplayName || q.Sort == filter.Path {
+		add, p.texts = p.addByText, make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
+	}
+	m := matcher{view: c}
+	err = m.scan(sampleFirst, m.compileReordered(q.Filter, env), func(b block, matches uint64) {
+		count += bits.OnesCount64(matches)
+		if q.Sort == filter.DisplayName {
+			p.prefetchNames(b, matches)
+		}
+		for ; matches != 0 && q.Limit > 0; matches &= matches - 1 {
+			i := bits.TrailingZeros64(matches)
+			add(b.first+Ref(i), &b.nodes[i])
+		}
+	})
+	return p.best.sorted(), count, err
+}
+
+// pageBuilder collects the tokens of a page. It rejects most tokens without reading a text.
+type pageBuilder struct {
+	view  *LiveView
+	query *Query
+	best  smallest[ListEntry]
+	texts []textRank // by the index of the properties or the path
+}
+
+// textRank is the place of an interned text relative to the page. It remains true, because the
+// cut-off only moves towards the cursor.
+type textRank uint8
+
+const (
+	outsidePage textRank = 1 // before the cursor or behind the cut-off
+	atCursor    textRank = 2 // equal to the text of the cursor
+	atCutoff    textRank = 4 // equal to the text of the cut-off, or behind it
+)
+
+func (p *pageBuilder) add(r Ref, at Position) {
+	if q := p.query; q.After == nil || q.compare(*q.After, at) < 0 {
+		p.best.add(ListEntry{r, at})
+	}
+}
+
+func (p *pageBuilder) addByNumber(r Ref, n *node) {
+	q, at := p.query, Position{Number: int64(n.terms.created), Seq: n.seq}
+	switch q.Sort {
+	case filter.Expires:
+		at.Number = filter.Expiry(n.terms.deadline)
+	case filter.LastUsed:
+		at.Number = int64(p.view.LastUsed(r))
+	case filter.Accessor:
+		a := n.accessor[:3]
+		if n.accessLen == longAccessor {
+			a = []byte(p.view.Accessor(r)[:3])
+		}
+		at.Number = int64(a[0])<<16 | int64(a[1])<<8 | int64(a[2])
+	}
+	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) || q.After != nil && q.precedes(at.Number, q.After.Number) {
+		return
+	}
+	if q.Sort == filter.Accessor {
+		at.Text = string(p.view.Accessor(r))
+	}
+	p.add(r, at)
+}
+
+// prefetchNames loads the properties that addByText will read.
+func (p *pageBuilder) prefetchNames(b block, matches uint64) {
+	unranked := make([]uint32, 0, len(b.nodes))
+	for ; matches != 0; matches &= matches - 1 {
+		if i := b.nodes[bits.TrailingZeros64(matches)].properties; p.texts[i] == 0 {
+			unranked = append(unranked, i)
+		}
+	}
+	prefetch(&p.view.properties, unranked)
+}
+
+func (p *pageBuilder) addByText(r Ref, n *node) {
+	q, cutoff, rank := p.query, p.best.cutoff, &p.texts[n.properties]
+	if q.Sort == filter.Path {
+		rank = &p.texts[n.source.path]
+	}
+	if *rank&outsidePage != 0 || *rank&atCursor != 0 && q.precedes(int64(n.seq), int64(q.After.Seq)) ||
+		*rank&atCutoff != 0 && q.precedes(int64(cutoff.Position.Seq), int64(n.seq)) {
+		return
+	}
+	text := p.view.paths.at(n.source.path).name
+	if q.Sort == filter.DisplayName {
+		d := p.view.properties.at(n.properties).afterPolicies()
+		text = d.text()
+	}
+	at := Position{Text: text[:min(len(text), maxSortText)], Seq: n.seq}
+	if q.After != nil {
+		*rank |= q.rank(at, *q.After, atCursor)
+	}
+	if cutoff != nil {
+		*rank |= q.rank(cutoff.Position, at, atCutoff)
+	}
+	if *rank&outsidePage == 0 {
+		p.add(r, at)
+	}
+}
+
+// rank returns tie for equal texts, and outsidePage if the text of a precedes that of b.
+func (q *Query) rank(a, b Position, tie textRank) textRank {
+	switch {
+	case a.Text == b.Text:
+		return tie
+	case q.compare(a, b) < 0:
+		return outsidePage
+	}
+	return 0
+}
