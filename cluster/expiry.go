@@ -15,9 +15,13 @@ const expireLimit = 1000
 // expiryPause is the longest pause after a failed proposal or between two reclaiming entries.
 const expiryPause = 500 * time.Millisecond
 
+// firstReclaimPause lets the followers finish a large revocation before reclaiming starts.
+const firstReclaimPause = 100 * time.Millisecond
+
 // runExpiry expires tokens and leases and drives the reclaiming of dead tokens while this node
 // leads. It sleeps until the next deadline or the next applied entry.
 func (l *leaderLoop) runExpiry(ctx context.Context) {
+	pause := firstReclaimPause
 	for ctx.Err() == nil {
 		var next, lease, lock token.Instant
 		var pending bool
@@ -36,10 +40,12 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 		case pending:
 			// Reclaiming is not urgent. It takes a fifth of the time, because reads on a slower
 			// follower wait for all entries that it has not yet applied.
+			task.Sleep(ctx, pause)
 			begin := time.Now()
 			_, err = l.proposer.Apply(ctx, &fsm.Tick{})
-			task.Sleep(ctx, min(4*time.Since(begin), expiryPause))
+			pause = min(4*time.Since(begin), expiryPause)
 		default:
+			pause = firstReclaimPause
 			l.sleepUntilApplied(ctx, wait)
 		}
 		if err != nil && ctx.Err() == nil {

@@ -98,7 +98,7 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 		Logger: rr.cfg.Logger, Raft: rr.raft, Replica: rr.replica, DataDir: rr.cfg.DataDir,
 		FirstIndex: store.FirstIndex, CandidacyError: rr.votes.candidacyError, Compared: rr.votes.missing.compared,
 	})
-	rr.replica.SetOnApplied(trans.OnApplied)
+	rr.replica.SetOnProgress(trans.OnProgress)
 	store.SetHooks(raftlog.Hooks{
 		CheckVote: rr.votes.checkVote, BeforeAppend: trans.BeforeAppend, OnDamaged: rr.stopIfUnapplied, Closing: rr.tasks.Done(),
 		OnEntriesLost: func() {

@@ -86,8 +86,8 @@ func (t Transport) Close() error {
 	return t.NetworkTransport.Close()
 }
 
-// OnApplied schedules sending the new commit index to the followers.
-func (t Transport) OnApplied() {
+// OnProgress schedules sending the new commit index to the followers.
+func (t Transport) OnProgress() {
 	t.pacer.markActive()
 	t.sender.scheduleCommitIndex()
 }

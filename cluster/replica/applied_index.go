@@ -19,10 +19,15 @@ type appliedIndex struct {
 	// catchUp is a committed index that was more than maxLag ahead when it became known.
 	catchUp atomic.Uint64
 
-	mu      sync.Mutex
-	waiters []waiter
-	// onApplied, if set, is called after entries were applied.
-	onApplied func()
+	mu         sync.Mutex
+	waiters    []waiter
+	onProgress func() // see Replica.SetOnProgress; may be nil
+}
+
+func (a *appliedIndex) reportProgress() {
+	if a.onProgress != nil {
+		a.onProgress()
+	}
 }
 
 func (a *appliedIndex) advance(index uint64) {
@@ -39,9 +44,7 @@ func (a *appliedIndex) advance(index uint64) {
 	}
 	a.waiters = keep
 	a.mu.Unlock()
-	if a.onApplied != nil {
-		a.onApplied()
-	}
+	a.reportProgress()
 	select {
 	case a.signal <- struct{}{}:
 	default:
@@ -102,8 +105,9 @@ func (r *Replica) Lagging() bool { return r.Applied() < r.applied.catchUp.Load()
 // AppliedSignal returns a channel that wakes one receiver after entries were applied.
 func (r *Replica) AppliedSignal() <-chan struct{} { return r.applied.signal }
 
-// SetOnApplied sets a function to call after entries were applied. Raft must not be running yet.
-func (r *Replica) SetOnApplied(f func()) { r.applied.onApplied = f }
+// SetOnProgress sets a function to call before and after committed entries are applied. The first
+// call lets followers apply a slow entry at the same time as the leader. Raft must not run yet.
+func (r *Replica) SetOnProgress(f func()) { r.applied.onProgress = f }
 
 // WaitForIndex returns when index is applied or ctx ends.
 func (r *Replica) WaitForIndex(ctx context.Context, index uint64) error {

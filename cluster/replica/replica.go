@@ -69,6 +69,7 @@ func (r *Replica) Apply(l *raft.Log) any { return r.ApplyBatch([]*raft.Log{l})[0
 // ApplyBatch implements raft.BatchingFSM.
 func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	r.CommitRestore() // Raft applies only committed entries
+	r.applied.reportProgress()
 	out := make([]any, len(logs))
 	for len(logs) > 0 {
 		n, index := r.applySome(logs, out[len(out)-len(logs):])

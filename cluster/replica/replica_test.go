@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -97,5 +98,16 @@ func TestOldStateIsNoSuccess(t *testing.T) {
 		if err := r.Restore(io.NopCloser(bytes.NewReader(old.Bytes()))); (err != nil) != held || r.machine.Index() != 1 {
 			t.Errorf("held %v: %v at index %d, want an error %v, at 1", held, err, r.machine.Index(), held)
 		}
+	}
+}
+
+func TestProgressIsReportedBeforeAnEntryIsApplied(t *testing.T) {
+	t.Parallel()
+	r := New(Config{Logger: hclog.NewNullLogger()})
+	var applied []uint64
+	r.SetOnProgress(func() { applied = append(applied, r.Applied()) })
+	r.Apply(entryLog(t, 1, &fsm.Tick{}))
+	if want := []uint64{0, 1}; !slices.Equal(applied, want) {
+		t.Errorf("progress was reported at the applied indexes %v, want %v", applied, want)
 	}
 }
