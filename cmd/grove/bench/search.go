@@ -84,9 +84,7 @@ func runSearch(ctx context.Context, r *run) (Result, error) {
 		background: func(ctx context.Context, _ *schedule) {
 			defer done.Store(true)
 			<-warmup.Done()
-			if err = s.measureSteps(ctx); err == nil {
-				sleep(ctx, searchSettle/searchTokens*time.Duration(s.fig.Tokens))
-			}
+			err = s.measureSteps(ctx)
 		},
 	})
 	res.Figures.Search = &s.fig
@@ -124,6 +122,7 @@ func (s *searchRun) revokeRequest(dryRun bool) *request {
 
 func (s *searchRun) measureSteps(ctx context.Context) error {
 	const policyAndExpiry = ` and "bench-prod" in policies and expires < "24h"`
+	const revokeStep = "revoke by filter"
 	all := len(s.r.nodes)
 	for _, step := range []struct {
 		name           string
@@ -134,7 +133,7 @@ func (s *searchRun) measureSteps(ctx context.Context) error {
 		{"filter: team, policy, expiry", s.listRequest(url.Values{"filter": {`meta.team == "team-0"` + policyAndExpiry}}), all, searchRepeats},
 		{"page of 100 by expiry", s.listRequest(url.Values{"sort": {"expires"}, "limit": {"100"}}), all, searchRepeats},
 		{"dry run", s.revokeRequest(true), 1, 1},
-		{"revoke by filter", s.revokeRequest(false), 1, 1},
+		{revokeStep, s.revokeRequest(false), 1, 1},
 		{"left after the revocation", s.revokeRequest(true), all, 1},
 	} {
 		for node := range step.nodes {
@@ -143,6 +142,9 @@ func (s *searchRun) measureSteps(ctx context.Context) error {
 				return fmt.Errorf("%s on %s: %w", step.name, s.r.nodes[node].url, err)
 			}
 			s.fig.Steps = append(s.fig.Steps, SearchStep{step.name, s.r.nodes[node].url, tokens, len(ms), ms[len(ms)/2], ms[len(ms)-1]})
+		}
+		if step.name == revokeStep {
+			sleep(ctx, searchSettle/searchTokens*time.Duration(s.fig.Tokens))
 		}
 	}
 	for _, left := range s.fig.Steps[len(s.fig.Steps)-all:] {
