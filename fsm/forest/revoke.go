@@ -91,8 +91,8 @@ type revokedSet struct {
 func (s *revokedSets) has(r Ref) bool { return int(r/64) < len(s.members) && s.members.has(r) }
 
 func (s *revokedSets) add(r Ref) {
-	for len(s.members) <= int(r/64) {
-		s.members = append(s.members, 0)
+	if len(s.members) <= int(r/64) {
+		s.members = append(s.members, make(refSet, r/64+1)...)
 	}
 	s.members.add(r)
 	s.count++
@@ -114,21 +114,25 @@ func (s *revokedSets) freeze() revokedSets {
 
 // Add applies a revocation that was selected in a NewLiveView.
 func (s SetRevocations) Add(revocation *Revocation) {
-	f, tokens := s.forest, slices.Concat(revocation.targets...)
-	for _, t := range tokens {
-		f.revoked.add(Ref(t.ref))
+	f, chunks := s.forest, revocation.targets
+	sorted, previous := true, uint64(0)
+	for _, chunk := range chunks {
+		for _, t := range chunk {
+			f.revoked.add(Ref(t.ref))
+			sorted, previous = sorted && previous < t.seq, t.seq
+		}
 	}
-	if len(tokens) > 0 {
-		f.revoked.queue = append(f.revoked.queue, revokedSet{radixSort(tokens, f.nextSeq), f.queue.requests.current})
+	if !sorted { // slots were reused
+		chunks = [][]numbered{radixSort(slices.Concat(chunks...), f.nextSeq)}
+	}
+	for _, chunk := range chunks {
+		f.revoked.queue = append(f.revoked.queue, revokedSet{chunk, f.queue.requests.current})
 	}
 }
 
 // radixSort sorts tokens by their creation numbers, which are below bound. It takes linear time,
 // because all requests wait for it.
 func radixSort(tokens []numbered, bound uint64) []numbered {
-	if slices.IsSortedFunc(tokens, compareNumbers) {
-		return tokens // no slot was reused
-	}
 	sorted := make([]numbered, len(tokens))
 	for shift := 0; bound>>shift != 0; shift += 8 {
 		var next [256]int
