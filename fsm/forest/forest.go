@@ -85,7 +85,7 @@ func (f *Forest) addNode(rec *token.Record, seq uint64, state State, path uint32
 	r := Ref(f.nodes.alloc())
 	n := f.nodes.mutable(r)
 	n.fill(rec, seq, state)
-	n.properties, n.ttlOmitted = f.properties.acquire(rec)
+	n.properties, n.flags.ttlOmitted = f.properties.acquire(rec)
 	f.index.add(r)
 	f.paths.addToken(path, r)
 	if state == Active {
@@ -153,7 +153,7 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 		// The properties must become those that a restored replica would give this token.
 		rec, previous := f.Record(r), n.properties
 		rec.LeaseTTL = leaseTTL
-		n.properties, n.ttlOmitted = f.properties.acquire(&rec)
+		n.properties, n.flags.ttlOmitted = f.properties.acquire(&rec)
 		f.properties.release(previous)
 	}
 	n.terms.deadline, n.terms.renewed, n.terms.leaseTTL = deadline, renewed, leaseTTL

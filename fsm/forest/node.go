@@ -35,9 +35,13 @@ type node struct {
 	properties uint32
 	usesLeft   uint32
 	accessLen  uint8 // longAccessor if the accessor is in the properties
-	limited    bool
 	state      State
-	ttlOmitted bool // from the properties: the initial TTL equals terms.leaseTTL
+	flags      nodeFlags
+}
+
+type nodeFlags struct {
+	limited    bool // created with a number of uses
+	ttlOmitted bool // the properties lack the initial TTL, because it equals terms.leaseTTL
 }
 
 const longAccessor = 0xff
@@ -84,7 +88,7 @@ func (n *node) fill(rec *token.Record, seq uint64, state State) {
 	}
 	n.seq = seq
 	n.terms = terms{deadline: rec.Deadline, created: rec.Created, renewed: rec.Renewed, leaseTTL: rec.LeaseTTL}
-	n.limited = rec.NumUses > 0
+	n.flags.limited = rec.NumUses > 0
 	n.usesLeft = rec.UsesLeft
 	n.state = state
 }
@@ -98,7 +102,7 @@ func (n *node) copyTo(rec *token.Record, p *path) {
 	rec.Deadline = n.terms.deadline
 	rec.Renewed = n.terms.renewed
 	rec.LeaseTTL = n.terms.leaseTTL
-	if n.ttlOmitted {
+	if n.flags.ttlOmitted {
 		rec.TTL = n.terms.leaseTTL
 	}
 	if n.accessLen != longAccessor {

@@ -22,7 +22,7 @@ type scanOrder int
 const (
 	// memoryOrder is the order of creation until slots are reused.
 	memoryOrder scanOrder = 1
-	// sampleFirst gives a sorted list a good cut-off early, even if memory is in the opposite order.
+	// sampleFirst gives a sorted list a good cut-off early, even if memory is in reverse order.
 	sampleFirst scanOrder = 64
 )
 

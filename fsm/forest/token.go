@@ -24,7 +24,7 @@ func (t Token) Hash() token.Hash { return t.forest.nodes.get(t.ref).hash }
 func (t Token) Deadline() token.Instant { return t.forest.nodes.get(t.ref).terms.deadline }
 
 // Limited reports whether the token was created with a number of uses.
-func (t Token) Limited() bool { return t.forest.nodes.get(t.ref).limited }
+func (t Token) Limited() bool { return t.forest.nodes.get(t.ref).flags.limited }
 
 // UsesLeft returns how many uses a limited token has left.
 func (t Token) UsesLeft() uint32 { return t.forest.nodes.get(t.ref).usesLeft }

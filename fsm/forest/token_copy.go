@@ -9,7 +9,7 @@ type TokenCopy struct {
 	accessor, parent accessorCopy
 	terms            terms
 	usesLeft         uint32
-	ttlOmitted       bool
+	flags            nodeFlags
 }
 
 type accessorCopy struct {
@@ -39,7 +39,7 @@ func (t Token) Copy() TokenCopy {
 	f, n := t.forest, t.forest.nodes.get(t.ref)
 	c := TokenCopy{
 		properties: f.properties.at(n.properties).text, path: f.paths.at(n.source.path).name,
-		accessor: t.copyAccessor(), terms: n.terms, usesLeft: n.usesLeft, ttlOmitted: n.ttlOmitted,
+		accessor: t.copyAccessor(), terms: n.terms, usesLeft: n.usesLeft, flags: n.flags,
 	}
 	if parent := f.Parent(t.ref); parent != 0 {
 		c.parent = f.Token(parent).copyAccessor()
@@ -63,7 +63,7 @@ func (c *TokenCopy) Parent() token.Accessor { return c.parent.accessor() }
 // there is a parent.
 func (c *TokenCopy) Record() (rec token.Record) {
 	(&properties{text: c.properties}).copyTo(&rec)
-	(&node{terms: c.terms, usesLeft: c.usesLeft, ttlOmitted: c.ttlOmitted}).copyTo(&rec, &path{name: c.path})
+	(&node{terms: c.terms, usesLeft: c.usesLeft, flags: c.flags}).copyTo(&rec, &path{name: c.path})
 	rec.Accessor = c.Accessor()
 	if c.parent.length != 0 {
 		rec.Parent = token.Hash{1}
