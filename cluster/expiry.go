@@ -38,8 +38,8 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 		case wait == 0:
 			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // leases and locks expire as time advances
 		case pending:
-			// Reclaiming is not urgent. It takes a fifth of the time, because reads on a slower
-			// follower wait for all entries that it has not yet applied.
+			// Reclaiming is not urgent. Each pause is four times as long as the last step, so that
+			// slower followers keep up. Otherwise their reads would wait for the backlog.
 			task.Sleep(ctx, pause)
 			begin := time.Now()
 			_, err = l.proposer.Apply(ctx, &fsm.Tick{})

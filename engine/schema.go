@@ -42,8 +42,8 @@ type Field struct {
 	Help    string   `json:"help"`
 	Default string   `json:"default,omitempty"` // the value in a new object that omits the field
 	Choices []string `json:"choices,omitempty"`
-	// ReadAs is the dotted path of the value in a read, if that is not Name. For a Secret, it is
-	// the path of a value that is empty unless the secret is set.
+	// ReadAs is the dotted path of the value in a read, if that is not Name. Reads omit a Secret,
+	// so its ReadAs names another value that shows whether the secret is set.
 	ReadAs string `json:"read_as,omitempty"`
 
 	Required   bool `json:"required,omitempty"`

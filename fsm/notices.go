@@ -116,7 +116,8 @@ type PutNotice struct {
 func (*PutNotice) Kind() Kind       { return KindPutNotice }
 func (c *PutNotice) caller() Caller { return c.Caller }
 
-// conflicts reports a change of the notice, from which the proposer took the omitted fields.
+// conflicts reports whether the notice has changed since the proposer read it to fill in the fields
+// that the request omitted.
 func (c *PutNotice) conflicts(m *Machine) bool {
 	old, _ := m.tokens.notices.Get(c.Notice.Name)
 	return old.Version != c.Notice.Version

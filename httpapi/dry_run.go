@@ -88,7 +88,8 @@ func takeDryRun(rq *request.Context) (dryRun bool, err error) {
 }
 
 // dryRunHandler returns the dry run of op. A dry run scans all tokens, and any token
-// may ask for one at revoke-self. So callers without sudo cannot take the slots of operators.
+// may ask for one at revoke-self. Callers with sudo have separate slots, so other callers cannot
+// starve them.
 func (ro *router) dryRunHandler(op request.Operation) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
 		scope, err := op.DryRun(rq)

@@ -105,8 +105,9 @@ func (r *Replica) Lagging() bool { return r.Applied() < r.applied.catchUp.Load()
 // AppliedSignal returns a channel that wakes one receiver after entries were applied.
 func (r *Replica) AppliedSignal() <-chan struct{} { return r.applied.signal }
 
-// SetOnProgress sets a function to call before and after committed entries are applied. The first
-// call lets followers apply a slow entry at the same time as the leader. Raft must not run yet.
+// SetOnProgress sets a function to call before and after committed entries are applied. The call
+// before lets the leader send its commit index early, so followers apply a slow entry in parallel.
+// SetOnProgress must be called before Raft starts.
 func (r *Replica) SetOnProgress(f func()) { r.applied.onProgress = f }
 
 // WaitForIndex returns when index is applied or ctx ends.

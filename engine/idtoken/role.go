@@ -53,8 +53,8 @@ func (r *Role) Validate(k *Key) error {
 	case len(r.Template) > maxClaimBytes:
 		return engine.Invalid("the template has %d bytes, at most %d are allowed", len(r.Template), maxClaimBytes)
 	}
-	// The probe is valid only as a complete JSON value: not in a string, as a name, or as the whole
-	// template. The fields of a token therefore cannot change the structure of the claims.
+	// Each parameter is replaced by [""], which does not parse inside a string, as a key, or as the
+	// whole template. The fields of a token therefore cannot change the structure of the claims.
 	claims, err := parseClaims(placeholder.ReplaceAllLiteralString(r.Template, `[""]`))
 	if err != nil {
 		return err

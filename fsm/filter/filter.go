@@ -22,7 +22,8 @@ type Filter struct {
 	conditions []*Condition
 }
 
-// expression is a condition, or the conjunction of two expressions. Negations express "or".
+// expression is a condition, or the conjunction of two expressions. "a or b" is stored as "not (not
+// a and not b)".
 type expression struct {
 	condition   *Condition
 	left, right *expression
@@ -183,9 +184,9 @@ func Expiry(deadline token.Instant) int64 {
 	return int64(deadline)
 }
 
-// IdleSince returns the value of the field LastUsed. A token without a recorded use is idle since
-// its creation, but not since before the cluster began to record uses. If trackedSince is 0, the
-// cluster has not begun, and no token is known to be idle.
+// IdleSince returns the value of the field LastUsed. For a token without a recorded use, that is
+// the later of its creation and trackedSince, when the cluster began to record uses. If
+// trackedSince is 0, the cluster has not begun, and no token is known to be idle.
 func IdleSince(lastUsed, created, trackedSince, now token.Instant) int64 {
 	switch {
 	case lastUsed != 0:

@@ -53,8 +53,8 @@ func (c *Condition) Range(now token.Instant) Range {
 	return r
 }
 
-// newRange returns the values that compare to v as the operator says. The first width values from v
-// on are equal to it, as all times of a day are equal to its date.
+// newRange returns the values that compare to v as the operator says. All values in [v, v+width)
+// count as equal to v. For a date, width is one day.
 func newRange(operator string, v, width int64) Range {
 	switch operator {
 	case "<":

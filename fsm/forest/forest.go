@@ -150,7 +150,8 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 	}
 	n := f.nodes.mutable(r)
 	if leaseTTL != n.terms.leaseTTL {
-		// The properties must become those that a restored replica would give this token.
+		// Whether the properties omit the TTL depends on the lease TTL. They are interned again, so
+		// that they equal those of a replica that was restored from a snapshot.
 		rec, previous := f.Record(r), n.properties
 		rec.LeaseTTL = leaseTTL
 		n.properties, n.flags.ttlOmitted = f.properties.acquire(&rec)

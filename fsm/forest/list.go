@@ -60,7 +60,7 @@ func (q *Query) compare(a, b Position) int {
 	return cmp.Or(cmp.Compare(a.Number, b.Number), strings.Compare(a.Text, b.Text), cmp.Compare(a.Seq, b.Seq))
 }
 
-// precedes reports whether the numbers of two positions suffice to put a before b.
+// precedes reports whether a comes strictly before b in the query's sort direction.
 func (q *Query) precedes(a, b int64) bool { return a != b && a < b != q.Descending }
 
 // ListEntry is a token in a sorted list.
@@ -99,8 +99,8 @@ type pageBuilder struct {
 	texts []textRank // by the index of the properties or the path
 }
 
-// textRank is the place of an interned text relative to the page. It remains true, because the
-// cut-off only moves towards the cursor.
+// textRank caches how an interned text compares with the two ends of the page: the cursor and the
+// cut-off. A cached rank stays valid, because the cut-off only moves towards the cursor.
 type textRank uint8
 
 const (

@@ -151,8 +151,8 @@ func labelsOf(rec *token.Record) bloomFilter {
 	return labels
 }
 
-// requiredLabel returns the label that all tokens have which satisfy c, or 0 if there is none. The
-// empty text is no label, because it also equals missing metadata.
+// requiredLabel returns the bits of the label that a token needs to satisfy c, or 0 if c needs
+// none. The empty text is no label, because it also equals missing metadata.
 func requiredLabel(c *filter.Condition) bloomFilter {
 	isLabel := c.Field == filter.Policies || c.Field == filter.MetaValue || c.Field == filter.DisplayName
 	if !isLabel || c.Operator != filter.Equal || c.Value == "" {

@@ -48,7 +48,8 @@ func (t *propertyTable) init() {
 
 // acquire interns the properties of rec and increments their reference count. It omits a TTL that
 // equals the node's lease TTL, so tokens that differ only in their TTLs share their properties.
-// Large properties always keep it, because ExcessBytes decides replicated results.
+// Large properties keep the TTL: omitting it would change ExcessBytes, on which replicated results
+// depend.
 func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 	t.scratch = appendProperties(t.scratch[:0], rec, 0)
 	ttlOmitted = rec.TTL == rec.LeaseTTL && len(t.scratch)+binary.MaxVarintLen64 <= LargeProperties

@@ -14,9 +14,11 @@ const maxScanCost = 1 << 28
 
 // ErrTooExpensive is the error of a scan that exceeds maxScanCost. The cost depends only on the
 // tokens and not on their order in memory, so all replicas agree. The text must not change.
+// A pattern is charged once for each set of properties, so a change of interning needs a new
+// cluster version.
 var ErrTooExpensive = errors.New("the filter is too expensive for these tokens: simplify its regular expressions, or start with a narrower condition")
 
-// scanOrder is the distance of the pages that a scan visits first.
+// scanOrder is a stride n: a scan visits every n-th page first, and then the remaining pages.
 type scanOrder int
 
 const (
@@ -46,7 +48,7 @@ func (b block) where(candidates uint64, predicate func(Ref, *node) bool) (matche
 	return matches
 }
 
-// bit compiles to no branch, which the processor would often mispredict.
+// bit converts a bool to 0 or 1. It compiles to branch-free code, which avoids mispredictions.
 func bit(set bool) uint64 {
 	if set {
 		return 1
@@ -54,7 +56,7 @@ func bit(set bool) uint64 {
 	return 0
 }
 
-// siblingsFrom returns the node first and the nodes with the same parent that directly follow it.
+// siblingsFrom returns the bit mask of the run of adjacent siblings that starts at index first.
 func (b block) siblingsFrom(first int) uint64 {
 	parent, end := b.nodes[first].links.parent, first+1
 	for end < len(b.nodes) && b.nodes[end].links.parent == parent {
@@ -346,8 +348,9 @@ func (z *Frozen) hasAccessor(n *node, a string) bool {
 	return string(n.accessor[:n.accessLen]) == a
 }
 
-// compileReordered is compile, but first tests the parts of the filter that read no text. That
-// lowers the cost, so it must not decide a replicated result.
+// compileReordered is compile, but first tests the parts of the filter that read no text. Commands
+// must not use it: the lower cost changes when a scan fails with ErrTooExpensive, which is a
+// replicated result.
 func (m *matcher) compileReordered(f *filter.Filter, env Environment) blockTest {
 	var labels bloomFilter
 	var ranges []blockTest

@@ -154,7 +154,7 @@ func (s *Revocation) Summarize(names int) Summary {
 type policyCounter struct {
 	table   *frozenArena[properties]
 	seen    refSet   // properties of at least one token
-	repeats counters // their further tokens; needs no memory if tokens share nothing
+	repeats counters // tokens after the first of each set; unallocated if no set is shared
 }
 
 func newPolicyCounter(table *frozenArena[properties]) *policyCounter {

@@ -81,7 +81,8 @@ func (p *permission) reason(r *Request, allowed bool) Reason {
 	return WrongParameters
 }
 
-// matchedRules compiles each rule on its own, so that the ACL's matching decides here too.
+// matchedRules returns the rules of p that match the path of r. It compiles each rule into an ACL
+// of its own, so that explanations and real requests use the same matching code.
 func matchedRules(p *policy.Policy, anyCase int, r *Request, deciding *permission) (all []MatchedRule) {
 	var items []*ast.ObjectItem
 	for i := range p.Rules {

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// Up to uncachedTokens tokens are scanned for every scrape, and more once in scanInterval.
+	// With at most uncachedTokens tokens, every scrape scans them. With more, the result is cached
+	// for scanInterval.
 	uncachedTokens = 10_000
 	scanInterval   = time.Minute
 
@@ -100,7 +101,7 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 		if err != nil {
 			return nil, err
 		}
-		// Both figures come from one state, or their difference could fall.
+		// Both figures come from one state. Otherwise the counter "ended" could decrease.
 		tokens, f.Created = state.TokenCount(rq.State.Now), state.Header().Forest.NextSeq-1
 	}
 	requests, refused, failed := a.Metrics.RequestCounts()

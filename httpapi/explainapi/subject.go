@@ -15,7 +15,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/sysapi"
 )
 
-// subject is the token that a question is about. For a list of policies it has nothing else.
+// subject is the token that a question is about. A question about a list of policies uses a token
+// record with only those policies.
 type subject struct {
 	*request.InspectedToken
 	policies []policy.Policy

@@ -132,8 +132,9 @@ func (c *Check) findUsedUp() (t *request.InspectedToken) {
 	return t
 }
 
-// addressAllowed checks the bound CIDRs. Any holder of the token can report a client address, so
-// it replaces the address of a trusted peer only. A gateway is never the client itself.
+// addressAllowed checks the bound CIDRs. Any holder of the token can forge a client address, so the
+// peer's own address must match too, unless the peer is trusted. A gateway is never the client
+// itself.
 func (c *Check) addressAllowed(cidrs []string) bool {
 	if len(cidrs) == 0 {
 		return true

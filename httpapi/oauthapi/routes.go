@@ -62,7 +62,7 @@ func loadForWrite[T any](rq *request.Context, settings setting.Table, prefix str
 	case err != nil:
 		return nil, err
 	case (v != nil) != rq.Auth.TargetExists:
-		return nil, apierror.ErrStale // the ACL check was for the other one of create and update
+		return nil, apierror.ErrStale // created or deleted since the ACL check
 	case v != nil:
 		return v, nil
 	case !validName.MatchString(name):

@@ -54,7 +54,7 @@ func tokenRoutes() []request.Route {
 	}
 }
 
-// strict makes an operation refuse the input that others ignore. Without its misspelled filter, a
+// strict makes an operation refuse unknown parameters. If a misspelled "filter" were ignored, the
 // request would select all tokens.
 func strict(op request.Operation) request.Operation {
 	run := op.Run
@@ -130,8 +130,8 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 	}}, nil
 }
 
-// oppositeCursor returns the position from which the reverse order lists all tokens that q skips.
-// A cursor excludes its own token, so the result is one step beyond it.
+// oppositeCursor returns the cursor for paging in the opposite direction. That page must include
+// the token at q.After. Cursors are exclusive, so the result is one step beyond q.After.
 func oppositeCursor(q forest.Query) *forest.Position {
 	if q.After == nil {
 		return nil

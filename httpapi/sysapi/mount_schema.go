@@ -58,7 +58,7 @@ var (
 	}, lifetimeGroup, auditGroup)
 )
 
-// The routes of all mounts decode the fields of login methods, which include those of the others.
+// All mount routes decode the fields of login methods, a superset of the fields of lease engines.
 // configFields are the content of the field "config" of a new mount.
 var (
 	enableFields = authSchema.Kinds()

@@ -37,15 +37,16 @@ func NewListing(c *page.Context, names []string) Listing {
 	return l
 }
 
-// CanCreate reports whether the user can write to any name below parent. A policy may allow only
-// some names, such as team-*, so the check also asks for each pattern of the user's rules.
+// CanCreate reports whether the user can write to at least one name below parent. A policy may
+// allow only some names, such as team-*, so the check also asks for each pattern of the user's
+// rules.
 func CanCreate(c *page.Context, parent page.APIPath) bool {
 	var rules struct {
 		Exact    map[string]any `json:"exact_paths"`
 		Prefixes map[string]any `json:"glob_paths"`
 	}
 	if c.Read(page.Path("sys/internal/ui/resultant-acl"), nil, &rules) != nil {
-		return true // the API decides in any case
+		return true // the API still authorizes the write
 	}
 	below := parent.String() + "/"
 	candidates := slices.AppendSeq([]string{below + "x"}, maps.Keys(rules.Exact))

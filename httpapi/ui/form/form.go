@@ -3,8 +3,8 @@
 //
 // Contract: a form carries the values that it first showed, and the body has only the fields that
 // the user changed. So an untouched form writes nothing, and a change that another operator made to
-// a different field survives. Fields that the API resets if they are omitted are sent as they are
-// stored. An input never holds a secret.
+// a different field survives. The API resets some fields when a write omits them, so the body
+// repeats their stored values. An input never holds a secret.
 package form
 
 import (
@@ -98,7 +98,8 @@ func (f *Form) Invalid() []*Input {
 }
 
 // AttachError puts a refusal of the API beside the first input that it mentions. Changed inputs
-// take precedence, because the others have been accepted before. It reports false if there is none.
+// take precedence, because the others have been accepted before. The result is false if the message
+// mentions no editable input.
 func (f *Form) AttachError(message string) bool {
 	var best *Input
 	first := 0

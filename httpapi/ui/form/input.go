@@ -11,11 +11,11 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// Input is the state of one field in a form. It is posted as Key, with Original as "was." + Key.
-// The checkbox that removes a secret is "remove." + Key.
+// Input is the state of one field in a form. The browser posts Texts under the name Key, and
+// Original under "was." + Key. The checkbox that removes a secret is "remove." + Key.
 type Input struct {
 	Field engine.Field
-	Key   string // the field's name, after that of its parent and a dot
+	Key   string // NAME, or PARENT.NAME for a nested field
 	// Texts has one element, except for a list of multi-line texts. It has none for an empty input.
 	Texts    []string
 	Original []string // Texts when the form was first shown
@@ -132,7 +132,8 @@ func (in *Input) Control() string {
 	return "text"
 }
 
-// Choices returns the options of a select. They include the stored value, in any spelling.
+// Choices returns the options of a select. The current value is added if the schema does not list
+// it, so that saving the form does not change it.
 func (in *Input) Choices() []string {
 	if slices.Contains(in.Field.Choices, in.Text()) {
 		return in.Field.Choices

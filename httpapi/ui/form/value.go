@@ -68,7 +68,7 @@ func formatDuration(d time.Duration) string {
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }
 
-// formatPairs returns lines of key=value, or JSON if those would be read differently.
+// formatPairs returns lines of key=value, or JSON if parsePairs would misread those lines.
 func formatPairs(pairs map[string]string) string {
 	var all []string
 	for _, key := range slices.Sorted(maps.Keys(pairs)) {

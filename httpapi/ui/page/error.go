@@ -67,7 +67,7 @@ func (c *Context) fail(err error) {
 		err = cmp.Or(c.checkSession(), err)
 	}
 	if _, ok := errors.AsType[*sessionEnded](err); !ok {
-		err = c.renderError(err) // the navigation can reveal the end of the session, too
+		err = c.renderError(err) // building the navigation can also return a *sessionEnded
 	}
 	if ended, ok := errors.AsType[*sessionEnded](err); ok {
 		err = c.redirectToSignIn(ended.reason)

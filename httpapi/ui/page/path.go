@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// APIPath is a path below /v1/. It keeps names from users within their segments, so that a name
-// cannot select another route. A call with an invalid path fails with status 400.
+// APIPath is a path below /v1/. It validates each user-supplied segment, so that a name with "/" or
+// ".." cannot select another route. A call with an invalid path fails with status 400.
 type APIPath struct {
 	text string
 	sudo bool

@@ -36,8 +36,8 @@ func (call Call) permission() Permission {
 	return Need(call.Path.text, capability)
 }
 
-// Can reports whether a page should offer something that needs a permission. It is true if the
-// token cannot ask for its capabilities, because the API decides in any case.
+// Can reports whether a page should offer something that needs a permission. If the capabilities
+// cannot be read, the result is true: the API still authorizes the action itself.
 func (c *Context) Can(need Permission) bool { return c.CanEach(need)[0] }
 
 // CanEach is Can for several permissions, with one call of the API.

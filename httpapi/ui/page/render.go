@@ -59,8 +59,9 @@ func (c *Context) render(t *templates, v View) error {
 	return nil
 }
 
-// formTokenMark stands for the form token until a page is rendered, because all requests share the
-// templates and their functions. Escaped text cannot contain it.
+// formTokenMark is a placeholder that render replaces with the CSRF field. A template function
+// cannot produce that field, because all requests share the templates. Escaped text cannot contain
+// it.
 const formTokenMark = "<form-token>"
 
 func (c *Context) newLayout(family string, v View) (l *layout, err error) {

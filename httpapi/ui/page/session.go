@@ -26,8 +26,8 @@ type sessionEnded struct{ reason string }
 
 func (e *sessionEnded) Error() string { return e.reason }
 
-// endedBy returns a *sessionEnded if err refuses the token itself, and otherwise nil. err must come
-// from a call that concerns no other token.
+// endedBy returns a *sessionEnded if err refuses the token itself, and otherwise nil. The failed
+// call must not name a second token, whose refusal could be mistaken for the end of the session.
 func (s Session) endedBy(err error) error {
 	if Status(err) != http.StatusForbidden {
 		return nil

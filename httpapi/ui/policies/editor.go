@@ -95,7 +95,7 @@ func (e *editor) save(c *page.Context) error {
 		return c.RedirectWithFlash(policyURL(e.Name), "Saved policy "+e.Name+".")
 	}
 	if page.Status(e.Err) == http.StatusBadRequest {
-		e.Problems, _ = diagnosePosted(c) // without positions, the message of the API remains
+		e.Problems, _ = diagnosePosted(c) // if this fails, the page shows the API's message
 	}
 	if len(e.Problems) > 0 && !e.Problems[0].Warning {
 		e.Err = page.Errorf(http.StatusBadRequest, "The policy has errors. Nothing was saved.")
@@ -137,7 +137,7 @@ func check(c *page.Context) error {
 	return c.JSON(problems)
 }
 
-// diagnosePosted verifies the session first, so that the parser reads no text from strangers.
+// diagnosePosted verifies the session first, so that unauthenticated clients cannot run the parser.
 func diagnosePosted(c *page.Context) ([]acl.Diagnostic, error) {
 	if err := c.Read(page.Path("auth/token/lookup-self"), nil, nil); err != nil {
 		return nil, err

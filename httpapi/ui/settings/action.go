@@ -36,7 +36,7 @@ func (col *collection) actionNeed(a engine.Action, name string) page.Permission 
 	return page.Need(col.actionPath(a, name).String(), "read")
 }
 
-// confirmAction asks before an action that writes, and runs any other.
+// confirmAction asks for confirmation if the action writes. A read-only action runs at once.
 func confirmAction(c *page.Context, col *collection) error {
 	a, err := col.findAction(c)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
-// collection is a set of objects with one schema: the table of an area, or a tab of a mount.
+// collection is a set of objects with one schema. It is either a table of mounts or audit devices,
+// or one tab of a mount's page, such as its roles.
 type collection struct {
 	Area   *area
 	Mount  *mount // nil for a table

@@ -64,8 +64,8 @@ func finishOIDC(c *page.Context, f *form) error {
 }
 
 // receiveOIDCForm handles response_mode=form_post. A form from another site arrives without
-// cookies, so the login continues after a redirect. An ID token waits in the login method
-// meanwhile, which keeps it out of the address.
+// cookies, so the login continues after a redirect. The login method stores a posted ID token until
+// then, so the redirect's URL does not contain it.
 func receiveOIDCForm(c *page.Context, f *form) error {
 	if idToken := c.Form("id_token"); idToken != "" && f.Method.supportsOIDC() {
 		body := map[string]string{"state": c.Form("state"), "id_token": idToken}

@@ -12,7 +12,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// token is a token as the API describes it. Only lists have Children, and lookups lack Parent.
+// token is a token as the API describes it. Only lists set Children. Lists and lineages set Parent;
+// lookups do not.
 type token struct {
 	wire.TokenData
 	Accessor string `json:"accessor"`

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// outlineTokens is the number of tokens from which several levels are drawn. A parent is older
-	// than its children, so the oldest tokens of a tree are connected.
+	// outlineTokens is the number of tokens, oldest first, that are loaded to draw the top levels.
+	// A parent is older than its children, so the oldest tokens of a tree are connected.
 	outlineTokens = 200
 	// siblingsPerPage is the number of trees, or of children of one token, that are drawn at once.
 	siblingsPerPage = 20
@@ -67,7 +67,7 @@ func (b *branch) childrenURL(direction, cursor string) string {
 func showTrees(c *page.Context) error {
 	limit, widths := outlineTokens, outlineWidths
 	if strings.TrimSpace(c.Query("filter")) != "" {
-		// These widths hide no match.
+		// Each level is as wide as the page of matches, so prune removes nothing.
 		limit, widths = siblingsPerPage, slices.Repeat([]int{siblingsPerPage}, siblingsPerPage)
 	}
 	s, err := newSearch(c, "", limit)
@@ -110,7 +110,7 @@ func readChildren(c *page.Context, t token) (subtree, error) {
 	return subtree{Tops: []*branch{b}}, err
 }
 
-// showTree draws the tree of one token. tree.js takes the branches that it opens from this page.
+// showTree draws the tree of one token. tree.js also fetches this page to open a branch.
 func showTree(c *page.Context) (err error) {
 	var p tokenPage
 	if p.Lineage, err = readLineage(c, c.Request.PathValue("accessor")); err != nil {

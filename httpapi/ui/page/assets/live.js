@@ -28,9 +28,10 @@ let openPages = 1;
 let retryDelay = MIN_RETRY;
 let retryTimer;
 
-// onChange calls update after events of the given types or families, which spaces separate. update
-// may resolve to the milliseconds that it took on the server; the default is its whole duration.
-// The result is a function that requests an update without an event.
+// onChange calls update after matching events. types is a space-separated list of event types or
+// families, such as "token.locked lease". update may resolve to the milliseconds that it took on
+// the server; the default is its whole duration. The result is a function that requests an update
+// without an event.
 export function onChange(types, update) {
   const request = () => state === "paused" || pacer.request(openPages, false);
   const pacer = new Pacer(async () => {
@@ -83,7 +84,7 @@ function receive(event) {
   showState("live");
 }
 
-// isUrgent reports whether the page may show a token as valid that no longer is.
+// isUrgent reports whether a token on this page may have ended or been locked.
 function isUrgent({ ended, more, missed }) {
   if (more || missed) return true;
   if (ended.length === 0) return false;
@@ -91,8 +92,8 @@ function isUrgent({ ended, more, missed }) {
   return ended.some((accessor) => shown.includes(accessor));
 }
 
-// recover handles the end of the stream. If the token may not read events, every attempt ends here,
-// and the page updates at the pace of the attempts.
+// recover handles the end of the stream. If the token may not read events, every reconnection
+// fails. The page then falls back to polling, with one update per failed attempt.
 async function recover() {
   disconnect();
   const repeated = retryDelay > MIN_RETRY;

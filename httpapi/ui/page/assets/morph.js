@@ -36,8 +36,9 @@ function keyOf(node) {
   return `${node.nodeName}#${node.getAttribute?.("id") ?? ""}`;
 }
 
-// arrange puts the children in order. Moving an element resets its state, so an element that is
-// already attached stays, and the nodes in front of it make way unless they are in use.
+// arrange puts the children in order. Moving an element resets its state, so arrange leaves an
+// attached element in place and detaches the misplaced nodes before it. A node with the focus or
+// the selection is never detached.
 function arrange(parent, children) {
   let next = parent.firstChild;
   for (const child of children) {

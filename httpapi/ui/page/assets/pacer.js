@@ -7,8 +7,8 @@ const MAX_PAUSE_ALONE = 5000;
 const FEW_PAGES = 4;
 // The pages beyond that number share this fraction of one processor.
 const SHARE = 0.01;
-// An update can skip its pause for a credit, and each pause earns one. Only urgent updates get the
-// reserved credits; with many open pages, all are reserved.
+// Credits form a token bucket that refills by one per pause. An update spends one to run at once.
+// Routine updates leave RESERVED_CREDITS for urgent ones, and always wait if many pages are open.
 const MAX_CREDITS = 8;
 const RESERVED_CREDITS = 4;
 
@@ -66,7 +66,7 @@ export class Pacer {
 
   async #run() {
     const earned = (performance.now() - this.#lastRun) / pause(this.#cost, this.#wanted.pages);
-    // An update that has waited is free until the reserve is full again.
+    // While the reserve is low, routine updates cost no credit, so that the reserve can refill.
     const free = this.#credits < RESERVED_CREDITS && !this.#wanted.urgent;
     this.#credits = Math.min(MAX_CREDITS, this.#credits + earned) - (free ? 0 : 1);
     this.#wanted = null;

@@ -4,13 +4,13 @@ const CHECK_INTERVAL = 10_000;
 
 let leaving = false;
 
-// request is fetch for the addresses of the interface.
+// request wraps fetch. It marks a background request, and goes to sign-in after status 401.
 export async function request(url, options = {}) {
   const headers = { "X-Grove-Live": "true", ...options.headers };
   const response = await fetch(url, { ...options, headers });
   if (response.status !== 401) return response;
   leave();
-  return new Promise(() => {}); // the caller ends with the page
+  return new Promise(() => {}); // never resolves, because the page is about to unload
 }
 
 // leave requests a page, which the server redirects to sign-in with the reason.
@@ -35,7 +35,8 @@ export function checkSession() {
   return fetchJSON("/ui/session").then(() => true, () => false);
 }
 
-// watchSession checks the session of a visible page, unless a stream would report its end.
+// watchSession polls the session while the page is visible. A page with an event stream needs no
+// polling, because the stream closes when the session ends.
 export function watchSession(hasStream) {
   const check = () => document.hidden || hasStream() || checkSession();
   setInterval(check, CHECK_INTERVAL);

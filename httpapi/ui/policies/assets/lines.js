@@ -41,7 +41,8 @@ function spans(line, problems) {
   return fragment;
 }
 
-// classify returns the class of each character. The first problem, an error if any, wins.
+// classify returns the class of each character. Where problems overlap, the first one sets the
+// class. The server lists errors before warnings.
 function classify(line, problems) {
   const classes = Array(line.length).fill("");
   for (const { 0: token, index, groups } of line.matchAll(TOKEN)) {

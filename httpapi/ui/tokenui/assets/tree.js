@@ -1,7 +1,8 @@
 // Opens the branches of the drawing in place, and moves through them with the keyboard.
 //
-// A group is the list of one token's children. Once the user has opened or closed a group, it has
-// data-keep, so updates of the page leave it alone, and it is updated from its own source instead.
+// A group is the list of one token's children. A group that the user has opened or closed gets
+// data-keep, so updates of the page skip it. This script reloads each opened group from its own
+// URL.
 
 import { onChange } from "../page/live.js";
 import { morph } from "../page/morph.js";
