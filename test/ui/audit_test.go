@@ -79,3 +79,28 @@ func TestAuditFindsTheProblemsOfABadPage(t *testing.T) {
 		}
 	}
 }
+
+// TestEmptyAndRefusedPages audits states that the tests of the main tasks do not pass through.
+func TestEmptyAndRefusedPages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tests audit each template once")
+	}
+	t.Parallel()
+	s := startServer(t)
+	s.enablePublicMethod("staff", "userpass", "Employees")
+	root, limited, anonymous := s.browse(s.Root), s.browse(s.tokenWithPolicy("")), s.browse("")
+	for _, tc := range []struct {
+		browser    *browser
+		name, path string
+	}{
+		{root, "tokens-empty", withFilter("/ui/tokens", paymentsFilter)},
+		{root, "revoke-empty", withFilter("/ui/tokens/revoke", paymentsFilter)},
+		{root, "lock-without-filter", "/ui/tokens/lock"},
+		{limited, "own-token", "/ui/tokens/self"},
+		{limited, "denied", "/ui/policies"},
+		{anonymous, "sign-in-password", "/ui/sign-in?with=staff"},
+	} {
+		tc.browser.open(tc.path)
+		tc.browser.audit(tc.name)
+	}
+}

@@ -52,12 +52,19 @@ type browser struct {
 // browse opens an empty window that is signed in with a token, unless the token is empty.
 func (s *server) browse(token string) *browser {
 	s.t.Helper()
-	b := newBrowser(s.t, s.URL)
-	if token != "" {
-		home, _ := url.Parse(s.URL + "/ui/")
-		for _, c := range s.signIn(token).client.Jar.Cookies(home) {
-			devTools(b, network.SetCookie, obj{"name": c.Name, "value": c.Value, "url": home.String(), "path": home.Path, "httpOnly": true})
-		}
+	if token == "" {
+		return newBrowser(s.t, s.URL)
+	}
+	return s.signIn(token).browse()
+}
+
+// browse opens an empty window with the cookies of the user.
+func (u *user) browse() *browser {
+	u.t.Helper()
+	b := newBrowser(u.t, u.url)
+	home, _ := url.Parse(u.url + "/ui/")
+	for _, c := range u.client.Jar.Cookies(home) {
+		devTools(b, network.SetCookie, obj{"name": c.Name, "value": c.Value, "url": home.String(), "path": home.Path, "httpOnly": true})
 	}
 	return b
 }

@@ -111,9 +111,9 @@ func TestPagesWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	leader, follower := startUninitialized(t, "grove1", ""), startUninitialized(t, "grove2", "")
 	leader.Root = leader.api("PUT", "sys/init", obj{}).Text("root_token")
-	u := leader.signIn(leader.Root)
+	u, other := leader.signIn(leader.Root), leader.signIn(leader.Root)
 	follower.api("POST", "sys/storage/raft/join", obj{"leader_api_addr": leader.URL, "non_voter": true})
-	u.url = follower.URL // the session is valid on every node
+	u.url, other.url = follower.URL, follower.URL // a session is valid on every node
 	poll.Until(t, "the follower shows its role", func() bool { return strings.Contains(u.get("/ui/").Body, "non-voter") })
 
 	leader.stop()
@@ -122,4 +122,10 @@ func TestPagesWithoutQuorum(t *testing.T) {
 	u.get("/ui/tokens").want(503, "no quorum", "Start the missing nodes")
 	u.post("/ui/sign-out", nil).want(503, "no quorum", "signed out")
 	u.get("/ui/").want(503).wantNo("token-count")
+
+	b := other.browse()
+	b.open("/ui/")
+	b.audit("cluster-without-quorum")
+	b.open("/ui/tokens")
+	b.audit("no-quorum")
 }

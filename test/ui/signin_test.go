@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/page"
+
 	"github.com/tokengrove/grove/test/oidctest"
 	"github.com/tokengrove/grove/test/poll"
 	"github.com/tokengrove/grove/test/testservices"
@@ -128,7 +130,23 @@ func TestSignInWithOIDC(t *testing.T) {
 	foreign, _ := url.Parse(s.api("POST", "auth/sso/oidc/auth_url", obj{"redirect_uri": s.URL + callback}).Text("data", "auth_url"))
 	u.get(callback+"?code=x&"+foreign.RawQuery).want(400, "another browser")
 	u.post(callback, url.Values{"state": foreign.Query()["state"], "id_token": {"x"}}).want(400, "not accepted")
+
+	b = s.browse("")
+	devTools(b, page.AddScriptToEvaluateOnNewDocument, obj{"source": cancelForwarding})
+	b.open("/")
+	b.click("main button")
+	b.waitFor(`window.forwardingCancelled`)
+	b.audit("sign-in-forwarding")
+	b.click("main .button")
+	b.waitFor(`document.getElementById("username")`)
 }
+
+// cancelForwarding keeps the browser on a page that opens another site by itself.
+const cancelForwarding = `navigation.addEventListener("navigate", (event) => {
+	if (new URL(event.destination.url).origin === location.origin) return;
+	event.preventDefault();
+	window.forwardingCancelled = true;
+}, {once: true})`
 
 func TestEndedTokenLeadsToSignIn(t *testing.T) {
 	t.Parallel()
