@@ -66,6 +66,7 @@
       if (e.tabIndex > 0) report("positive tabindex", e);
       if (e.closest("[aria-hidden=true]")) report("focusable but hidden from screen readers", e);
       if (e.closest("svg, [role=tree]")) continue;
+      if (getComputedStyle(e.parentElement).position === "sticky") continue; // has no fixed place
       // The focus may move up only into a column further right.
       const box = e.getBoundingClientRect();
       if (previous && box.bottom < previous.top && box.left <= previous.left) {
