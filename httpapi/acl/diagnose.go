@@ -29,37 +29,48 @@ type Diagnostic struct {
 const maxDiagnostics = 50
 
 // Diagnose locates the problems of a policy: first errors, then warnings, each in the order of the
-// text. The result has an error exactly if Parse or Review refuses the text.
+// text. The result has an error exactly if Parse or Review refuses the text, except that a text
+// above maxDecodeCost only gets a warning.
 func Diagnose(text string) []Diagnostic {
-	var errs, warnings []Diagnostic
-	for _, d := range diagnoseItems(text) {
-		if d.Warning {
-			warnings = append(warnings, d)
-		} else {
-			errs = append(errs, d)
+	errs, warnings, tooCostly := diagnoseItems(text)
+	if tooCostly {
+		return []Diagnostic{warningAt(token.Token{}, "this policy is too complex to check before it is saved")}
+	}
+	if len(errs) == 0 {
+		if _, err := Parse("", text); err != nil {
+			errs = append(errs, syntaxDiagnostic(text, err))
 		}
 	}
-	if _, err := Parse("", text); err != nil && len(errs) == 0 {
-		errs = append(errs, syntaxDiagnostic(text, err))
-	}
+	slices.SortStableFunc(errs, func(a, b Diagnostic) int { return cmp.Compare(a.Line, b.Line) })
 	all := append(errs, warnings...)
 	return all[:min(len(all), maxDiagnostics)]
 }
 
 // diagnoseItems checks each stanza separately. It returns nothing for a syntax error.
-func diagnoseItems(text string) (all []Diagnostic) {
+func diagnoseItems(text string) (errs, warnings []Diagnostic, tooCostly bool) {
 	defer func() { _ = recover() }() // Parse reports the panics of the HCL parser
 	list, err := parseObjects(text)
 	if err != nil {
-		return nil
+		return nil, nil, false
+	}
+	if decodeCost(list, 0) > maxDecodeCost {
+		return nil, nil, true
 	}
 	addJSONPositions(text, list)
-	all = unknownKeys(list, topLevelKeys)
+	errs = unknownKeys(list, topLevelKeys)
 	for _, item := range list.Filter("path").Items {
-		all = append(all, diagnoseStanza(item)...)
+		if len(errs) >= maxDiagnostics {
+			break
+		}
+		for _, d := range diagnoseStanza(item) {
+			if !d.Warning {
+				errs = append(errs, d)
+			} else if len(warnings) < maxDiagnostics {
+				warnings = append(warnings, d)
+			}
+		}
 	}
-	slices.SortStableFunc(all, func(a, b Diagnostic) int { return cmp.Compare(a.Line, b.Line) })
-	return all
+	return errs, warnings, false
 }
 
 func diagnoseStanza(item *ast.ObjectItem) (all []Diagnostic) {
@@ -80,9 +91,7 @@ func diagnoseStanza(item *ast.ObjectItem) (all []Diagnostic) {
 	}
 	for _, message := range append(ignoredKeys(item), warning) {
 		if message != "" {
-			d := errorAt(firstToken(item), message)
-			d.Warning = true
-			all = append(all, d)
+			all = append(all, warningAt(firstToken(item), message))
 		}
 	}
 	return all
@@ -145,6 +154,12 @@ func errorAt(t token.Token, message string) Diagnostic {
 		Line: max(t.Pos.Line, 1), Column: max(t.Pos.Column, 1), Length: max(utf8.RuneCountInString(t.Text), 1),
 		Message: errorPosition.ReplaceAllString(message, ""),
 	}
+}
+
+func warningAt(t token.Token, message string) Diagnostic {
+	d := errorAt(t, message)
+	d.Warning = true
+	return d
 }
 
 // tokenNames translates the names of tokens in the errors of the HCL library.

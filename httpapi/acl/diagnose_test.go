@@ -40,6 +40,49 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
+func isUnchecked(all []Diagnostic) bool {
+	return len(all) == 1 && all[0].Warning && strings.Contains(all[0].Message, "too complex")
+}
+
+// repeatedPath returns a policy with n stanzas for one path of 8 KiB, followed by the stanza last.
+func repeatedPath(n int, last string) string {
+	return `{"path":{"{{x}}` + strings.Repeat("a", 8<<10) + `":{` + strings.Repeat(`"a":{"mfa_methods":[]},`, n) + `"a":` + last + `}}}`
+}
+
+func TestDiagnoseSkipsCostlyTexts(t *testing.T) {
+	for name, text := range map[string]string{
+		"repeated path":  repeatedPath(500, "{}"),
+		"long parameter": `path "a" { allowed_parameters { ` + strings.Repeat("a", 8<<10) + ` = [` + strings.Repeat("1,", 2000) + `] } }`,
+		"chain of keys":  `path "a" { min_wrapping_ttl ` + strings.Repeat("abcdefgh ", 2000) + `{} }`,
+		"wide block":     `path "a" { allowed_parameters { ` + strings.Repeat("a b {} ", 3000) + `} }`,
+	} {
+		if got := Diagnose(text); !isUnchecked(got) {
+			t.Errorf("%s: got %d diagnostics, want the text to be skipped", name, len(got))
+		}
+	}
+}
+
+func TestParseRefusesRulesThatFitNoLogEntry(t *testing.T) {
+	if testing.Short() {
+		t.Skip("scans 64 MiB")
+	}
+	if _, err := Parse("", repeatedPath(8<<10, "{}")); !strings.Contains(fmt.Sprint(err), "paths of all rules") {
+		t.Errorf("got %.200v, want an error about the size of the paths", err)
+	}
+}
+
+func TestMessagesAreBounded(t *testing.T) {
+	text := repeatedPath(110, "{}")
+	warnings, err := Review(&mustParse(t, text)[0])
+	if size := len(fmt.Sprint(warnings, Diagnose(text))); err != nil || len(warnings) != 101 || size > 64<<10 {
+		t.Errorf("got %d warnings, %d bytes and %v, want 101 short warnings", len(warnings), size, err)
+	}
+	text = repeatedPath(110, `{"policy":"deny"}`)
+	if _, err := Review(&mustParse(t, text)[0]); err == nil || Diagnose(text)[0].Warning {
+		t.Error("got no error for a deny on a template after many warnings")
+	}
+}
+
 // FuzzDiagnose: Diagnose reports an error exactly for the texts that cannot be saved.
 func FuzzDiagnose(f *testing.F) {
 	for _, tc := range diagnosed {
@@ -51,6 +94,9 @@ func FuzzDiagnose(f *testing.F) {
 			_, err = Review(&p)
 		}
 		got := Diagnose(text)
+		if isUnchecked(got) {
+			return
+		}
 		if refused := len(got) > 0 && !got[0].Warning; refused != (err != nil) {
 			t.Errorf("got %+v, but saving returns %v", got, err)
 		}

@@ -12,6 +12,9 @@ import (
 // ignoredStanzaKeys are the valid keys of a stanza that have no effect in Grove.
 var ignoredStanzaKeys = []string{"control_group", "mfa_methods", "subscribe_event_types"}
 
+// maxWarnings is the number of warnings after which Review only looks for errors.
+const maxWarnings = 100
+
 // Review returns a warning for each part of a policy that has no effect. It returns an error for a
 // deny that would never apply, because ignoring it would leave the path open.
 func Review(p *policy.Policy) (warnings []string, err error) {
@@ -23,19 +26,22 @@ func Review(p *policy.Policy) (warnings []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if warning != "" {
+		if warning != "" && len(warnings) <= maxWarnings {
 			warnings = append(warnings, warning)
 		}
 	}
 	for _, item := range stanzas(p.Text) {
 		warnings = append(warnings, ignoredKeys(item)...)
+		if len(warnings) > maxWarnings {
+			return append(warnings[:maxWarnings], "further warnings are omitted"), nil
+		}
 	}
 	return warnings, nil
 }
 
 func reviewRule(r *policy.Rule) (warning string, err error) {
-	path := patternText(r)
-	switch template := strings.Contains(path, "{{"); {
+	path := shorten(patternText(r))
+	switch template := strings.Contains(r.Path, "{{"); {
 	case template && r.Capabilities == policy.Deny:
 		return "", fmt.Errorf("path %q: a deny on a template would never hold, because Grove has no identities: deny a path without {{…}}", path)
 	case template:
@@ -82,7 +88,7 @@ func ignoredKeys(item *ast.ObjectItem) (warnings []string) {
 	}
 	for _, key := range ignoredStanzaKeys {
 		if len(body.List.Filter(key).Items) > 0 {
-			warnings = append(warnings, fmt.Sprintf("path %q: %s has no effect in Grove, and restricts nothing", pathOf(item), key))
+			warnings = append(warnings, fmt.Sprintf("path %q: %s has no effect in Grove, and restricts nothing", shorten(pathOf(item)), key))
 		}
 	}
 	return warnings

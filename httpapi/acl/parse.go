@@ -44,15 +44,30 @@ func Parse(name, text string) (p policy.Policy, err error) {
 	if err := hcl.DecodeObject(&head, list); err != nil {
 		return policy.Policy{}, err
 	}
-	p = policy.Policy{Name: name, Text: text}
+	rules, err := parseRules(list)
+	if err != nil {
+		return policy.Policy{}, err
+	}
+	return policy.Policy{Name: name, Text: text, Rules: rules}, nil
+}
+
+// maxPathBytes is more than a log entry can hold. In JSON, many rules can share the text of one
+// path, so MaxText does not bound their encoded size.
+const maxPathBytes = 64 << 20
+
+func parseRules(list *ast.ObjectList) (rules []policy.Rule, err error) {
+	pathBytes := 0
 	for _, item := range list.Filter("path").Items {
 		r, err := parseRule(pathOf(item), item.Val)
 		if err != nil {
-			return policy.Policy{}, err
+			return nil, err
 		}
-		p.Rules = append(p.Rules, r)
+		if pathBytes += len(r.Path); pathBytes > maxPathBytes {
+			return nil, fmt.Errorf("the paths of all rules have more than %d bytes", maxPathBytes)
+		}
+		rules = append(rules, r)
 	}
-	return p, nil
+	return rules, nil
 }
 
 // parseObjects parses text as HCL or JSON.
@@ -110,7 +125,7 @@ func checkKeys(node ast.Node, allowed ...string) error {
 		}
 		key, _ := item.Keys[0].Token.Value().(string)
 		if !slices.Contains(allowed, key) {
-			wrong = append(wrong, fmt.Sprintf("invalid key %q on line %d", key, item.Assign.Line))
+			wrong = append(wrong, fmt.Sprintf("invalid key %q on line %d", shorten(key), item.Assign.Line))
 		}
 	}
 	if wrong != nil {
@@ -136,8 +151,18 @@ func (p multiError) Error() string {
 	return b.String()
 }
 
+// shorten truncates a path or key for a message. Many messages can quote the same one.
+func shorten(name string) string {
+	const maxBytes = 256
+	if len(name) <= maxBytes {
+		return name
+	}
+	return strings.ToValidUTF8(name[:maxBytes], "") + "…"
+}
+
 // withPath adds the path of a stanza to err, or to each error of a multiError.
 func withPath(path string, err error) error {
+	path = shorten(path)
 	var many multiError
 	if !errors.As(err, &many) {
 		return fmt.Errorf("path %q: %w", path, err)

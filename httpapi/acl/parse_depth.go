@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hashicorp/hcl/hcl/ast"
 	"github.com/hashicorp/hcl/hcl/scanner"
 	"github.com/hashicorp/hcl/hcl/token"
 	jsonscanner "github.com/hashicorp/hcl/json/scanner"
@@ -66,4 +67,34 @@ func jsonSteps(text string) func() (int, bool) {
 		}
 		return 0, true
 	}
+}
+
+// maxDecodeCost bounds the work of Diagnose. An ordinary policy costs a few times its length.
+const maxDecodeCost = 8 * MaxText
+
+// decodeCost estimates the bytes that decoding a node reads or copies; prefix is the length of the
+// keys above it. The cost can be quadratic in the length of the text, because the HCL library
+// repeats a key for everything below it.
+func decodeCost(node ast.Node, prefix int64) int64 {
+	cost := prefix
+	switch n := node.(type) {
+	case *ast.ListType:
+		for _, element := range n.List {
+			cost += decodeCost(element, prefix)
+		}
+	case *ast.ObjectType:
+		// The decoder may search a block once for each of its items.
+		items := int64(len(n.List.Items))
+		cost = items*items + decodeCost(n.List, prefix)
+	case *ast.ObjectList:
+		for _, item := range n.Items {
+			name := prefix
+			for _, key := range item.Keys {
+				cost += name
+				name += int64(len(key.Token.Text))
+			}
+			cost += decodeCost(item.Val, name)
+		}
+	}
+	return cost
 }

@@ -26,6 +26,12 @@ func TestPolicyEditorAndTesterInBrowser(t *testing.T) {
 	b.fill("#name", "Shop")
 	b.fill("#policy", shopPolicy+"\npath \"🌳\" { capabilities = [\"raed\"] }\npath \"v1/a\" {}")
 	b.waitText("1 error, 1 warning")
+	b.follow("#save")
+	b.waitText("1 error, 1 warning")
+	const leavesSilently = `dispatchEvent(new Event("beforeunload", {cancelable: true}))`
+	if evaluate[bool](b, leavesSilently) {
+		t.Error("got no warning about leaving the page after a refused save")
+	}
 	b.waitFor(`document.querySelector(".line:nth-child(10) .error").textContent === '"raed"'`)
 	b.audit("policy-errors")
 	b.click("#problems a")

@@ -40,6 +40,7 @@ var builtIn = map[string]string{
 
 // Family returns the pages of this package.
 func Family() page.Family {
+	pages := &editorPages{checking: make(chan struct{}, 1)}
 	return page.Family{
 		Name: "policies", Files: files,
 		Funcs: map[string]any{
@@ -52,10 +53,10 @@ func Family() page.Family {
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showList},
 			{Pattern: "GET " + listURL + "/new", Handle: showNew},
-			{Pattern: "POST " + listURL + "/new", Handle: create},
-			{Pattern: "GET " + listURL + "/edit", Handle: showPolicy},
-			{Pattern: "POST " + listURL + "/edit", Handle: update},
-			{Pattern: "POST " + listURL + "/check", Handle: check},
+			{Pattern: "POST " + listURL + "/new", Handle: pages.create},
+			{Pattern: "GET " + listURL + "/edit", Handle: pages.showPolicy},
+			{Pattern: "POST " + listURL + "/edit", Handle: pages.update},
+			{Pattern: "POST " + listURL + "/check", Handle: pages.check},
 			{Pattern: "GET " + listURL + "/delete", Handle: confirmDeletion},
 			{Pattern: "POST " + listURL + "/delete", Handle: deletePolicy},
 			{Pattern: "GET " + testerURL, Handle: showTester},

@@ -11,8 +11,11 @@ const lines = document.getElementById("lines");
 const list = document.getElementById("problems");
 const status = document.getElementById("check-status");
 
+// After a refused save, even the initial text of the page is not stored.
+const refused = "refused" in textarea.dataset;
+
 let checkTimer;
-let unsaved = false;
+let unsaved = refused;
 
 async function check() {
   const text = textarea.value;
@@ -71,7 +74,7 @@ function showLinkedLine() {
 }
 
 textarea.addEventListener("input", () => {
-  unsaved = textarea.value !== textarea.defaultValue;
+  unsaved = refused || textarea.value !== textarea.defaultValue;
   drawLines(lines, textarea.value, []);
   clearTimeout(checkTimer);
   checkTimer = setTimeout(check, CHECK_DELAY);
