@@ -63,6 +63,34 @@ func TestLockKeepsAnExistingLock(t *testing.T) {
 	u.get("/ui/locks/"+url.PathEscape("case #1?")).want(200, paymentsFilter, "1 token")
 }
 
+func TestLockWithoutPermissionToRead(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("PUT", "sys/grove/locks/audit", obj{"filter": `role == "a"`})
+	path, form := withFilter("/ui/tokens/lock", `role == "b"`), url.Values{"expect": {"0"}, "name": {"audit"}}
+	lister := s.signIn(s.tokenWithPolicy(`path "sys/grove/locks*" { capabilities = ["list", "update", "sudo"] }`))
+	lister.post(path, form).want(400, "exists already")
+	writer := s.signIn(s.tokenWithPolicy(`path "sys/grove/locks*" { capabilities = ["update", "sudo"] }`))
+	writer.post(path, form).want(400, "may be taken", `name="overwrite"`)
+	root := s.signIn(s.Root)
+	root.get("/ui/locks/audit").want(200, `role == "a"`)
+	form.Set("overwrite", "on")
+	writer.post(path, form)
+	root.get("/ui/locks/audit").want(200, `role == "b"`)
+}
+
+func TestRenewStopsAtTheConfirmedNumber(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	older := s.createChild(s.Root, obj{"ttl": "5h"})
+	s.createChildren(s.Root, 501, func(int) obj { return obj{"ttl": "1h"} })
+	u := s.signIn(s.Root)
+	progress := u.post(withFilter("/ui/tokens/renew", `ttl < "2h"`), url.Values{"expect": {"501"}, "increment": {"3d"}})
+	s.api("POST", "auth/token/renew", obj{"token": older.id, "increment": "1h"})
+	u.submit(progress, nil).want(200, "501 of 501", "stopped at the confirmed number")
+	s.wantMatches(`ttl < "2h"`, 1)
+}
+
 func TestRenewOwnToken(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)

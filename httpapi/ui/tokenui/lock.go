@@ -2,11 +2,13 @@ package tokenui
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -90,9 +92,8 @@ func (lockCreation) dryRun(c *page.Context, t target) (*effect, error) {
 
 func (lockCreation) apply(c *page.Context, t target, expect *int) error {
 	name := strings.TrimSpace(c.Form("name"))
-	// The API would replace the lock, and so release its tokens.
-	if c.Read(lockPath(name), nil, nil) == nil {
-		return page.Errorf(http.StatusBadRequest, "A lock named %s exists already. Choose another name.", name)
+	if err := checkLockName(c, name); err != nil {
+		return err
 	}
 	body := map[string]any{"filter": t.Filter.Text, "reason": c.Form("reason"), "ttl": strings.TrimSpace(c.Form("ttl"))}
 	if expect != nil {
@@ -103,4 +104,24 @@ func (lockCreation) apply(c *page.Context, t target, expect *int) error {
 		return err
 	}
 	return c.RedirectWithFlash(t.URL(), fmt.Sprintf("Locked %s.", page.Count(e.Tokens, "token", "tokens")))
+}
+
+var errLockUnverified = page.Errorf(http.StatusBadRequest, "Your token can neither read nor list locks, so the name may be taken. Replacing a lock releases its tokens.")
+
+// checkLockName returns an error if a write could replace a lock. It avoids status 409, which in an
+// action means that the number of tokens has changed.
+func checkLockName(c *page.Context, name string) error {
+	err := catalog.CheckFree(c, page.Path(locksPath).Sudo(), name)
+	switch {
+	case errors.Is(err, catalog.ErrTaken):
+		return page.Errorf(http.StatusBadRequest, "A lock named %s exists already. Choose another name.", name)
+	case errors.Is(err, catalog.ErrUnverified):
+		return errLockUnverified
+	}
+	return err
+}
+
+// AsksToOverwrite reports whether the user must accept that the name of a lock may be taken.
+func (p *actionPage) AsksToOverwrite() bool {
+	return errors.Is(p.Err, errLockUnverified) || p.Form.Has("overwrite")
 }

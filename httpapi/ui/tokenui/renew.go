@@ -75,6 +75,7 @@ type renewalProgress struct {
 	Total, Renewed, Capped, Failed int
 	Reasons                        counts // of the failures in this batch
 	Increment, Next                string
+	Stopped                        bool // Total is reached, but further tokens match
 }
 
 // renewBatch renews the next tokens of a filter. It starts with the newest, so that tokens that are
@@ -89,8 +90,11 @@ func renewBatch(c *page.Context, t target, increment time.Duration, expect *int)
 	}
 	p := readProgress(c)
 	p.Target, p.Next = t, list.Next
-	p.renewAll(c, list.Tokens, increment)
-	if p.Next == "" && p.Failed+p.Capped == 0 {
+	if c.Form("after") == "" {
+		p.Total = list.Count // differs only if the user has accepted any number
+	}
+	p.renewAll(c, p.limitToTotal(list.Tokens), increment)
+	if p.Next == "" && !p.Stopped && p.Failed+p.Capped == 0 {
 		return c.RedirectWithFlash(t.URL(), fmt.Sprintf("Renewed %s.", page.Count(p.Renewed, "token", "tokens")))
 	}
 	return c.Render(page.View{Template: "progress", Title: "Renew tokens", Data: p, Assets: []string{"tokens.css", "progress.js"}})
@@ -105,6 +109,17 @@ func readProgress(c *page.Context) *renewalProgress {
 		Total: number("expect"), Renewed: number("renewed"), Capped: number("capped"), Failed: number("failed"),
 		Reasons: counts{}, Increment: c.Form("increment"),
 	}
+}
+
+// limitToTotal ends the renewal at the confirmed number. Each batch evaluates the filter again, and
+// older tokens may have come to match it.
+func (p *renewalProgress) limitToTotal(batch []token) []token {
+	left := max(0, p.Total-p.Renewed-p.Failed)
+	if len(batch) < left {
+		return batch
+	}
+	p.Stopped, p.Next = len(batch) > left || p.Next != "", ""
+	return batch[:left]
 }
 
 func (p *renewalProgress) renewAll(c *page.Context, tokens []token, increment time.Duration) {
