@@ -59,8 +59,10 @@ type Format string
 // The formats.
 const (
 	Multiline Format = "multiline"
-	Duration  Format = "duration" // reads return seconds
-	Masked    Format = "masked"   // reads replace passwords in the text by Mask
+	Duration  Format = "duration"  // reads return seconds
+	Masked    Format = "masked"    // reads replace passwords in the text by Mask
+	Verbatim  Format = "verbatim"  // white space at the ends is significant
+	Clearable Format = "clearable" // the empty text is a value that differs from Default
 )
 
 // Mask stands for a password in a read.

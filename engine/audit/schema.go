@@ -47,7 +47,7 @@ var Schema = &engine.Schema{
 				Help: "Records only the number of keys of a list."},
 			{Name: "log_raw", Kind: engine.Text, Default: "false", Choices: trueOrFalse,
 				Help: "Records secrets in clear. Needs allow_audit_log_raw on the nodes."},
-			{Name: "prefix", Kind: engine.Text,
+			{Name: "prefix", Kind: engine.Text, Format: engine.Verbatim,
 				Help: "Text before each record. Needs allow_audit_log_prefixing on the nodes."},
 			{Name: "write_timeout", Kind: engine.Text, Default: "2s",
 				Help: "Time to wait for one write, at most 30s."},

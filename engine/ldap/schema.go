@@ -24,7 +24,7 @@ var configSchema = &engine.Schema{
 		{Title: "Users", Fields: []engine.Field{
 			{Name: "userdn", Kind: engine.Text,
 				Help: "Base of the search for users, such as ou=people,dc=example,dc=com."},
-			{Name: "userattr", Kind: engine.Text, Default: "cn",
+			{Name: "userattr", Kind: engine.Text, Format: engine.Clearable, Default: "cn",
 				Help: "Attribute with the login name, such as uid or sAMAccountName."},
 			{Name: "userfilter", Kind: engine.Text, Default: defaultUserFilter,
 				Help: "Template of the filter that finds a user."},
@@ -40,10 +40,10 @@ var configSchema = &engine.Schema{
 		{Title: "Groups", Fields: []engine.Field{
 			{Name: "groupdn", Kind: engine.Text,
 				Help: "Base of the search for groups."},
-			{Name: "groupfilter", Kind: engine.Text, Default: defaultGroupFilter,
-				Help: "Template of the filter that finds the groups of a user."},
-			{Name: "groupattr", Kind: engine.Text, Default: "cn",
-				Help: "Attribute with the name of a group."},
+			{Name: "groupfilter", Kind: engine.Text, Format: engine.Clearable, Default: defaultGroupFilter,
+				Help: "Template of the filter that finds the groups of a user. If it is empty, no groups are searched."},
+			{Name: "groupattr", Kind: engine.Text, Format: engine.Clearable, Default: "cn",
+				Help: "Attribute with the name of a group. If it is empty, the name comes from the DN."},
 			{Name: "anonymous_group_search", Kind: engine.Boolean,
 				Help: "Searches for groups without credentials."},
 		}},

@@ -43,10 +43,13 @@ var RoleSchema = &engine.Schema{
 				Help: "Ends the path of the tokens, so that they can be revoked by prefix."},
 		}},
 		engine.TokenGroup.Only("token_period", "token_explicit_max_ttl", "token_num_uses", "token_bound_cidrs", "token_no_default_policy"),
+		{Title: "Compatibility", Advanced: true, Fields: []engine.Field{
+			{Name: "allowed_entity_aliases", Kind: engine.Strings,
+				Help: "Stored for Vault's clients. Grove has no entities, and creates no token with an alias."},
+		}},
 	},
 	Compat: engine.Fields{
 		"period": engine.Seconds, "explicit_max_ttl": engine.Seconds, "bound_cidrs": engine.Strings,
-		"allowed_entity_aliases": engine.Strings,
 	},
 }
 

@@ -1,7 +1,9 @@
 package ui
 
 import (
+	"bufio"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -78,6 +80,47 @@ func TestAuditDeviceIsReplacedByACopy(t *testing.T) {
 	page = u.submit(u.get("/ui/audit-devices/new?type=file&copy=file"), entries{"name": "file"}).want(400, "already in use")
 	wantInputs(u.submit(page, entries{"name": "second"}), typed)
 	u.submit(u.get("/ui/audit-devices/delete?name=file").wantNo("last audit device"), nil).want(200, "Disabled", "1 audit device")
+}
+
+func TestCopyOfASocketDeviceKeepsItsPrefix(t *testing.T) {
+	t.Parallel()
+	receiver, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { receiver.Close() })
+	s := startServer(t)
+	u := s.signIn(s.Root)
+	typed := entries{"options.address": receiver.Addr().String(), "options.prefix": "@cee: ", "options.write_timeout": "30s"}
+	wantInputs(u.submit(u.get("/ui/audit-devices/new?type=socket"), typed), typed)
+	wantInputs(u.submit(u.get("/ui/audit-devices/new?type=socket&copy=socket"), entries{"name": "second"}), typed)
+
+	conn, err := receiver.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if record, err := bufio.NewReader(conn).ReadString('\n'); !strings.HasPrefix(record, "@cee: {") {
+		t.Errorf("got %q, %v, want a record with the prefix", record, err)
+	}
+}
+
+func TestCopyOfATokenRoleKeepsItsAliases(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("POST", "auth/token/roles/first", obj{"allowed_entity_aliases": "web-*"})
+	u := s.signIn(s.Root)
+	u.submit(u.get("/ui/token-roles/new?copy=first"), entries{"name": "second"}).want(200, "web-*")
+}
+
+func TestGroupSearchCanBeTurnedOff(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("POST", "sys/auth/ldap", obj{"type": "ldap"})
+	const configURL = "/ui/login-methods?mount=ldap&tab=config"
+	u, cleared := s.signIn(s.Root), entries{"groupfilter": "", "groupattr": ""}
+	u.submit(u.get(configURL), cleared).want(200, "Saved")
+	wantInputs(u.get(configURL), cleared).wantNo("memberUid")
 }
 
 func TestGeneratedSecretIsShownOnce(t *testing.T) {

@@ -54,6 +54,8 @@ func TestSubmit(t *testing.T) {
 		{"concurrent change", engine.Field{Kind: engine.Text}, `{"x":"new"}`, "x=old&was.x=old&y=1", `{"y":"1"}`},
 		{"field that resets", engine.Field{Kind: engine.Text, Resets: true}, `{"x":"new"}`, "x=old&was.x=old&y=1", `{"x":"new","y":"1"}`},
 		{"cleared", engine.Field{Kind: engine.Integer, Default: "4"}, `{"x":1}`, "was.x=1", `{"x":4}`},
+		{"cleared default", engine.Field{Kind: engine.Text, Format: engine.Clearable, Default: "a"}, `null`, "was.x=a", `{"x":""}`},
+		{"only a space", engine.Field{Kind: engine.Text, Format: engine.Verbatim}, `null`, "x=+", `{"x":" "}`},
 		{"unchecked", engine.Field{Kind: engine.Boolean, Default: "true"}, `null`, "was.x=true", `{"x":false}`},
 		{"commas", engine.Field{Kind: engine.Strings}, `null`, "x=a,+b", `{"x":["a","b"]}`},
 		{"create only", engine.Field{Kind: engine.Text, CreateOnly: true}, `{"x":"a"}`, "x=b", `{}`},

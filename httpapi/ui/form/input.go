@@ -63,7 +63,7 @@ func (in *Input) submit(posted url.Values) (value any) {
 	if in.ReadOnly {
 		return nil
 	}
-	texts := normalize(posted[in.Key])
+	texts := normalize(&in.Field, posted[in.Key])
 	if in.Required() && len(texts) == 0 {
 		in.Error = "Enter a value."
 	}
@@ -72,7 +72,7 @@ func (in *Input) submit(posted url.Values) (value any) {
 		in.Changed = in.Remove || len(texts) > 0
 		return strings.Join(texts, "")
 	}
-	in.Texts, in.Original = texts, normalize(posted["was."+in.Key])
+	in.Texts, in.Original = texts, normalize(&in.Field, posted["was."+in.Key])
 	if in.Changed = !slices.Equal(in.Texts, in.Original); in.Changed && in.Error == "" {
 		value, in.Error = parse(&in.Field, texts)
 	}
@@ -80,9 +80,9 @@ func (in *Input) submit(posted url.Values) (value any) {
 }
 
 // normalize drops blank texts, and undoes the browser's conversion of line ends.
-func normalize(posted []string) (texts []string) {
+func normalize(f *engine.Field, posted []string) (texts []string) {
 	for _, text := range posted {
-		if strings.TrimSpace(text) != "" {
+		if strings.TrimSpace(text) != "" || text != "" && f.Format == engine.Verbatim {
 			texts = append(texts, strings.ReplaceAll(text, "\r\n", "\n"))
 		}
 	}
@@ -150,6 +150,8 @@ func (in *Input) Placeholder() string {
 		return "Unchanged"
 	case in.Control() == "textareas" && len(in.Texts) > 0 && !in.ReadOnly:
 		return "Add another"
+	case f.Format == engine.Clearable:
+		return "None"
 	case f.Default != "" || in.ReadOnly || f.Format == engine.Multiline:
 		return f.Default
 	case isDuration(f):

@@ -26,6 +26,9 @@ func format(f *engine.Field, stored any) []string {
 	if (stored == nil || stored == "") && (f.Kind == engine.Boolean || len(f.Choices) > 0) {
 		stored = f.Default
 	}
+	if stored == nil && f.Format == engine.Clearable {
+		stored = f.Default
+	}
 	if stored == nil || f.Secret {
 		return nil
 	}
@@ -42,7 +45,7 @@ func format(f *engine.Field, stored any) []string {
 	if stored == false || f.Default == "" && (stored == int64(0) || stored == time.Duration(0)) {
 		return nil
 	}
-	return normalize([]string{formatValue(stored)})
+	return normalize(f, []string{formatValue(stored)})
 }
 
 func formatValue(value any) string {
@@ -90,10 +93,12 @@ func formatJSON[V any](object map[string]V) string {
 }
 
 // parse returns the value of a field for the texts of its input, or a message for the user. An
-// empty input stands for the default.
+// empty input stands for the default, unless the field is clearable.
 func parse(f *engine.Field, texts []string) (value any, problem string) {
 	text := cmp.Or(strings.TrimSpace(strings.Join(texts, "\n")), f.Default)
 	switch {
+	case f.Format == engine.Verbatim, f.Format == engine.Clearable && len(texts) == 0:
+		return strings.Join(texts, "\n"), ""
 	case f.Kind == engine.Boolean:
 		return len(texts) > 0, ""
 	case isList(f) && f.Format == engine.Multiline:
