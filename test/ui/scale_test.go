@@ -14,7 +14,6 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
-	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/poll"
 )
 
@@ -64,18 +63,7 @@ func startThreeNodes(t *testing.T) *server {
 	if *forestSize == 0 {
 		return startCluster(t)
 	}
-	bin, err := grovetest.Build(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := grovetest.New(bin, t.TempDir(), 3, grovetest.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Kill)
-	if err := c.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c, _ := startProcesses(t)
 	return &server{t: t, Root: c.Root, URL: c.Nodes[0].URL, URLs: []string{c.Nodes[0].URL, c.Nodes[1].URL, c.Nodes[2].URL}}
 }
 

@@ -41,6 +41,24 @@ func startCluster(t *testing.T) *server {
 	return runServer(t, 4, "--dev", "--dev-listen-address=127.0.0.1:0", "--dev-nodes=3").waitForFeatures()
 }
 
+// startProcesses builds the binary and runs a cluster of three processes.
+func startProcesses(t *testing.T) (c *grovetest.Cluster, bin string) {
+	t.Helper()
+	bin, err := grovetest.Build(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err = grovetest.New(bin, t.TempDir(), 3, grovetest.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Kill)
+	if err := c.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return c, bin
+}
+
 // waitForFeatures waits until a new cluster has raised its version, which locks and filters need.
 func (s *server) waitForFeatures() *server {
 	s.t.Helper()

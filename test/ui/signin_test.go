@@ -1,12 +1,19 @@
 package ui
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/page"
 
+	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/oidctest"
 	"github.com/tokengrove/grove/test/poll"
 	"github.com/tokengrove/grove/test/testservices"
@@ -93,6 +100,68 @@ func TestSignInWithAppRole(t *testing.T) {
 	s.api("POST", "auth/approle/role/ci", obj{"role_id": "ci-role", "token_policies": "builder"})
 	secret := s.api("POST", "auth/approle/role/ci/secret-id", nil).Text("data", "secret_id")
 	s.visit().post("/ui/sign-in?with=approle", url.Values{"role_id": {"ci-role"}, "secret_id": {secret}}).want(200, "builder")
+}
+
+func TestSignInWithJWT(t *testing.T) {
+	t.Parallel()
+	issuer, s := testservices.NewKubernetes(t), startServer(t)
+	s.enablePublicMethod("jwt", "jwt", "")
+	s.api("POST", "auth/jwt/config", obj{"jwt_validation_pubkeys": issuer.PublicKey(), "jwt_supported_algs": "ES256", "default_role": "ci"})
+	s.api("POST", "auth/jwt/role/ci", obj{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "grove"})
+	jwtFor := func(audience string) string {
+		return issuer.Sign(obj{"sub": "amy", "aud": audience, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()})
+	}
+	u, foreign := s.visit(), jwtFor("other")
+	u.post("/ui/sign-in?with=jwt", url.Values{"jwt": {foreign}}).want(400, "audience").wantNo(foreign)
+	u.post("/ui/sign-in?with=jwt", url.Values{"jwt": {jwtFor("grove")}}).want(200, "jwt-amy")
+}
+
+func TestSignInWithGitHub(t *testing.T) {
+	t.Parallel()
+	github, s := testservices.NewGitHub(t, false, "acme"), startServer(t)
+	github.Put("token-of-amy", testservices.User{Login: "amy", Orgs: []string{"acme"}})
+	s.enablePublicMethod("github", "github", "")
+	s.api("POST", "auth/github/config", obj{"organization": "acme", "base_url": github.URL})
+	u := s.visit()
+	u.post("/ui/sign-in?with=github", url.Values{"token": {"wrong-secret"}}).wantNo("wrong-secret", "Sign out")
+	u.post("/ui/sign-in?with=github", url.Values{"token": {"token-of-amy"}}).want(200, "github-amy")
+}
+
+// startWithTLS runs a node with a second listener, whose certificate comes from ca.
+func startWithTLS(t *testing.T, ca *testservices.Authority) (s *server, secureURL string) {
+	cert, key := testservices.Files(t, ca.Issue("grove", func(c *x509.Certificate) {
+		c.IPAddresses, c.ExtKeyUsage = []net.IP{net.IPv4(127, 0, 0, 1)}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	}))
+	port, err := freeport.Get(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s = startUninitialized(t, "a", fmt.Sprintf(`
+		listener "tcp" {
+			address       = "127.0.0.1:%d"
+			tls_cert_file = %q
+			tls_key_file  = %q
+		}`, port, cert, key))
+	s.URL = "http://" + s.URLs[0]
+	s.Root = s.api("PUT", "sys/init", obj{}).Text("root_token")
+	return s.waitForFeatures(), fmt.Sprint("https://127.0.0.1:", port)
+}
+
+func TestSignInWithCertificate(t *testing.T) {
+	t.Parallel()
+	ca := testservices.NewAuthority(t, "test", time.Now())
+	s, secureURL := startWithTLS(t, ca)
+	s.enablePublicMethod("cert", "cert", "")
+	s.api("POST", "auth/cert/certs/staff", obj{"certificate": ca.PEM(), "token_policies": "developer"})
+	signInWith := func(certificates ...tls.Certificate) response {
+		u, config := s.visit(), &tls.Config{RootCAs: x509.NewCertPool(), Certificates: certificates}
+		config.RootCAs.AddCert(ca.Cert)
+		u.url, u.client.Transport = secureURL, &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
+		u.get("/ui/sign-in")
+		return u.post("/ui/sign-in?with=cert", nil)
+	}
+	signInWith().want(400)
+	signInWith(*ca.Issue("amy")).want(200, "developer")
 }
 
 // The provider uses HTTPS and Grove does not, so the browser treats them as different sites.

@@ -69,18 +69,7 @@ func meanAndError(values []float64) (mean, standardError float64) {
 }
 
 func startFilledProcesses(t *testing.T) *grovetest.Cluster {
-	bin, err := grovetest.Build(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := grovetest.New(bin, t.TempDir(), 3, grovetest.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Kill)
-	if err := c.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c, bin := startProcesses(t)
 	fill := exec.Command(bin, "bench", "search", "-fill-only", "-clients=128", fmt.Sprint("-tokens=", *storedTokens), "-address="+c.Nodes[0].URL, "-token="+c.Root)
 	if out, err := fill.CombinedOutput(); err != nil {
 		t.Fatalf("creating the tokens: %v\n%s", err, out)
