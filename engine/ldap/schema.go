@@ -39,9 +39,9 @@ var configSchema = &engine.Schema{
 		}},
 		{Title: "Groups", Fields: []engine.Field{
 			{Name: "groupdn", Kind: engine.Text,
-				Help: "Base of the search for groups."},
-			{Name: "groupfilter", Kind: engine.Text, Format: engine.Clearable, Default: defaultGroupFilter,
-				Help: "Template of the filter that finds the groups of a user. If it is empty, no groups are searched."},
+				Help: "Base of the search for groups. If it is empty, no groups are searched."},
+			{Name: "groupfilter", Kind: engine.Text, Default: defaultGroupFilter,
+				Help: "Template of the filter that finds the groups of a user. Clearing it restores the default."},
 			{Name: "groupattr", Kind: engine.Text, Format: engine.Clearable, Default: "cn",
 				Help: "Attribute with the name of a group. If it is empty, the name comes from the DN."},
 			{Name: "anonymous_group_search", Kind: engine.Boolean,

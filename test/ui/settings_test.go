@@ -113,14 +113,14 @@ func TestCopyOfATokenRoleKeepsItsAliases(t *testing.T) {
 	u.submit(u.get("/ui/token-roles/new?copy=first"), entries{"name": "second"}).want(200, "web-*")
 }
 
-func TestGroupSearchCanBeTurnedOff(t *testing.T) {
+func TestLDAPAttributesCanBeCleared(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	s.api("POST", "sys/auth/ldap", obj{"type": "ldap"})
 	const configURL = "/ui/login-methods?mount=ldap&tab=config"
-	u, cleared := s.signIn(s.Root), entries{"groupfilter": "", "groupattr": ""}
+	u, cleared := s.signIn(s.Root), entries{"groupattr": "", "userattr": "", "upndomain": "example.org"}
 	u.submit(u.get(configURL), cleared).want(200, "Saved")
-	wantInputs(u.get(configURL), cleared).wantNo("memberUid")
+	wantInputs(u.get(configURL), cleared).wantNo(`placeholder="cn"`)
 }
 
 func TestGeneratedSecretIsShownOnce(t *testing.T) {
