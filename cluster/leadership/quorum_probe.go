@@ -91,7 +91,10 @@ func (l *Tracker) noLeaderReason() string {
 			return "this node could not write its log: " + err.Error()
 		}
 	}
-	if s := l.latestProbe(); s.voters > 0 {
+	switch s := l.latestProbe(); {
+	case s.responding > s.voters/2:
+		return fmt.Sprintf("%d of %d voters answer, but they have elected no leader: start the others, and see the logs", s.responding, s.voters)
+	case s.voters > 0:
 		return fmt.Sprintf("%d of %d voters answer, %d are needed", s.responding, s.voters, s.voters/2+1)
 	}
 	return "the cluster has no quorum, or an election is going on"
