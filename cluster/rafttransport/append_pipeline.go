@@ -217,7 +217,7 @@ func (p *appendPipeline) deliverReady() error {
 		f := p.inflight.pending[0]
 		switch last := f.args.Entries[len(f.args.Entries)-1].Index; {
 		case last <= p.inflight.matchIndex:
-			*f.resp = raft.AppendEntriesResponse{RPCHeader: f.args.RPCHeader, Term: f.args.Term, LastLog: p.inflight.matchIndex, Success: true}
+			*f.resp = raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: f.args.Term, LastLog: p.inflight.matchIndex, Success: true}
 		case p.inflight.rejection != nil:
 			*f.resp = *p.inflight.rejection
 		default:

@@ -1,6 +1,7 @@
 package rafttransport
 
 import (
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -71,5 +72,40 @@ func TestQuiescedFollower(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Raft reuses one request and one response for all heartbeats to a follower.
+func TestHeartbeatsNameTheLeaderAfterASkippedOne(t *testing.T) {
+	t.Parallel()
+	listen := func() *raft.NetworkTransport {
+		transport, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, time.Minute, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { transport.Close() })
+		return transport
+	}
+	follower, senders := listen(), make(chan string, 3)
+	follower.SetHeartbeatHandler(func(rpc raft.RPC) {
+		header := rpc.Command.(*raft.AppendEntriesRequest).RPCHeader
+		senders <- string(header.ID) + " at " + string(header.Addr)
+		rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ID: []byte("b"), Addr: []byte("host-b")}, Success: true}, nil)
+	})
+	quiet := true
+	leader := Transport{NetworkTransport: listen(), pacer: newIdlePacer(time.Millisecond, func() {}), quiescer: newQuiescer(func() bool { return quiet })}
+	leader.pacer.lastActive, leader.quiescer.next["b"] = time.Time{}, time.Now().Add(time.Hour)
+
+	request := raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("a"), Addr: []byte("host-a")}, Term: 1}
+	var response raft.AppendEntriesResponse
+	for _, quiet = range []bool{true, false, false} {
+		if err := leader.AppendEntries("b", follower.LocalAddr(), &request, &response); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 2 {
+		if got, want := <-senders, "a at host-a"; got != want {
+			t.Errorf("the heartbeat names the leader %s, want %s", got, want)
+		}
 	}
 }

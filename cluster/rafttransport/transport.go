@@ -112,7 +112,9 @@ func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *
 	if isHeartbeat(args) && t.pacer != nil {
 		t.pacer.delayHeartbeat(id)
 		if !t.quiescer.prepareHeartbeat(id, args, t.pacer.lastActivity()) {
-			*resp = raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: args.Term, Success: true}
+			// The response must not share the request's header. Raft reuses both, so decoding the
+			// next response would overwrite the leader's ID and address in the request.
+			*resp = raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: args.Term, Success: true}
 			return nil
 		}
 	}
