@@ -33,6 +33,10 @@ type testReplica struct {
 
 func newTestReplica(t *testing.T) *testReplica {
 	t.Parallel()
+	return newSerialReplica(t)
+}
+
+func newSerialReplica(t *testing.T) *testReplica {
 	p := &testReplica{T: t, m: fsm.New(), at: token.InstantOf(time.Unix(1_800_000_000, 0)), changed: make(chan struct{})}
 	p.must(&fsm.Initialize{
 		ClusterID: "c", ClusterName: "test", Policies: []policy.Policy{{Name: policy.Default}},

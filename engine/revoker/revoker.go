@@ -120,8 +120,20 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 		case <-ctx.Done():
 		case <-changed:
 		case <-ended:
+		case <-w.pollWhileBusy():
 		}
 	}
+}
+
+// pollWhileBusy returns a timer if attempts are in flight, because they become slow and free their
+// slots without any event. An idle worker gets nil.
+func (w *Worker) pollWhileBusy() <-chan time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.inFlight) == 0 {
+		return nil
+	}
+	return time.After(minPoll)
 }
 
 // watchChanges signals changed whenever waitForChange returns, until ctx ends.

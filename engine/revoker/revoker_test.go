@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -195,6 +196,23 @@ func TestSlowService(t *testing.T) {
 	}
 	close(free)
 	p.waitUntil("empty", func() bool { p.advance(time.Second); return p.counts() == lease.RevocationCounts{} })
+}
+
+func TestSlowAttemptFreesItsSlotWithoutALogEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, f := newSerialReplica(t), &fake{do: func(ctx context.Context, _ *engine.Lease) error { <-ctx.Done(); return ctx.Err() }}
+		for i := range 10 {
+			p.enqueue("a/", fmt.Sprint("slow/", i), "")
+		}
+		<-time.After(time.Until(p.now()))
+		w := New(Config{Engines: map[string]engine.LeaseEngine{"fake": targeted{f}}, Limits: Limits{PerMount: 1}})
+		go w.Run(t.Context(), p)
+		<-time.After(3 * slowAfter)
+		synctest.Wait()
+		if got := len(f.called()); got != 4 {
+			t.Errorf("got %d attempts, want 4: one at the start, and one for each that became slow", got)
+		}
+	})
 }
 
 // A revocation that is forced during an attempt is tried once more before it is dropped.
