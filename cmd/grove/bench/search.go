@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -14,10 +15,45 @@ import (
 // SearchFigures are the additional measurements of the search workload. The counts and latencies of
 // its Result cover one bystander per node, which looks up a token during all steps.
 type SearchFigures struct {
-	Tokens      int          `json:"tokens"`
-	Owners      int          `json:"owners"`
-	FillSeconds float64      `json:"fill_seconds"`
-	Steps       []SearchStep `json:"steps"`
+	Tokens      int           `json:"tokens"`
+	Owners      int           `json:"owners"`
+	FillSeconds float64       `json:"fill_seconds"`
+	Steps       []SearchStep  `json:"steps"`
+	Phases      []SearchPhase `json:"phases"`
+}
+
+// SearchPhase is the longest lookup of the bystanders that overlapped one part of the workload.
+type SearchPhase struct {
+	Name            string  `json:"name"`
+	LookupMaxMillis float64 `json:"lookup_max_ms"`
+}
+
+// phaseTimer assigns the latencies of lookups to consecutive phases.
+type phaseTimer struct {
+	mu     sync.Mutex
+	phases []SearchPhase
+	begins []time.Time
+}
+
+// begin starts the named phase, unless it is the current one.
+func (p *phaseTimer) begin(name string, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.phases); n == 0 || p.phases[n-1].Name != name {
+		p.phases, p.begins = append(p.phases, SearchPhase{Name: name}), append(p.begins, now)
+	}
+}
+
+// record counts a lookup that has just ended for every phase that it overlapped.
+func (p *phaseTimer) record(start time.Time, took time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, begin := range slices.Backward(p.begins) {
+		p.phases[i].LookupMaxMillis = max(p.phases[i].LookupMaxMillis, float64(took.Microseconds())/1000)
+		if !begin.After(start) {
+			return
+		}
+	}
 }
 
 // SearchStep is the latency of one kind of request on one node.
@@ -35,15 +71,16 @@ const (
 	tokensPerOwner = 20
 	searchTeams    = 5 // each owner is in one team, and one team is revoked
 	searchRepeats  = 9
-	// searchSettle is how long the bystanders continue after the revocation, while the servers
-	// reclaim memory. It shrinks with the number of tokens.
+	// searchSettle is how long the bystanders run before the first search, and after the
+	// revocation, while the servers reclaim memory. It shrinks with the number of tokens.
 	searchSettle = 5 * time.Second
 )
 
 // searchRun is the state of a running search workload.
 type searchRun struct {
-	r   *run
-	fig SearchFigures
+	r     *run
+	fig   SearchFigures
+	timer phaseTimer
 }
 
 func newSearchRun(r *run) *searchRun {
@@ -78,6 +115,7 @@ func runSearch(ctx context.Context, r *run) (Result, error) {
 				return errExhausted
 			}
 			endWarmup()
+			defer func(start time.Time) { s.timer.record(start, time.Since(start)) }(time.Now())
 			return c.lookupSelf(ctx, parent)
 		},
 		warm: func(ctx context.Context, c *client) error { return c.lookupSelf(ctx, parent) },
@@ -87,6 +125,7 @@ func runSearch(ctx context.Context, r *run) (Result, error) {
 			err = s.measureSteps(ctx)
 		},
 	})
+	s.fig.Phases = s.timer.phases
 	res.Figures.Search = &s.fig
 	return res, err
 }
@@ -124,18 +163,20 @@ func (s *searchRun) measureSteps(ctx context.Context) error {
 	const policyAndExpiry = ` and "bench-prod" in policies and expires < "24h"`
 	const revokeStep = "revoke by filter"
 	all := len(s.r.nodes)
+	s.pause(ctx, "at rest") // shows the delays that no search causes
 	for _, step := range []struct {
-		name           string
+		phase, name    string
 		request        *request
 		nodes, repeats int
 	}{
-		{"filter: owner, policy, expiry", s.listRequest(url.Values{"filter": {`meta.owner == "owner-0"` + policyAndExpiry}}), all, searchRepeats},
-		{"filter: team, policy, expiry", s.listRequest(url.Values{"filter": {`meta.team == "team-0"` + policyAndExpiry}}), all, searchRepeats},
-		{"page of 100 by expiry", s.listRequest(url.Values{"sort": {"expires"}, "limit": {"100"}}), all, searchRepeats},
-		{"dry run", s.revokeRequest(true), 1, 1},
-		{revokeStep, s.revokeRequest(false), 1, 1},
-		{"left after the revocation", s.revokeRequest(true), all, 1},
+		{"searching", "filter: owner, policy, expiry", s.listRequest(url.Values{"filter": {`meta.owner == "owner-0"` + policyAndExpiry}}), all, searchRepeats},
+		{"searching", "filter: team, policy, expiry", s.listRequest(url.Values{"filter": {`meta.team == "team-0"` + policyAndExpiry}}), all, searchRepeats},
+		{"searching", "page of 100 by expiry", s.listRequest(url.Values{"sort": {"expires"}, "limit": {"100"}}), all, searchRepeats},
+		{"searching", "dry run", s.revokeRequest(true), 1, 1},
+		{"revoking", revokeStep, s.revokeRequest(false), 1, 1},
+		{"verifying", "left after the revocation", s.revokeRequest(true), all, 1},
 	} {
+		s.timer.begin(step.phase, time.Now())
 		for node := range step.nodes {
 			ms, tokens, err := s.timeRequest(ctx, node, step.request, step.repeats)
 			if err != nil {
@@ -144,7 +185,7 @@ func (s *searchRun) measureSteps(ctx context.Context) error {
 			s.fig.Steps = append(s.fig.Steps, SearchStep{step.name, s.r.nodes[node].url, tokens, len(ms), ms[len(ms)/2], ms[len(ms)-1]})
 		}
 		if step.name == revokeStep {
-			sleep(ctx, searchSettle/searchTokens*time.Duration(s.fig.Tokens))
+			s.pause(ctx, "reclaiming")
 		}
 	}
 	for _, left := range s.fig.Steps[len(s.fig.Steps)-all:] {
@@ -153,6 +194,12 @@ func (s *searchRun) measureSteps(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// pause is a phase in which only the bystanders send requests.
+func (s *searchRun) pause(ctx context.Context, phase string) {
+	s.timer.begin(phase, time.Now())
+	sleep(ctx, searchSettle/searchTokens*time.Duration(s.fig.Tokens))
 }
 
 // timeRequest repeats a list or a revocation. It returns the sorted latencies in milliseconds and
@@ -185,6 +232,9 @@ func (f *SearchFigures) notes(bystanders Latency) []string {
 	}
 	if len(f.Steps) > 0 {
 		notes = append(notes, fmt.Sprintf("longest lookup of bystanders: %s ms", millis(bystanders.Max)))
+	}
+	for _, p := range f.Phases {
+		notes = append(notes, fmt.Sprintf("  %-10s %6s ms", p.Name, millis(p.LookupMaxMillis)))
 	}
 	return notes
 }
