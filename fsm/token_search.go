@@ -214,7 +214,7 @@ type RevocationReport struct {
 
 // Preview returns the effect that revoking the scope would have. caller is the requesting token.
 func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, error) {
-	revoked := s.view.NewRevocation(maxReportSample, caller)
+	revoked := s.view.NewRevocation(maxReportSample)
 	if err := s.addScope(revoked.Selection, &scope); err != nil {
 		return RevocationReport{}, err
 	}
@@ -222,14 +222,14 @@ func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, erro
 		revoked.AddDescendants()
 	}
 	report := s.reportTokens(revoked)
-	report.Leases = s.countLeases(revoked, &scope)
+	report.IncludesCaller, report.Leases = revoked.HasHash(caller), s.countLeases(revoked, &scope)
 	return report, nil
 }
 
 func (s *Search) reportTokens(revoked *forest.Revocation) RevocationReport {
 	summary := revoked.Summarize(maxReportNames + 1)
 	r := RevocationReport{
-		Matched: summary.Targets, Tokens: uint64(revoked.Len()), IncludesCaller: summary.HasCaller,
+		Matched: summary.Targets, Tokens: uint64(revoked.Len()),
 		ByPath: boundedCounts(summary.Paths), ByPolicy: boundedCounts(summary.Policies),
 	}
 	r.Truncated = len(r.ByPath) < len(summary.Paths) || len(r.ByPolicy) < len(summary.Policies)
@@ -307,7 +307,7 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, "the filter is empty or invalid")
 	}
 	s := searchInPlace(m)
-	revoked := s.view.NewRevocation(maxReportSample, token.Hash{})
+	revoked := s.view.NewRevocation(maxReportSample)
 	if err := s.addMatches(revoked.Selection, f); err != nil {
 		return refuse(Invalid, "%v", err)
 	}

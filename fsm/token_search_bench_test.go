@@ -15,12 +15,17 @@ import (
 
 var uniqueMeta = flag.Bool("unique-meta", false, "benchmark the slow case: no two tokens have the same metadata")
 
+var reusedSlots = flag.Bool("reused-slots", false, "benchmark tokens whose order in memory is not that of their creation")
+
 // millionOwnedTokens returns a machine whose root token has a million children. They belong to
 // 50,000 owners in random order, and a fifth of them has the policy "ci".
 func millionOwnedTokens(b *testing.B) *Machine {
 	m, random := New(), rand.New(rand.NewPCG(1, 2))
 	m.meta.version, m.meta.at = ClusterVersion, token.InstantOf(time.Unix(1_800_000_000, 0))
 	root, err := m.tokens.forest.Insert(&token.Record{Hash: token.Hash{1}, Accessor: "root"}, 0)
+	if *reusedSlots {
+		shuffleFreeSlots(b, m.tokens.forest, random)
+	}
 	for i, n := range random.Perm(million) {
 		if err != nil {
 			b.Fatal(err)
@@ -39,6 +44,19 @@ func millionOwnedTokens(b *testing.B) *Machine {
 	}
 	runtime.GC()
 	return m
+}
+
+// shuffleFreeSlots creates a million tokens and removes them in random order.
+func shuffleFreeSlots(b *testing.B, f *forest.Forest, random *rand.Rand) {
+	for i := range million {
+		if _, err := f.Insert(&token.Record{Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprint(i))}, 0); err != nil {
+			b.Fatal(err)
+		}
+	}
+	for _, i := range random.Perm(million) {
+		f.Revoke(f.Find(nthHash(i)))
+	}
+	f.Reclaim(million)
 }
 
 // BenchmarkSearch reads the first page of 100 and counts all matches, including the freeze.

@@ -29,13 +29,13 @@ func (f *Forest) Alive(r Ref, now token.Instant) bool {
 // ancestorsAlive checks every token from r up to its root. If now is 0, it ignores deadlines.
 func (f *Forest) ancestorsAlive(r Ref, now token.Instant) bool {
 	for n := f.nodes.get(r); ; {
-		if n.state != Active || n.expired(now) || f.paths.isDead(n.source.path) || f.revoked.has(r) {
+		if n.state != Active || n.expired(now) || f.paths.isDead(n.path) || f.revoked.has(r) {
 			return false
 		}
-		if n.links.parent == 0 {
+		if n.parent == 0 {
 			return true
 		}
-		r = n.links.parent
+		r = n.parent
 		n = f.nodes.get(r)
 		if n.state == Orphaning {
 			return true
@@ -50,10 +50,10 @@ func (t Token) EarliestDeadline() (earliest token.Instant) {
 		if n.state == Orphaning {
 			break
 		}
-		if d := n.terms.deadline; d != 0 && (earliest == 0 || d < earliest) {
+		if d := n.deadline; d != 0 && (earliest == 0 || d < earliest) {
 			earliest = d
 		}
-		r = n.links.parent
+		r = n.parent
 	}
 	return earliest
 }
@@ -91,14 +91,14 @@ func deadTokens(f *Forest, now token.Instant, most int) (refSet, int) {
 			n += set.addTree(&f.nodes, l.ref(), most-n)
 			continue
 		}
-		for r := f.paths.at(l.path()).first; r != 0 && n <= most; r = f.nodes.get(r).source.older {
+		for r := f.paths.at(l.path()).first; r != 0 && n <= most; r = f.nodes.detail(r).source.older {
 			n += set.addTree(&f.nodes, r, most-n)
 		}
 	}
 	for i := range f.paths.revocations {
 		f.paths.order.walkFrom(f.paths.revocations[i].Prefix, f.paths.revocations[i].After, func(path uint32) bool {
 			if f.paths.isDead(path) {
-				for r := f.paths.at(path).first; r != 0 && n <= most; r = f.nodes.get(r).source.older {
+				for r := f.paths.at(path).first; r != 0 && n <= most; r = f.nodes.detail(r).source.older {
 					n += set.addTree(&f.nodes, r, most-n)
 				}
 			}
@@ -132,7 +132,7 @@ func (s refSet) count() (n int) {
 	return n
 }
 
-// batches yields the members in ascending groups, each valid until the next.
+// batches yields the members in ascending groups, none empty and each valid until the next.
 func (s refSet) batches(yield func([]uint32) bool) {
 	const size = 256
 	batch := make([]uint32, 0, size+64)
@@ -140,7 +140,7 @@ func (s refSet) batches(yield func([]uint32) bool) {
 		for ; word != 0; word &= word - 1 {
 			batch = append(batch, uint32(i*64+bits.TrailingZeros64(word)))
 		}
-		if len(batch) >= size || i == len(s)-1 {
+		if len(batch) >= size || i == len(s)-1 && len(batch) > 0 {
 			if !yield(batch) {
 				return
 			}
@@ -169,17 +169,17 @@ func (s refSet) addTree(nodes *nodeTable, root Ref, most int) int {
 			if added++; added > most {
 				return added
 			}
-			if n := nodes.get(r); n.links.child != 0 && n.state != Orphaning {
-				r = n.links.child
+			if child := nodes.detail(r).links.child; child != 0 && nodes.get(r).state != Orphaning {
+				r = child
 				continue
 			}
 		}
-		for r != root && nodes.get(r).links.older == 0 {
-			r = nodes.get(r).links.parent
+		for r != root && nodes.detail(r).links.older == 0 {
+			r = nodes.get(r).parent
 		}
 		if r == root {
 			return added
 		}
-		r = nodes.get(r).links.older
+		r = nodes.detail(r).links.older
 	}
 }

@@ -2,9 +2,9 @@ package forest
 
 import "math/bits"
 
-// pageSize is the number of items in a page. 128 nodes of 144 bytes fill a size class of the Go
-// allocator (18432). Larger pages would make a freeze cheaper, but the first write to each page
-// after it slower. Requests wait for that write, whereas a freeze happens every few minutes.
+// pageSize is the number of items in a page. 128 nodes and 128 details each fill a size class of
+// the Go allocator (4096 and 14336). Larger pages would make a freeze cheaper, but the first write
+// to each page after it slower, and requests wait for that write.
 const pageSize = 128
 
 // arena is a growing array of T in copy-on-write pages. After freeze, the pages are shared with the

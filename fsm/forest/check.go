@@ -1,6 +1,7 @@
 package forest
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 )
@@ -49,8 +50,8 @@ func (f *Forest) Checks() []func() error {
 // checkHashes verifies that the hash index finds exactly the existing tokens.
 func checkHashes(f *Forest) error {
 	for r := range f.Walk {
-		if n := f.nodes.get(r); f.Find(n.hash) != r {
-			return fmt.Errorf("token %s is not found by its hash", n.hash)
+		if hash := f.nodes.detail(r).hash; f.Find(hash) != r {
+			return fmt.Errorf("token %s is not found by its hash", hash)
 		}
 	}
 	if f.index.byHash.count != f.Len() {
@@ -63,7 +64,7 @@ func checkHashes(f *Forest) error {
 func checkAccessors(f *Forest) error {
 	for r := range f.Walk {
 		if f.index.byAccessor.find(f.index.accessorHash(r), func(i uint32) bool { return f.index.sameAccessor(Ref(i), r) }) != uint32(r) {
-			return fmt.Errorf("token %s is not found by its accessor", f.nodes.get(r).hash)
+			return fmt.Errorf("token %s is not found by its accessor", f.nodes.detail(r).hash)
 		}
 	}
 	if f.index.byAccessor.count != f.Len() {
@@ -78,7 +79,7 @@ func checkNumbers(f *Forest) error {
 	for r := range f.Walk {
 		n := f.nodes.get(r)
 		if n.seq == 0 || n.seq >= f.nextSeq {
-			return fmt.Errorf("token %s has number %d, the next is %d", n.hash, n.seq, f.nextSeq)
+			return fmt.Errorf("token %s has number %d, the next is %d", f.nodes.detail(r).hash, n.seq, f.nextSeq)
 		}
 		seqs = append(seqs, n.seq)
 	}
@@ -99,20 +100,20 @@ func checkNumbers(f *Forest) error {
 func checkTrees(f *Forest) error {
 	children, listed := 0, 0
 	for r := range f.Walk {
-		n := f.nodes.get(r)
-		if n.links.parent != 0 {
+		n, d := f.nodes.get(r), f.nodes.detail(r)
+		if n.parent != 0 {
 			children++
-		} else if n.links.newer != 0 || n.links.older != 0 {
-			return fmt.Errorf("token %s has siblings and no parent", n.hash)
+		} else if d.links.newer != 0 || d.links.older != 0 {
+			return fmt.Errorf("token %s has siblings and no parent", d.hash)
 		}
 		newer, bound := Ref(0), f.nextSeq
-		for c := n.links.child; c != 0; newer, c = c, f.nodes.get(c).links.older {
+		for c := d.links.child; c != 0; newer, c = c, f.nodes.detail(c).links.older {
 			if !f.nodes.has(uint32(c)) {
-				return fmt.Errorf("token %s has a child that does not exist", n.hash)
+				return fmt.Errorf("token %s has a child that does not exist", d.hash)
 			}
 			k := f.nodes.get(c)
-			if k.links.parent != r || k.links.newer != newer || k.seq >= bound || k.seq <= n.seq {
-				return fmt.Errorf("token %s: child %s is out of place", n.hash, k.hash)
+			if k.parent != r || f.nodes.detail(c).links.newer != newer || k.seq >= bound || k.seq <= n.seq {
+				return fmt.Errorf("token %s: child %s is out of place", d.hash, f.nodes.detail(c).hash)
 			}
 			bound = k.seq
 			listed++
@@ -131,10 +132,10 @@ func (t *pathTable) checkLists(nextSeq uint64) error {
 		p := t.at(i)
 		listed, active := 0, 0
 		newer, bound := Ref(0), nextSeq
-		for r := p.first; r != 0; newer, r = r, t.nodes.get(r).source.older {
-			n := t.nodes.get(r)
-			if !t.nodes.has(uint32(r)) || n.source.path != i || n.source.newer != newer || n.seq >= bound {
-				return fmt.Errorf("path %q: token %s is out of place", p.name, n.hash)
+		for r := p.first; r != 0; newer, r = r, t.nodes.detail(r).source.older {
+			n, d := t.nodes.get(r), t.nodes.detail(r)
+			if !t.nodes.has(uint32(r)) || n.path != i || d.source.newer != newer || n.seq >= bound {
+				return fmt.Errorf("path %q: token %s is out of place", p.name, d.hash)
 			}
 			bound = n.seq
 			listed++
@@ -189,7 +190,7 @@ func checkProperties(f *Forest) error {
 	refs := make([]uint32, f.properties.size())
 	for r := range f.Walk {
 		if p := f.nodes.get(r).properties; !f.properties.has(p) {
-			return fmt.Errorf("token %s has no properties", f.nodes.get(r).hash)
+			return fmt.Errorf("token %s has no properties", f.nodes.detail(r).hash)
 		}
 		refs[f.nodes.get(r).properties]++
 	}
@@ -221,15 +222,15 @@ func checkDeadlines(f *Forest) error {
 		switch {
 		case !f.nodes.has(uint32(e.ref)) || *d.places.at(int(e.ref)) != uint32(i+1):
 			return fmt.Errorf("heap position %d does not match the position of its token", i)
-		case n.state != Active || n.terms.deadline != e.deadline || e.deadline == 0:
-			return fmt.Errorf("token %s has state %d and deadline %d, its entry %d", n.hash, n.state, n.terms.deadline, e.deadline)
+		case n.state != Active || n.deadline != e.deadline || e.deadline == 0:
+			return fmt.Errorf("token %s has state %d and deadline %d, its entry %d", d.hashOf(e.ref), n.state, n.deadline, e.deadline)
 		case i > 0 && !d.less(d.heap.at((i-1)/4), e):
-			return fmt.Errorf("token %s is due before the one above it", n.hash)
+			return fmt.Errorf("token %s is due before the one above it", d.hashOf(e.ref))
 		}
 	}
 	due := 0
 	for r := range f.Walk {
-		if n := f.nodes.get(r); n.state == Active && n.terms.deadline != 0 {
+		if n := f.nodes.get(r); n.state == Active && n.deadline != 0 {
 			due++
 		}
 	}
@@ -245,8 +246,8 @@ func (q *reclaimQueue) check() error {
 	for r := range q.nodes.refs {
 		if q.nodes.get(r).state != Active {
 			want++
-		} else if q.nodes.get(r).queue != (queueLinks{}) {
-			return fmt.Errorf("token %s is active and in the queue", q.nodes.get(r).hash)
+		} else if q.nodes.detail(r).queue != (queueLinks{}) {
+			return fmt.Errorf("token %s is active and in the queue", q.nodes.detail(r).hash)
 		}
 	}
 	for i := range q.paths.all {
@@ -274,6 +275,12 @@ func (q *reclaimQueue) check() error {
 func checkMemory(f *Forest) error {
 	if err := f.nodes.check(); err != nil {
 		return fmt.Errorf("tokens: %w", err)
+	}
+	if err := f.nodes.details.check(); err != nil {
+		return fmt.Errorf("details: %w", err)
+	}
+	if !slices.EqualFunc(f.nodes.meta, f.nodes.details.meta, func(a, b pageMeta) bool { return a.used == b.used }) {
+		return errors.New("nodes and details occupy different slots")
 	}
 	if err := f.paths.arena.check(); err != nil {
 		return fmt.Errorf("paths: %w", err)

@@ -28,11 +28,11 @@
 //
 // # Memory
 //
-// A node has 144 bytes and no pointers; links are 32-bit Refs. Nodes are in pages of 128, which
-// Freeze shares and the writer copies before its first write. Properties that tokens have in common
-// (policies, metadata, limits) are stored once for each distinct set. The indexes by hash and
-// accessor have 5 bytes a slot. No plain slice grows with the tokens, because one insertion would
-// copy it.
+// A token has 144 bytes and no pointers; links are 32-bit Refs. Its node holds the 32 bytes that a
+// scan needs, and its detail the rest. Both are in pages of 128, which Freeze shares and the writer
+// copies before its first write. Properties that tokens have in common (policies, metadata, limits)
+// are stored once for each distinct set. The indexes by hash and accessor have 5 bytes a slot. No
+// plain slice grows with the tokens, because one insertion would copy it.
 //
 // # Invariants
 //

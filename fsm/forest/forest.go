@@ -37,12 +37,12 @@ type Forest struct {
 
 // New returns a forest without tokens.
 func New() *Forest {
-	f := &Forest{nodes: nodeTable{newArena[node]()}, nextSeq: 1}
+	f := &Forest{nodes: nodeTable{newArena[node](), newArena[detail]()}, nextSeq: 1}
 	f.properties.init()
 	f.paths.init(&f.nodes)
 	f.index.init(&f.nodes, &f.properties)
 	f.queue = reclaimQueue{nodes: &f.nodes, paths: &f.paths}
-	f.deadlines.hashOf = func(r Ref) *token.Hash { return &f.nodes.get(r).hash }
+	f.deadlines.hashOf = func(r Ref) *token.Hash { return &f.nodes.detail(r).hash }
 	return f
 }
 
@@ -82,9 +82,8 @@ func checkInsert(f *Forest, rec *token.Record) error {
 
 // addNode creates a node without a parent and adds it to all indexes.
 func (f *Forest) addNode(rec *token.Record, seq uint64, state State, path uint32) Ref {
-	r := Ref(f.nodes.alloc())
+	r := f.nodes.add(rec, seq, state)
 	n := f.nodes.mutable(r)
-	n.fill(rec, seq, state)
 	n.properties, n.flags.ttlOmitted = f.properties.acquire(rec)
 	f.index.add(r)
 	f.paths.addToken(path, r)
@@ -98,7 +97,7 @@ func (f *Forest) addNode(rec *token.Record, seq uint64, state State, path uint32
 func (f *Forest) remove(r Ref) {
 	n := f.nodes.mutable(r)
 	if f.onRemove != nil {
-		f.onRemove(n.hash)
+		f.onRemove(f.nodes.detail(r).hash)
 	}
 	if n.state == Active {
 		f.deadlines.remove(r)
@@ -106,7 +105,7 @@ func (f *Forest) remove(r Ref) {
 		f.queue.remove(tokenItem(r))
 	}
 	f.nodes.detach(r)
-	if path := n.source.path; f.paths.removeToken(r) {
+	if path := n.path; f.paths.removeToken(r) {
 		if f.paths.at(path).dead {
 			f.queue.remove(pathItem(path))
 		}
@@ -116,7 +115,7 @@ func (f *Forest) remove(r Ref) {
 	f.revoked.remove(r)
 	f.properties.release(n.properties)
 	f.lastUses.set(r, 0)
-	f.nodes.free(uint32(r))
+	f.nodes.remove(r)
 }
 
 // UndoInsert removes a childless token that the same command has inserted. The token does not pass
@@ -126,16 +125,16 @@ func (f *Forest) UndoInsert(r Ref) { f.remove(r) }
 // ReleaseHash gives the dead token r another hash, so that a new token can use the old one before r
 // is removed. It reports the old hash to the OnRemove callback.
 func (f *Forest) ReleaseHash(r Ref) {
-	n := f.nodes.mutable(r)
+	n, d := f.nodes.get(r), f.nodes.mutableDetail(r)
 	if f.onRemove != nil {
-		f.onRemove(n.hash)
+		f.onRemove(d.hash)
 	}
 	f.index.byHash.remove(f.index.tokenHash(r), uint32(r))
 	f.deadlines.remove(r)
-	n.hash = sha256.Sum256(binary.BigEndian.AppendUint64(append([]byte("dead"), n.hash[:]...), n.seq))
+	d.hash = sha256.Sum256(binary.BigEndian.AppendUint64(append([]byte("dead"), d.hash[:]...), n.seq))
 	f.index.byHash.add(f.index.tokenHash(r), uint32(r))
 	if n.state == Active {
-		f.deadlines.set(r, n.terms.deadline)
+		f.deadlines.set(r, n.deadline)
 	}
 }
 
@@ -148,8 +147,8 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 	if f.nodes.get(r).state != Active {
 		return
 	}
-	n := f.nodes.mutable(r)
-	if leaseTTL != n.terms.leaseTTL {
+	n, d := f.nodes.mutable(r), f.nodes.mutableDetail(r)
+	if leaseTTL != d.terms.leaseTTL {
 		// Whether the properties omit the TTL depends on the lease TTL. They are interned again, so
 		// that they equal those of a replica that was restored from a snapshot.
 		rec, previous := f.Record(r), n.properties
@@ -157,7 +156,7 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 		n.properties, n.flags.ttlOmitted = f.properties.acquire(&rec)
 		f.properties.release(previous)
 	}
-	n.terms.deadline, n.terms.renewed, n.terms.leaseTTL = deadline, renewed, leaseTTL
+	n.deadline, d.terms.renewed, d.terms.leaseTTL = deadline, renewed, leaseTTL
 	f.deadlines.set(r, deadline)
 }
 

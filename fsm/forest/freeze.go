@@ -33,7 +33,7 @@ type TokenRow struct {
 
 // Frozen is an immutable copy of a forest. Any goroutine may read it while the forest changes.
 type Frozen struct {
-	nodes             frozenArena[node]
+	nodes             frozenNodes
 	properties        frozenArena[properties]
 	paths             frozenArena[path]
 	lastUses          frozenArena[UnixSeconds]
@@ -92,7 +92,7 @@ func (z *Frozen) queuePositions() map[queueItem]uint64 {
 		if l.isPath() {
 			l = z.paths.at(l.path()).queue.next
 		} else {
-			l = z.nodes.at(uint32(l)).queue.next
+			l = z.detail(l.ref()).queue.next
 		}
 	}
 	return positions
@@ -130,19 +130,18 @@ func (z *rowBuilder) row(ref uint32) TokenRow {
 	}
 	row := TokenRow{Seq: n.seq, State: n.state, Record: z.common, LastUsed: lastUse(z.lastUses.pages, Ref(ref))}
 	if len(z.positions) > 0 {
-		row.PathQueuePosition = z.positions[pathItem(n.source.path)]
+		row.PathQueuePosition = z.positions[pathItem(n.path)]
 	}
 	if n.state != Active {
 		row.QueuePosition = z.positions[queueItem(ref)]
 	}
 	rec := &row.Record
-	n.copyTo(rec, z.paths.at(n.source.path))
-	if n.links.parent != 0 {
-		p := z.nodes.at(uint32(n.links.parent))
-		if p.state == Orphaning {
-			row.FormerParent = p.hash
+	n.copyTo(rec, z.detail(Ref(ref)), z.paths.at(n.path))
+	if n.parent != 0 {
+		if z.nodes.at(uint32(n.parent)).state == Orphaning {
+			row.FormerParent = z.Hash(n.parent)
 		} else {
-			rec.Parent = p.hash
+			rec.Parent = z.Hash(n.parent)
 		}
 	}
 	return row

@@ -125,8 +125,8 @@ func TestMemoryIsReleased(t *testing.T) {
 	}
 	f.Reclaim(f.Len())
 	pages := 0
-	for _, p := range f.nodes.pages {
-		if p != nil {
+	for i, p := range f.nodes.pages {
+		if p != nil || f.nodes.details.pages[i] != nil {
 			pages++
 		}
 	}

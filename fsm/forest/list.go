@@ -116,18 +116,20 @@ func (p *pageBuilder) add(r Ref, at Position) {
 }
 
 func (p *pageBuilder) addByNumber(r Ref, n *node) {
-	q, at := p.query, Position{Number: int64(n.terms.created), Seq: n.seq}
+	q, at := p.query, Position{Seq: n.seq}
 	switch q.Sort {
 	case filter.Expires:
-		at.Number = filter.Expiry(n.terms.deadline)
+		at.Number = filter.Expiry(n.deadline)
 	case filter.LastUsed:
 		at.Number = int64(p.view.LastUsed(r))
 	case filter.Accessor:
-		a := n.accessor[:3]
+		a := p.view.detail(r).accessor[:3]
 		if n.accessLen == longAccessor {
 			a = []byte(p.view.Accessor(r)[:3])
 		}
 		at.Number = int64(a[0])<<16 | int64(a[1])<<8 | int64(a[2])
+	default:
+		at.Number = int64(p.view.detail(r).terms.created)
 	}
 	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) || q.After != nil && q.precedes(at.Number, q.After.Number) {
 		return
@@ -152,13 +154,13 @@ func (p *pageBuilder) prefetchNames(b block, matches uint64) {
 func (p *pageBuilder) addByText(r Ref, n *node) {
 	q, cutoff, rank := p.query, p.best.cutoff, &p.texts[n.properties]
 	if q.Sort == filter.Path {
-		rank = &p.texts[n.source.path]
+		rank = &p.texts[n.path]
 	}
 	if *rank&outsidePage != 0 || *rank&atCursor != 0 && q.precedes(int64(n.seq), int64(q.After.Seq)) ||
 		*rank&atCutoff != 0 && q.precedes(int64(cutoff.Position.Seq), int64(n.seq)) {
 		return
 	}
-	text := p.view.paths.at(n.source.path).name
+	text := p.view.paths.at(n.path).name
 	if q.Sort == filter.DisplayName {
 		d := p.view.properties.at(n.properties).afterPolicies()
 		text = d.text()

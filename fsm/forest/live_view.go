@@ -26,7 +26,7 @@ func (z *Frozen) LiveView(now token.Instant) *LiveView {
 // NewLiveView returns a view of f without freezing it. The view is valid until f changes.
 func NewLiveView(f *Forest, now token.Instant) *LiveView {
 	z := &Frozen{first: f.queue.first, prefixRevocations: f.paths.revocations, revoked: f.revoked}
-	z.nodes.pages, z.properties.pages = f.nodes.pages, f.properties.pages
+	z.nodes.pages, z.nodes.details.pages, z.properties.pages = f.nodes.pages, f.nodes.details.pages, f.properties.pages
 	z.paths.pages, z.lastUses.pages = f.paths.pages, f.lastUses.pages
 	return z.LiveView(now)
 }
@@ -52,7 +52,7 @@ func (c *LiveView) Alive(r Ref) bool {
 // aliveItself reports whether the token is alive, ignoring its ancestors.
 func (c *LiveView) aliveItself(r Ref) bool {
 	n := c.nodes.at(uint32(r))
-	return n.state == Active && !n.expired(c.now) && !c.revoked.has(r) && !c.isDead(c.paths.at(n.source.path))
+	return n.state == Active && !n.expired(c.now) && !c.revoked.has(r) && !c.isDead(c.paths.at(n.path))
 }
 
 // isDead reports whether a path was revoked.
@@ -62,7 +62,7 @@ func (z *Frozen) isDead(p *path) bool {
 
 // Parent returns the parent of r, 0 for an orphan.
 func (c *LiveView) Parent(r Ref) Ref {
-	p := c.nodes.at(uint32(r)).links.parent
+	p := c.nodes.at(uint32(r)).parent
 	if p != 0 && c.nodes.at(uint32(p)).state == Orphaning {
 		return 0
 	}
@@ -104,7 +104,7 @@ func (c *LiveView) Paths(prefix string) iter.Seq2[string, iter.Seq[Ref]] {
 // liveTokensFrom yields the live tokens of one source path, starting at r.
 func (c *LiveView) liveTokensFrom(r Ref) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
-		for ; r != 0; r = c.nodes.at(uint32(r)).source.older {
+		for ; r != 0; r = c.detail(r).source.older {
 			if c.Alive(r) && !yield(r) {
 				return
 			}
@@ -112,11 +112,13 @@ func (c *LiveView) liveTokensFrom(r Ref) iter.Seq[Ref] {
 	}
 }
 
+func (z *Frozen) detail(r Ref) *detail { return z.nodes.details.at(uint32(r)) }
+
 // Hash returns the token's hash.
-func (z *Frozen) Hash(r Ref) token.Hash { return z.nodes.at(uint32(r)).hash }
+func (z *Frozen) Hash(r Ref) token.Hash { return z.detail(r).hash }
 
 // Deadline returns the token's own deadline, 0 if it has none.
-func (z *Frozen) Deadline(r Ref) token.Instant { return z.nodes.at(uint32(r)).terms.deadline }
+func (z *Frozen) Deadline(r Ref) token.Instant { return z.nodes.at(uint32(r)).deadline }
 
 // WriteAccessor appends the token's accessor to b.
 func (z *Frozen) WriteAccessor(b *strings.Builder, r Ref) {
@@ -125,7 +127,7 @@ func (z *Frozen) WriteAccessor(b *strings.Builder, r Ref) {
 		b.WriteString(z.properties.at(n.properties).longAccessor())
 		return
 	}
-	b.Write(n.accessor[:n.accessLen])
+	b.Write(z.detail(r).accessor[:n.accessLen])
 }
 
 // Accessor returns the token's accessor.
@@ -156,8 +158,8 @@ func (c *LiveView) Count(trackedSince token.Instant, idleFor, within time.Durati
 	for r := range c.Tokens {
 		n := c.nodes.at(uint32(r))
 		byProperties[n.properties]++
-		byPath[n.source.path]++
-		if filter.IdleSince(c.LastUsed(r), n.terms.created, trackedSince, c.now) < int64(c.now.Add(-idleFor)) {
+		byPath[n.path]++
+		if filter.IdleSince(c.LastUsed(r), c.detail(r).terms.created, trackedSince, c.now) < int64(c.now.Add(-idleFor)) {
 			sum.Idle++
 		}
 		if n.expired(c.now.Add(within)) {

@@ -29,11 +29,11 @@ func (t Token) Matches(f *filter.Filter, env Environment) bool {
 
 func (t Token) satisfies(c *filter.Condition, env Environment) bool {
 	f := t.forest
-	switch n := f.nodes.get(t.ref); c.Field {
+	switch n, d := f.nodes.get(t.ref), f.nodes.detail(t.ref); c.Field {
 	case filter.Accessor:
-		return n.matchesAccessor(c, f.properties.at(n.properties))
+		return n.matchesAccessor(c, d, f.properties.at(n.properties))
 	case filter.Path:
-		return c.MatchText(f.paths.at(n.source.path).name)
+		return c.MatchText(f.paths.at(n.path).name)
 	case filter.Orphan:
 		return f.Parent(t.ref) == 0
 	case filter.Parent, filter.Ancestor:
@@ -43,16 +43,16 @@ func (t Token) satisfies(c *filter.Condition, env Environment) bool {
 		}
 		return want != 0 && r == want
 	case filter.Created:
-		return c.Range(env.Now).Contains(int64(n.terms.created))
+		return c.Range(env.Now).Contains(int64(d.terms.created))
 	case filter.Expires:
-		return c.Range(env.Now).Contains(filter.Expiry(n.terms.deadline))
+		return c.Range(env.Now).Contains(filter.Expiry(n.deadline))
 	case filter.NumUses:
-		return c.Range(env.Now).Contains(int64(n.usesLeft))
+		return c.Range(env.Now).Contains(int64(d.usesLeft))
 	case filter.LastUsed:
 		if c.Operator == filter.IsEmpty {
 			return t.LastUsed() == 0
 		}
-		return c.Range(env.Now).Contains(filter.IdleSince(t.LastUsed(), n.terms.created, env.TrackedSince, env.Now))
+		return c.Range(env.Now).Contains(filter.IdleSince(t.LastUsed(), d.terms.created, env.TrackedSince, env.Now))
 	case filter.Locked:
 		return slices.ContainsFunc(env.Locks, func(lock *filter.Filter) bool { return t.Matches(lock, env.withoutLocks()) })
 	default:
@@ -62,14 +62,14 @@ func (t Token) satisfies(c *filter.Condition, env Environment) bool {
 
 // matchesAccessor tests the accessor of a node with the properties p. It avoids MatchText for short
 // accessors, whose conversion to a string would allocate.
-func (n *node) matchesAccessor(c *filter.Condition, p *properties) bool {
+func (n *node) matchesAccessor(c *filter.Condition, d *detail, p *properties) bool {
 	switch {
 	case n.accessLen == longAccessor:
 		return c.MatchText(p.longAccessor())
 	case c.Operator == filter.Contains:
-		return strings.Contains(string(n.accessor[:n.accessLen]), c.Value)
+		return strings.Contains(string(d.accessor[:n.accessLen]), c.Value)
 	}
-	return string(n.accessor[:n.accessLen]) == c.Value
+	return string(d.accessor[:n.accessLen]) == c.Value
 }
 
 // satisfies decodes the properties up to the field of c, and tests its texts with match.
@@ -81,6 +81,8 @@ func (p *properties) satisfies(c *filter.Condition, match func(string) bool) boo
 		return match(token.Type(p.text[1]).String())
 	case filter.Policies:
 		return p.anyPolicy(match)
+	case filter.MetaValue:
+		return match(p.metaValue(c.Key))
 	}
 	d := p.afterPolicies()
 	switch name, role := d.text(), d.text(); c.Field {
@@ -90,10 +92,7 @@ func (p *properties) satisfies(c *filter.Condition, match func(string) bool) boo
 		return match(role)
 	}
 	for range d.uvarint() {
-		switch key, value := d.text(), d.text(); {
-		case c.Field == filter.MetaValue && key == c.Key:
-			return match(value)
-		case c.Field == filter.MetaKeys && match(key):
+		if key, _ := d.text(), d.text(); c.Field == filter.MetaKeys && match(key) {
 			return true
 		}
 	}
@@ -103,7 +102,7 @@ func (p *properties) satisfies(c *filter.Condition, match func(string) bool) boo
 		}
 	}
 	if c.Field != filter.Entity {
-		return c.Field == filter.MetaValue && match("")
+		return false
 	}
 	for range 4 { // TTL, explicit max, period, uses
 		d.uvarint()
@@ -132,11 +131,18 @@ type bloomFilter uint32
 // mayContain is false only if one of the labels in want is certainly missing.
 func (b bloomFilter) mayContain(want bloomFilter) bool { return b&want == want }
 
-// labelBits returns the three bits of one label.
+// labelBits returns the three bits of one label. The policy "default" has none: almost every token
+// has it, so its bits would only make false positives more likely.
 func labelBits(text string) bloomFilter {
+	if text == "default" {
+		return 0
+	}
 	hash := fnv.New64a()
 	hash.Write([]byte(text))
-	h := hash.Sum64() * 0x9e3779b97f4a7c15 // spreads the last bytes over the high bits
+	// FNV alone gives correlated bits to labels that differ only in their last byte.
+	const goldenRatio = 0x9e3779b97f4a7c15
+	h := hash.Sum64() * goldenRatio
+	h = (h ^ h>>32) * goldenRatio
 	return 1<<(h>>59) | 1<<(h>>54%32) | 1<<(h>>49%32)
 }
 

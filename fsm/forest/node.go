@@ -23,20 +23,27 @@ const (
 	Orphaning State = 3
 )
 
-// node is one token. It has no pointers; its size is 144 bytes.
+// node is the part of a token that every scan reads. It has no pointers; its size is 32 bytes.
 type node struct {
-	hash       token.Hash
-	accessor   [token.AccessorLength]byte // a longer one is in the properties
-	seq        uint64                     // creation order, from 1
-	terms      terms
-	links      treeLinks
-	source     pathLinks
-	queue      queueLinks // in the reclaim queue, if not active
+	seq        uint64 // creation order, from 1
+	deadline   token.Instant
+	parent     Ref
+	path       uint32
 	properties uint32
-	usesLeft   uint32
 	accessLen  uint8 // longAccessor if the accessor is in the properties
 	state      State
 	flags      nodeFlags
+}
+
+// detail is the rest of a token. It has no pointers; its size is 112 bytes.
+type detail struct {
+	hash     token.Hash
+	accessor [token.AccessorLength]byte // a longer one is in the properties
+	terms    terms
+	links    treeLinks
+	source   pathLinks
+	queue    queueLinks // in the reclaim queue, if not active
+	usesLeft uint32
 }
 
 type nodeFlags struct {
@@ -46,27 +53,36 @@ type nodeFlags struct {
 
 const longAccessor = 0xff
 
-// terms holds the creation time and the values that a renewal changes.
+// terms holds the creation time and the values of the last renewal.
 type terms struct {
-	deadline, created, renewed token.Instant
-	leaseTTL                   time.Duration
+	created, renewed token.Instant
+	leaseTTL         time.Duration
 }
 
-// treeLinks are the links of a tree. Siblings are linked newest first.
-type treeLinks struct{ parent, child, newer, older Ref }
+// treeLinks link a token to its newest child and its siblings. Siblings are linked newest first.
+type treeLinks struct{ child, newer, older Ref }
 
 // pathLinks link the tokens of one source path, newest first.
-type pathLinks struct {
-	path         uint32
-	newer, older Ref
-}
+type pathLinks struct{ newer, older Ref }
 
 func (n *node) expired(now token.Instant) bool {
-	return n.terms.deadline != 0 && n.terms.deadline <= now
+	return n.deadline != 0 && n.deadline <= now
 }
 
-// nodeTable stores the tokens and links them into trees.
-type nodeTable struct{ arena[node] }
+// nodeTable stores the tokens and links them into trees. Both arenas see the same sequence of
+// allocations, so a token has the same slot in each.
+type nodeTable struct {
+	arena[node]
+	details arena[detail]
+}
+
+// frozenNodes is an immutable copy of a nodeTable.
+type frozenNodes struct {
+	frozenArena[node]
+	details frozenArena[detail]
+}
+
+func (t *nodeTable) freeze() frozenNodes { return frozenNodes{t.arena.freeze(), t.details.freeze()} }
 
 // refs yields all tokens in memory order.
 func (t *nodeTable) refs(yield func(Ref) bool) {
@@ -79,61 +95,75 @@ func (t *nodeTable) get(r Ref) *node { return t.at(uint32(r)) }
 // mutable returns the node for writing. The pointer is valid until the next freeze.
 func (t *nodeTable) mutable(r Ref) *node { return t.edit(uint32(r)) }
 
-// fill copies the fields of rec to the node. It sets no links.
-func (n *node) fill(rec *token.Record, seq uint64, state State) {
-	n.hash = rec.Hash
-	n.accessLen = longAccessor
-	if len(rec.Accessor) <= len(n.accessor) {
-		n.accessLen = uint8(copy(n.accessor[:], rec.Accessor))
-	}
-	n.seq = seq
-	n.terms = terms{deadline: rec.Deadline, created: rec.Created, renewed: rec.Renewed, leaseTTL: rec.LeaseTTL}
+// detail returns the detail for reading.
+func (t *nodeTable) detail(r Ref) *detail { return t.details.at(uint32(r)) }
+
+// mutableDetail returns the detail for writing. The pointer is valid until the next freeze.
+func (t *nodeTable) mutableDetail(r Ref) *detail { return t.details.edit(uint32(r)) }
+
+// add stores the fields of rec in a free slot. It sets no links, path or properties.
+func (t *nodeTable) add(rec *token.Record, seq uint64, state State) Ref {
+	r := Ref(t.alloc())
+	n, d := t.mutable(r), t.details.edit(t.details.alloc())
+	n.seq, n.state, n.deadline = seq, state, rec.Deadline
 	n.flags.limited = rec.NumUses > 0
-	n.usesLeft = rec.UsesLeft
-	n.state = state
+	n.accessLen = longAccessor
+	if len(rec.Accessor) <= len(d.accessor) {
+		n.accessLen = uint8(copy(d.accessor[:], rec.Accessor))
+	}
+	d.hash, d.usesLeft = rec.Hash, rec.UsesLeft
+	d.terms = terms{created: rec.Created, renewed: rec.Renewed, leaseTTL: rec.LeaseTTL}
+	return r
 }
 
-// copyTo is the inverse of fill. It also sets the path.
-func (n *node) copyTo(rec *token.Record, p *path) {
-	rec.Hash = n.hash
+// remove frees the slot of a token that is in no list.
+func (t *nodeTable) remove(r Ref) {
+	t.free(uint32(r))
+	t.details.free(uint32(r))
+}
+
+// copyTo is the inverse of nodeTable.add. It also sets the path.
+func (n *node) copyTo(rec *token.Record, d *detail, p *path) {
+	rec.Hash = d.hash
 	rec.Path = p.name
-	rec.Created = n.terms.created
-	rec.UsesLeft = n.usesLeft
-	rec.Deadline = n.terms.deadline
-	rec.Renewed = n.terms.renewed
-	rec.LeaseTTL = n.terms.leaseTTL
+	rec.Created = d.terms.created
+	rec.UsesLeft = d.usesLeft
+	rec.Deadline = n.deadline
+	rec.Renewed = d.terms.renewed
+	rec.LeaseTTL = d.terms.leaseTTL
 	if n.flags.ttlOmitted {
-		rec.TTL = n.terms.leaseTTL
+		rec.TTL = d.terms.leaseTTL
 	}
 	if n.accessLen != longAccessor {
-		rec.Accessor = token.Accessor(n.accessor[:n.accessLen])
+		rec.Accessor = token.Accessor(d.accessor[:n.accessLen])
 	}
 }
 
 // linkChild makes r the newest child of parent.
 func (t *nodeTable) linkChild(parent, r Ref) {
-	n, p := t.mutable(r), t.mutable(parent)
-	n.links.parent = parent
-	n.links.older = p.links.child
+	t.mutable(r).parent = parent
+	d, p := t.mutableDetail(r), t.mutableDetail(parent)
+	d.links.older = p.links.child
 	if p.links.child != 0 {
-		t.mutable(p.links.child).links.newer = r
+		t.mutableDetail(p.links.child).links.newer = r
 	}
 	p.links.child = r
 }
 
 // detach unlinks r from its parent, if it has one. r keeps its children.
 func (t *nodeTable) detach(r Ref) {
-	k := t.get(r).links
-	if k.parent == 0 {
+	parent, k := t.get(r).parent, t.detail(r).links
+	if parent == 0 {
 		return
 	}
 	if k.newer != 0 {
-		t.mutable(k.newer).links.older = k.older
+		t.mutableDetail(k.newer).links.older = k.older
 	} else {
-		t.mutable(k.parent).links.child = k.older
+		t.mutableDetail(parent).links.child = k.older
 	}
 	if k.older != 0 {
-		t.mutable(k.older).links.newer = k.newer
+		t.mutableDetail(k.older).links.newer = k.newer
 	}
-	t.mutable(r).links = treeLinks{child: k.child}
+	t.mutable(r).parent = 0
+	t.mutableDetail(r).links = treeLinks{child: k.child}
 }

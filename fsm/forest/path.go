@@ -74,9 +74,10 @@ func (t *pathTable) release(i uint32) {
 func (t *pathTable) addToken(i uint32, r Ref) {
 	p := t.edit(i)
 	n := t.nodes.mutable(r)
-	n.source = pathLinks{path: i, older: p.first}
+	n.path = i
+	t.nodes.mutableDetail(r).source = pathLinks{older: p.first}
 	if p.first != 0 {
-		t.nodes.mutable(p.first).source.newer = r
+		t.nodes.mutableDetail(p.first).source.newer = r
 	}
 	p.first = r
 	p.tokens++
@@ -87,16 +88,15 @@ func (t *pathTable) addToken(i uint32, r Ref) {
 
 // removeToken removes token r from the list of its path and reports whether the list is empty.
 func (t *pathTable) removeToken(r Ref) (empty bool) {
-	n := t.nodes.mutable(r)
-	s := n.source
-	p := t.edit(s.path)
+	n, s := t.nodes.get(r), t.nodes.detail(r).source
+	p := t.edit(n.path)
 	if s.newer != 0 {
-		t.nodes.mutable(s.newer).source.older = s.older
+		t.nodes.mutableDetail(s.newer).source.older = s.older
 	} else {
 		p.first = s.older
 	}
 	if s.older != 0 {
-		t.nodes.mutable(s.older).source.newer = s.newer
+		t.nodes.mutableDetail(s.older).source.newer = s.newer
 	}
 	p.tokens--
 	if n.state == Active {

@@ -182,13 +182,22 @@ func (p *properties) anyPolicy(match func(string) bool) bool {
 
 // encodedPolicies returns the part of the encoding that holds the list of policies.
 func (p *properties) encodedPolicies() string {
-	d := decoder{p.text, flagBytes}
-	d.text()
-	start := d.offset
-	for range d.uvarint() {
-		d.text()
+	start := skipTexts(p.text, flagBytes, 1)
+	count, offset := uvarintAt(p.text, start)
+	return p.text[start:skipTexts(p.text, offset, count)]
+}
+
+// metaValue returns the metadata with that key, "" if there is none.
+func (p *properties) metaValue(key string) (value string) {
+	policies, offset := uvarintAt(p.text, skipTexts(p.text, flagBytes, 1))
+	pairs, offset := uvarintAt(p.text, skipTexts(p.text, offset, policies+2)) // display name, role
+	for range pairs {
+		own, next := textAt(p.text, offset)
+		if value, offset = textAt(p.text, next); own == key {
+			return value
+		}
 	}
-	return p.text[start:d.offset]
+	return ""
 }
 
 // prefetch loads the start of each encoding into the processor's cache. Encodings are scattered
@@ -222,14 +231,8 @@ func (d *decoder) byte() byte {
 }
 
 func (d *decoder) uvarint() (v uint64) {
-	for shift := uint(0); ; shift += 7 {
-		c := d.data[d.offset]
-		d.offset++
-		v |= uint64(c&0x7f) << shift
-		if c < 0x80 {
-			return v
-		}
-	}
+	v, d.offset = uvarintAt(d.data, d.offset)
+	return v
 }
 
 func (d *decoder) varint() int64 {
@@ -237,10 +240,9 @@ func (d *decoder) varint() int64 {
 	return int64(u>>1) ^ -int64(u&1)
 }
 
-func (d *decoder) text() string {
-	n := int(d.uvarint())
-	d.offset += n
-	return d.data[d.offset-n : d.offset]
+func (d *decoder) text() (s string) {
+	s, d.offset = textAt(d.data, d.offset)
+	return s
 }
 
 func (d *decoder) texts() []string {
@@ -253,4 +255,35 @@ func (d *decoder) texts() []string {
 		list[i] = d.text()
 	}
 	return list
+}
+
+// uvarintAt returns the number at an offset, and the offset behind it. Scans use uvarintAt and
+// textAt instead of a decoder, whose offset the compiler does not keep in a register.
+func uvarintAt(data string, offset int) (v uint64, next int) {
+	for shift := 0; ; shift += 7 {
+		c := data[offset]
+		offset++
+		v |= uint64(c&0x7f) << (shift & 63)
+		if c < 0x80 {
+			return v, offset
+		}
+	}
+}
+
+// textAt returns the text at an offset, and the offset behind it.
+func textAt(data string, offset int) (text string, next int) {
+	n, offset := uvarintAt(data, offset)
+	return data[offset:][:n], offset + int(n)
+}
+
+// skipTexts returns the offset behind count texts.
+func skipTexts(data string, offset int, count uint64) int {
+	for range count {
+		if n := data[offset]; n < 0x80 {
+			offset += 1 + int(n)
+		} else {
+			_, offset = textAt(data, offset)
+		}
+	}
+	return offset
 }

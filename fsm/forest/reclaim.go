@@ -25,12 +25,12 @@ func (f *Forest) reclaimStep() (removed int) {
 	if l.isPath() {
 		r = f.paths.at(l.path()).first
 	}
-	if child := f.nodes.get(r).links.child; child != 0 {
+	if child := f.nodes.detail(r).links.child; child != 0 {
 		f.nodes.detach(child)
 		if f.nodes.get(r).state != Orphaning {
 			removed += removeOrRequeueFirst(f, child, f.queue.requestOf(r, f.queue.requests.of[l]))
 		}
-		if f.nodes.get(r).links.child != 0 {
+		if f.nodes.detail(r).links.child != 0 {
 			return removed
 		}
 	}
@@ -41,7 +41,7 @@ func (f *Forest) reclaimStep() (removed int) {
 // removeOrRequeueFirst removes a dead token if it has no children, and otherwise moves it to the
 // front of the queue. request is the ID of the request that revoked its parent.
 func removeOrRequeueFirst(f *Forest, r Ref, request string) int {
-	if f.nodes.get(r).links.child == 0 {
+	if f.nodes.detail(r).links.child == 0 {
 		f.remove(r)
 		return 1
 	}
@@ -72,7 +72,7 @@ func (f *Forest) PreviewReclaim(limit int) (dead []DyingToken, steps int) {
 			d.previewTree(l.ref(), l)
 			continue
 		}
-		for r := f.paths.at(l.path()).first; r != 0 && d.left > 0; r = f.nodes.get(r).source.older {
+		for r := f.paths.at(l.path()).first; r != 0 && d.left > 0; r = f.nodes.detail(r).source.older {
 			d.previewTree(r, l)
 		}
 	}
@@ -102,10 +102,10 @@ func (d *reclaimPreview) previewTree(r Ref, l queueItem) {
 		top := &stack[len(stack)-1]
 		next := Ref(0) // a child that has children itself
 		if child := top.child; child != 0 {
-			top.child = d.nextRemaining(d.forest.nodes.get(child).links.older)
+			top.child = d.nextRemaining(d.forest.nodes.detail(child).links.older)
 			switch {
 			case d.forest.nodes.get(top.Ref).state == Orphaning:
-			case d.nextRemaining(d.forest.nodes.get(child).links.child) != 0:
+			case d.nextRemaining(d.forest.nodes.detail(child).links.child) != 0:
 				next = child
 			default:
 				d.markRemoved(DyingToken{child, d.forest.queue.requestOf(child, top.Request)})
@@ -123,7 +123,7 @@ func (d *reclaimPreview) previewTree(r Ref, l queueItem) {
 }
 
 func (d *reclaimPreview) open(r Ref, request string) openToken {
-	return openToken{DyingToken{r, request}, d.nextRemaining(d.forest.nodes.get(r).links.child)}
+	return openToken{DyingToken{r, request}, d.nextRemaining(d.forest.nodes.detail(r).links.child)}
 }
 
 func (d *reclaimPreview) markRemoved(dead DyingToken) {
@@ -134,7 +134,7 @@ func (d *reclaimPreview) markRemoved(dead DyingToken) {
 // nextRemaining returns the first of r and its older siblings that is not removed.
 func (d *reclaimPreview) nextRemaining(r Ref) Ref {
 	for r != 0 && d.gone[r] {
-		r = d.forest.nodes.get(r).links.older
+		r = d.forest.nodes.detail(r).links.older
 	}
 	return r
 }

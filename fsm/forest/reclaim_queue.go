@@ -35,14 +35,14 @@ func (q *reclaimQueue) links(l queueItem) queueLinks {
 	if l.isPath() {
 		return q.paths.at(l.path()).queue
 	}
-	return q.nodes.get(l.ref()).queue
+	return q.nodes.detail(l.ref()).queue
 }
 
 func (q *reclaimQueue) editLinks(l queueItem) *queueLinks {
 	if l.isPath() {
 		return &q.paths.edit(l.path()).queue
 	}
-	return &q.nodes.mutable(l.ref()).queue
+	return &q.nodes.mutableDetail(l.ref()).queue
 }
 
 // pushBack puts l at the end of the queue.

@@ -31,7 +31,7 @@ func (f *Forest) mark(r Ref, s State) {
 	f.deadlines.remove(r)
 	n := f.nodes.mutable(r)
 	n.state = s
-	f.paths.edit(n.source.path).active--
+	f.paths.edit(n.path).active--
 }
 
 // RevokePrefix revokes all tokens whose source path starts with prefix, and their descendants. Its
@@ -84,7 +84,10 @@ type revokedSets struct {
 }
 
 type revokedSet struct {
-	tokens  []numbered // oldest first; never changed in place
+	tokens []uint32 // Refs, oldest first; never changed in place
+	// nextSeq tells the tokens from later ones that reuse their slots: it exceeds their creation
+	// numbers, and no later token has a lower one.
+	nextSeq uint64
 	request string
 }
 
@@ -96,6 +99,15 @@ func (s *revokedSets) add(r Ref) {
 	}
 	s.members.add(r)
 	s.count++
+}
+
+// addAll adds tokens that are not members yet.
+func (s *revokedSets) addAll(tokens refSet) {
+	s.members = append(s.members, make(refSet, max(0, len(tokens)-len(s.members)))...)
+	for i, word := range tokens {
+		s.members[i] |= word
+	}
+	s.count += tokens.count()
 }
 
 func (s *revokedSets) remove(r Ref) {
@@ -114,43 +126,56 @@ func (s *revokedSets) freeze() revokedSets {
 
 // Add applies a revocation that was selected in a NewLiveView.
 func (s SetRevocations) Add(revocation *Revocation) {
-	f, chunks := s.forest, revocation.targets
-	sorted, previous := true, uint64(0)
-	for _, chunk := range chunks {
-		for _, t := range chunk {
-			f.revoked.add(Ref(t.ref))
-			sorted, previous = sorted && previous < t.seq, t.seq
-		}
+	f, targets := s.forest, revocation.targets
+	if targets.count() == 0 {
+		return
 	}
-	if !sorted { // slots were reused
-		chunks = [][]numbered{radixSort(slices.Concat(chunks...), f.nextSeq)}
+	enqueue := func(tokens []uint32) {
+		f.revoked.queue = append(f.revoked.queue, revokedSet{tokens, f.nextSeq, f.queue.requests.current})
 	}
-	for _, chunk := range chunks {
-		f.revoked.queue = append(f.revoked.queue, revokedSet{chunk, f.queue.requests.current})
+	f.revoked.addAll(targets)
+	if revocation.unsorted { // slots were reused
+		enqueue(f.nodes.oldestFirst(targets, f.nextSeq))
+		return
+	}
+	// Small allocations reuse free memory, whereas a large one often waits for page faults.
+	for batch := range targets.batches {
+		enqueue(slices.Clone(batch))
 	}
 }
 
-// radixSort sorts tokens by their creation numbers, which are below bound. It takes linear time,
+// oldestFirst sorts tokens by their creation numbers, which are below bound. It is a radix sort,
 // because all requests wait for it.
-func radixSort(tokens []numbered, bound uint64) []numbered {
-	sorted := make([]numbered, len(tokens))
-	for shift := 0; bound>>shift != 0; shift += 8 {
-		var next [256]int
-		for _, t := range tokens {
-			next[byte(t.seq>>shift)]++
+func (t *nodeTable) oldestFirst(set refSet, bound uint64) []uint32 {
+	tokens := make([]uint32, 0, set.count())
+	for batch := range set.batches {
+		tokens = append(tokens, batch...)
+	}
+	const digitBits = 12
+	sorted, digits := make([]uint32, len(tokens)), make([]uint16, len(tokens))
+	for shift := 0; bound>>shift != 0; shift += digitBits {
+		for i, r := range tokens { // a loop of its own, so that the cache misses overlap
+			digits[i] = uint16(t.at(r).seq>>shift) % (1 << digitBits)
 		}
-		start := 0
+		var next [1 << digitBits]uint32
+		for _, digit := range digits {
+			next[digit]++
+		}
+		start := uint32(0)
 		for digit, n := range next {
 			next[digit], start = start, start+n
 		}
-		for _, t := range tokens {
-			sorted[next[byte(t.seq>>shift)]] = t
-			next[byte(t.seq>>shift)]++
+		for i, digit := range digits {
+			sorted[next[digit]] = tokens[i]
+			next[digit]++
 		}
 		tokens, sorted = sorted, tokens
 	}
 	return tokens
 }
+
+// Len returns the number of tokens that wait to be marked.
+func (s SetRevocations) Len() int { return s.forest.revoked.count }
 
 // Pending reports whether tokens wait to be marked.
 func (s SetRevocations) Pending() bool { return s.forest.revoked.count > 0 }
@@ -161,12 +186,12 @@ func (s SetRevocations) Apply(limit int) {
 	defer f.AttributeTo(f.queue.requests.current)
 	for limit > 0 && s.Pending() {
 		set := &f.revoked.queue[0]
-		next := set.tokens[0]
+		r := Ref(set.tokens[0])
 		f.AttributeTo(set.request)
 		if set.tokens = set.tokens[1:]; len(set.tokens) == 0 {
 			f.revoked.queue = f.revoked.queue[1:]
 		}
-		if r := Ref(next.ref); f.revoked.has(r) && f.nodes.get(r).seq == next.seq {
+		if f.revoked.has(r) && f.nodes.get(r).seq < set.nextSeq {
 			f.revoked.remove(r)
 			f.Revoke(r)
 			limit--
@@ -196,8 +221,8 @@ type RevokedTokenRow struct {
 // RevokedTokens yields the tokens that wait to be marked, in that order.
 func (z *Frozen) RevokedTokens(yield func(RevokedTokenRow) bool) {
 	for _, set := range z.revoked.queue {
-		for _, t := range set.tokens {
-			if r := Ref(t.ref); z.revoked.has(r) && z.nodes.at(t.ref).seq == t.seq && !yield(RevokedTokenRow{z.Hash(r), set.request}) {
+		for _, i := range set.tokens {
+			if r := Ref(i); z.revoked.has(r) && z.nodes.at(i).seq < set.nextSeq && !yield(RevokedTokenRow{z.Hash(r), set.request}) {
 				return
 			}
 		}
@@ -211,10 +236,10 @@ func (b *Builder) AddRevokedToken(row RevokedTokenRow) error {
 		return fmt.Errorf("token %s of a revoked set is unknown or listed twice", row.Token)
 	}
 	if n := len(sets.queue); n == 0 || sets.queue[n-1].request != row.Request {
-		sets.queue = append(sets.queue, revokedSet{request: row.Request})
+		sets.queue = append(sets.queue, revokedSet{nextSeq: b.header.NextSeq, request: row.Request})
 	}
 	last := &sets.queue[len(sets.queue)-1]
-	last.tokens = append(last.tokens, numbered{b.forest.nodes.get(r).seq, uint32(r)})
+	last.tokens = append(last.tokens, uint32(r))
 	sets.add(r)
 	return nil
 }

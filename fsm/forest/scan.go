@@ -3,6 +3,7 @@ package forest
 import (
 	"errors"
 	"math/bits"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
@@ -58,8 +59,8 @@ func bit(set bool) uint64 {
 
 // siblingsFrom returns the bit mask of the run of adjacent siblings that starts at index first.
 func (b block) siblingsFrom(first int) uint64 {
-	parent, end := b.nodes[first].links.parent, first+1
-	for end < len(b.nodes) && b.nodes[end].links.parent == parent {
+	parent, end := b.nodes[first].parent, first+1
+	for end < len(b.nodes) && b.nodes[end].parent == parent {
 		end++
 	}
 	return 1<<end - 1<<first
@@ -100,11 +101,11 @@ func (c *LiveView) findLiving(b block) {
 		alive &^= c.revoked.members[word]
 	}
 	if c.first != 0 || len(c.prefixRevocations) > 0 {
-		alive &^= b.where(alive, func(_ Ref, n *node) bool { return c.isDead(c.paths.at(n.source.path)) })
+		alive &^= b.where(alive, func(_ Ref, n *node) bool { return c.isDead(c.paths.at(n.path)) })
 	}
 	for open := alive; open != 0; {
 		first := bits.TrailingZeros64(open)
-		parent, siblings := b.nodes[first].links.parent, open&b.siblingsFrom(first)
+		parent, siblings := b.nodes[first].parent, open&b.siblingsFrom(first)
 		switch open &^= siblings; {
 		case parent == 0:
 		case c.alive.holds.has(parent) || c.Alive(b.first+Ref(first)):
@@ -135,9 +136,14 @@ func (c counters) get(i uint32) uint64 {
 
 // all yields the counters that are not zero.
 func (c counters) all(yield func(i uint32, n uint64) bool) {
-	for i := range uint32(len(c) * pageSize) {
-		if n := c.get(i); n != 0 && !yield(i, n) {
-			return
+	for p, page := range c {
+		if page == nil {
+			continue
+		}
+		for i, n := range page {
+			if n != 0 && !yield(uint32(p*pageSize+i), uint64(n)) {
+				return
+			}
 		}
 	}
 }
@@ -187,32 +193,32 @@ func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTe
 	switch c.Field {
 	case filter.Accessor:
 		return func(b block, open uint64) uint64 {
-			return b.where(open, func(_ Ref, n *node) bool { return n.matchesAccessor(c, v.properties.at(n.properties)) })
+			return b.where(open, func(r Ref, n *node) bool { return n.matchesAccessor(c, v.detail(r), v.properties.at(n.properties)) })
 		}
 	case filter.Orphan:
 		// The parent of a live token is dead only if it has orphaned its children.
 		return func(b block, open uint64) uint64 {
-			return b.where(open, func(_ Ref, n *node) bool { return !v.alive.holds.has(n.links.parent) })
+			return b.where(open, func(_ Ref, n *node) bool { return !v.alive.holds.has(n.parent) })
 		}
 	case filter.Created:
 		return func(b block, open uint64) uint64 {
-			return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(int64(n.terms.created)) })
+			return b.where(open, func(r Ref, _ *node) bool { return bounds.Contains(int64(v.detail(r).terms.created)) })
 		}
 	case filter.Expires:
 		return func(b block, open uint64) uint64 {
-			return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(filter.Expiry(n.terms.deadline)) })
+			return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(filter.Expiry(n.deadline)) })
 		}
 	case filter.NumUses:
 		return func(b block, open uint64) uint64 {
-			return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(int64(n.usesLeft)) })
+			return b.where(open, func(r Ref, _ *node) bool { return bounds.Contains(int64(v.detail(r).usesLeft)) })
 		}
 	case filter.LastUsed:
 		return func(b block, open uint64) uint64 {
 			if c.Operator == filter.IsEmpty {
 				return b.where(open, func(r Ref, _ *node) bool { return v.LastUsed(r) == 0 })
 			}
-			return b.where(open, func(r Ref, n *node) bool {
-				return bounds.Contains(filter.IdleSince(v.LastUsed(r), n.terms.created, env.TrackedSince, env.Now))
+			return b.where(open, func(r Ref, _ *node) bool {
+				return bounds.Contains(filter.IdleSince(v.LastUsed(r), v.detail(r).terms.created, env.TrackedSince, env.Now))
 			})
 		}
 	case filter.Parent, filter.Ancestor:
@@ -233,60 +239,76 @@ func (m *matcher) compileInterned(c *filter.Condition) blockTest {
 		cache := newResultCache(len(m.view.paths.pages))
 		return func(b block, open uint64) uint64 {
 			return b.where(open, func(_ Ref, n *node) bool {
-				if i := n.source.path; !cache.known.has(Ref(i)) {
+				if i := n.path; !cache.known.has(Ref(i)) {
 					cache.set(Ref(i), match(m.view.paths.at(i).name))
 				}
-				return cache.holds.has(Ref(n.source.path))
+				return cache.holds.has(Ref(n.path))
 			})
 		}
 	}
 	return m.compileProperties(c, match)
 }
 
-// compileLabels returns a test for the tokens that may have all the labels. It reads the Bloom
-// filters in the order of memory, which is faster than in the order of the tokens.
-func (m *matcher) compileLabels(labels bloomFilter) blockTest {
-	if labels == 0 {
-		return func(_ block, open uint64) uint64 { return open }
-	}
-	pages := m.view.properties.pages
-	passed, screened := newRefSet(len(pages)), make([]bool, len(pages))
-	return func(b block, open uint64) uint64 {
-		return b.where(open, func(_ Ref, n *node) bool {
-			if p := n.properties / pageSize; !screened[p] {
-				screened[p] = true
-				screenPage(pages[p], labels, passed[p*pageSize/64:])
-			}
-			return passed.has(Ref(n.properties))
-		})
+// screenLabels adds the properties that certainly lack one of the labels to rejected. It reads the
+// Bloom filters in the order of memory, which is faster than in the order of the tokens.
+func screenLabels(table *frozenArena[properties], labels bloomFilter, rejected refSet) {
+	for word := range rejected {
+		page := table.pages[word*64/pageSize]
+		if page == nil {
+			continue
+		}
+		var lacking uint64
+		items := (*[64]properties)(page[word*64%pageSize:])
+		for i := range items {
+			lacking |= bit(!items[i].labels.mayContain(labels)) << i
+		}
+		rejected[word] |= lacking
 	}
 }
 
-// screenPage adds the positions of the properties that may have the labels to passed.
-func screenPage(page *[pageSize]properties, labels bloomFilter, passed refSet) {
-	for i := range uint(pageSize) {
-		passed[i/64] |= bit(page[i].labels.mayContain(labels)) << (i % 64)
+// withoutProperties returns the candidates whose properties are not in the set. With more than a
+// few candidates, testing all slots is faster than picking out the candidates.
+func (b block) withoutProperties(candidates uint64, set refSet) uint64 {
+	const few = 8
+	if bits.OnesCount64(candidates) <= few {
+		return b.where(candidates, func(_ Ref, n *node) bool { return !set.has(Ref(n.properties)) })
 	}
+	var members uint64
+	for i := len(b.nodes) - 1; i >= 0; i-- {
+		members = members<<1 | bit(set.has(Ref(b.nodes[i].properties)))
+	}
+	return candidates &^ members
 }
 
-// compileProperties compiles a condition on the properties. match tests one of their texts.
+// compileProperties compiles a condition on the properties. match tests one of their texts. The
+// test screens the whole table only after it has read more properties than the table has pages, so
+// a condition with few candidates stays cheap.
 func (m *matcher) compileProperties(c *filter.Condition, match func(string) bool) blockTest {
-	table, screen := &m.view.properties, m.compileLabels(requiredLabel(c))
-	cache := newResultCache(len(table.pages))
+	table, label := &m.view.properties, requiredLabel(c)
+	rejected, tested := newRefSet(len(table.pages)), newRefSet(len(table.pages))
+	untested, read, screened := make([]uint32, 0, 64), 0, label == 0
 	return func(b block, open uint64) uint64 {
-		open = screen(b, open)
-		unknown := make([]uint32, 0, len(b.nodes))
+		open, untested = b.withoutProperties(open, rejected), untested[:0]
 		for rest := open; rest != 0; rest &= rest - 1 {
-			if i := b.nodes[bits.TrailingZeros64(rest)].properties; !cache.known.has(Ref(i)) {
-				cache.known.add(Ref(i))
-				unknown = append(unknown, i)
+			if i := b.nodes[bits.TrailingZeros64(rest)].properties; !tested.has(Ref(i)) {
+				tested.add(Ref(i))
+				untested = append(untested, i)
 			}
 		}
-		prefetch(table, unknown)
-		for _, i := range unknown {
-			cache.set(Ref(i), table.at(i).satisfies(c, match))
+		if len(untested) == 0 {
+			return open
 		}
-		return b.where(open, func(_ Ref, n *node) bool { return cache.holds.has(Ref(n.properties)) })
+		prefetch(table, untested)
+		for _, i := range untested {
+			if !table.at(i).satisfies(c, match) {
+				rejected.add(Ref(i))
+			}
+		}
+		if read += len(untested); !screened && read > len(table.pages) {
+			screened = true
+			screenLabels(table, label, rejected)
+		}
+		return b.withoutProperties(open, rejected)
 	}
 }
 
@@ -300,22 +322,22 @@ func (m *matcher) compileAncestry(c *filter.Condition) blockTest {
 		top := r
 		for !cache.known.has(top) {
 			n := v.nodes.at(uint32(top))
-			if found := v.hasAccessor(n, c.Value); found || c.Field == filter.Parent || n.state == Orphaning {
+			if found := v.hasAccessor(top, n, c.Value); found || c.Field == filter.Parent || n.state == Orphaning {
 				cache.set(top, found && n.state != Orphaning)
 			} else {
-				top = n.links.parent
+				top = n.parent
 			}
 		}
-		for ; r != top; r = v.nodes.at(uint32(r)).links.parent {
+		for ; r != top; r = v.nodes.at(uint32(r)).parent {
 			cache.set(r, cache.holds.has(top))
 		}
 	}
 	return func(b block, open uint64) uint64 {
 		return b.where(open, func(_ Ref, n *node) bool {
-			if !cache.known.has(n.links.parent) {
-				resolve(n.links.parent)
+			if !cache.known.has(n.parent) {
+				resolve(n.parent)
 			}
-			return cache.holds.has(n.links.parent)
+			return cache.holds.has(n.parent)
 		})
 	}
 }
@@ -341,11 +363,11 @@ func (m *matcher) compileLocks(env Environment) blockTest {
 	return m.locked
 }
 
-func (z *Frozen) hasAccessor(n *node, a string) bool {
+func (z *Frozen) hasAccessor(r Ref, n *node, a string) bool {
 	if n.accessLen == longAccessor {
 		return z.properties.at(n.properties).longAccessor() == a
 	}
-	return string(n.accessor[:n.accessLen]) == a
+	return string(z.detail(r).accessor[:n.accessLen]) == a
 }
 
 // compileReordered is compile, but first tests the parts of the filter that read no text. Commands
@@ -353,20 +375,24 @@ func (z *Frozen) hasAccessor(n *node, a string) bool {
 // replicated result.
 func (m *matcher) compileReordered(f *filter.Filter, env Environment) blockTest {
 	var labels bloomFilter
-	var ranges []blockTest
+	var tests []blockTest
 	for _, c := range f.Required() {
 		labels |= requiredLabel(c)
 		if c.Field == filter.Expires || c.Field == filter.Created {
-			ranges = append(ranges, m.compileCondition(c, env))
+			tests = append(tests, m.compileCondition(c, env))
 		}
 	}
-	screen, whole := m.compileLabels(labels), m.compile(f, env)
+	if labels != 0 {
+		rejected := newRefSet(len(m.view.properties.pages))
+		screenLabels(&m.view.properties, labels, rejected)
+		tests = slices.Insert(tests, 0, func(b block, open uint64) uint64 { return b.withoutProperties(open, rejected) })
+	}
+	tests = append(tests, m.compile(f, env))
 	return func(b block, open uint64) uint64 {
-		open = screen(b, open)
-		for _, test := range ranges {
+		for _, test := range tests {
 			open = test(b, open)
 		}
-		return whole(b, open)
+		return open
 	}
 }
 
@@ -395,7 +421,7 @@ func (c *LiveView) FindAccessor(a token.Accessor) (found Ref) {
 		if found != 0 {
 			return
 		}
-		if match := b.where(alive, func(_ Ref, n *node) bool { return c.hasAccessor(n, string(a)) }); match != 0 {
+		if match := b.where(alive, func(r Ref, n *node) bool { return c.hasAccessor(r, n, string(a)) }); match != 0 {
 			found = b.first + Ref(bits.TrailingZeros64(match))
 		}
 	})

@@ -3,6 +3,7 @@ package forest
 import (
 	"cmp"
 	"math/bits"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
@@ -13,7 +14,7 @@ import (
 type Selection struct {
 	view    *LiveView
 	members refSet
-	onAdd   func(Ref, *node) // receives each new member; may be nil
+	onAdd   func(b block, added uint64) // receives the new members; may be nil
 }
 
 // NewSelection returns an empty selection.
@@ -32,15 +33,24 @@ func (s *Selection) AddMatches(f *filter.Filter, env Environment) error {
 
 func (s *Selection) addBlock(b block, tokens uint64) {
 	word := &s.members[b.first/64]
-	for added := tokens &^ *word; added != 0 && s.onAdd != nil; added &= added - 1 {
-		i := bits.TrailingZeros64(added)
-		s.onAdd(b.first+Ref(i), &b.nodes[i])
+	if s.onAdd != nil {
+		s.onAdd(b, tokens&^*word)
 	}
 	*word |= tokens
 }
 
 // Has reports whether r is selected.
 func (s *Selection) Has(r Ref) bool { return s.members.has(r) }
+
+// HasHash reports whether the token with hash h is selected. It reads every selected token.
+func (s *Selection) HasHash(h token.Hash) bool {
+	for r := range s.members.all {
+		if own := &s.view.detail(r).hash; own[0] == h[0] && *own == h {
+			return true
+		}
+	}
+	return false
+}
 
 // Len counts the tokens.
 func (s *Selection) Len() int { return s.members.count() }
@@ -49,60 +59,58 @@ func (s *Selection) Len() int { return s.members.count() }
 func (s *Selection) All(yield func(Ref) bool) { s.members.all(yield) }
 
 // Revocation is a selection of tokens to revoke. It summarizes each token when it is added, while
-// the node is in the processor's cache: a second pass would cost as much as the scan.
+// the node is in the processor's cache: a second pass would read the memory again.
 type Revocation struct {
 	*Selection
-	targets     [][]numbered // the tokens that were selected directly, in chunks
-	descendants bool         // AddDescendants was called
-	byPath      counters
-	byPolicy    *policyCounter
-	oldest      smallest[numbered]
-	caller      token.Hash
-	hasCaller   bool
+	targets  refSet   // the tokens that were selected directly
+	unsorted bool     // the order of the targets in memory may differ from that of creation
+	last     numbered // the token that was added last
+	byPath   counters
+	byPolicy *policyCounter
+	oldest   smallest[numbered]
 }
 
-// NewRevocation returns an empty revocation. Its summary will name at most sample tokens, and tell
-// whether caller is revoked.
-func (c *LiveView) NewRevocation(sample int, caller token.Hash) *Revocation {
+// NewRevocation returns an empty revocation. Its summary will name at most sample tokens.
+func (c *LiveView) NewRevocation(sample int) *Revocation {
 	s := &Revocation{
 		Selection: c.NewSelection(), byPath: make(counters, len(c.paths.pages)), byPolicy: newPolicyCounter(&c.properties),
-		oldest: smallest[numbered]{limit: sample, compare: compareNumbers}, caller: caller,
+		oldest: smallest[numbered]{limit: sample, compare: compareNumbers},
 	}
-	s.onAdd = s.count
+	s.targets, s.onAdd = s.members, s.count
 	return s
 }
 
-func (s *Revocation) count(r Ref, n *node) {
-	const chunk = 1024
-	t := numbered{n.seq, uint32(r)}
-	s.byPath.add(n.source.path, 1)
-	s.byPolicy.add(n.properties)
-	s.hasCaller = s.hasCaller || n.hash[0] == s.caller[0] && n.hash == s.caller
-	if s.oldest.cutoff == nil || t.seq < s.oldest.cutoff.seq {
-		s.oldest.add(t)
+func (s *Revocation) count(b block, added uint64) {
+	for ; added != 0; added &= added - 1 {
+		i := bits.TrailingZeros64(added) & 63
+		n := &b.nodes[i]
+		t := numbered{n.seq, uint32(b.first) + uint32(i)}
+		s.byPath.add(n.path, 1)
+		s.byPolicy.add(n.properties)
+		if t.seq < s.last.seq || t.ref < s.last.ref {
+			s.unsorted = true
+		}
+		s.last = t
+		if s.oldest.cutoff == nil || t.seq < s.oldest.cutoff.seq {
+			s.oldest.add(t)
+		}
 	}
-	if s.descendants {
-		return
-	}
-	if len(s.targets) == 0 || len(s.targets[len(s.targets)-1]) == chunk {
-		s.targets = append(s.targets, make([]numbered, 0, chunk))
-	}
-	last := &s.targets[len(s.targets)-1]
-	*last = append(*last, t)
 }
 
 // AddDescendants adds the live descendants of the selected tokens. It must be the last addition.
 func (s *Revocation) AddDescendants() {
 	v := s.view
-	s.descendants = true
+	v.ensureScanned()
+	s.targets = slices.Clone(s.members)
+	unsorted := s.unsorted
 	var parents []Ref
-	for r := range s.All {
-		if v.Children(r) > 0 {
-			parents = append(parents, r)
+	for i := range v.children.all {
+		if s.Has(Ref(i)) {
+			parents = append(parents, Ref(i))
 		}
 	}
 	for i := 0; i < len(parents); i++ {
-		for r := v.nodes.at(uint32(parents[i])).links.child; r != 0; r = v.nodes.at(uint32(r)).links.older {
+		for r := v.detail(parents[i]).links.child; r != 0; r = v.detail(r).links.older {
 			if v.alive.holds.has(r) && !s.Has(r) {
 				s.Add(r)
 				if v.Children(r) > 0 {
@@ -111,6 +119,7 @@ func (s *Revocation) AddDescendants() {
 			}
 		}
 	}
+	s.unsorted = unsorted // the order of descendants does not matter
 }
 
 // NameCount is the number of tokens with one source path or policy.
@@ -124,7 +133,6 @@ type Summary struct {
 	Targets         uint64      // tokens that were selected directly
 	Paths, Policies []NameCount // the most frequent ones first
 	Oldest          []Ref
-	HasCaller       bool
 }
 
 // Summarize returns a summary with at most the given number of names of each kind.
@@ -139,54 +147,49 @@ func (s *Revocation) Summarize(names int) Summary {
 	for name, n := range s.byPolicy.totals() { // order: sorted below
 		policies.add(NameCount{name, n})
 	}
-	summary := Summary{Paths: paths.sorted(), Policies: policies.sorted(), HasCaller: s.hasCaller}
-	for _, chunk := range s.targets {
-		summary.Targets += uint64(len(chunk))
-	}
+	summary := Summary{Targets: uint64(s.targets.count()), Paths: paths.sorted(), Policies: policies.sorted()}
 	for _, t := range s.oldest.sorted() {
 		summary.Oldest = append(summary.Oldest, Ref(t.ref))
 	}
 	return summary
 }
 
-// policyCounter counts tokens by policy. It reads each set of properties once, and splits
-// each distinct list of policies once.
+// policyCounter counts tokens by policy. It reads each set of properties once, and splits each
+// distinct list of policies once.
 type policyCounter struct {
-	table   *frozenArena[properties]
-	seen    refSet   // properties of at least one token
-	repeats counters // tokens after the first of each set; unallocated if no set is shared
+	table *frozenArena[properties]
+	seen  refSet // properties of at least one token
+	// The number of tokens with the properties i is low[i] + high.get(i). Most sets have few
+	// tokens, and a byte for each keeps the counters in the processor's cache.
+	low  []uint8
+	high counters
 }
 
 func newPolicyCounter(table *frozenArena[properties]) *policyCounter {
-	return &policyCounter{table, newRefSet(len(table.pages)), make(counters, len(table.pages))}
+	pages := len(table.pages)
+	return &policyCounter{table, newRefSet(pages), make([]uint8, pages*pageSize), make(counters, pages)}
 }
 
 // add counts one token with the properties i.
 func (c *policyCounter) add(i uint32) {
-	if c.seen.has(Ref(i)) {
-		c.repeats.add(i, 1)
-	}
 	c.seen.add(Ref(i))
+	if c.low[i]++; c.low[i] == 0 {
+		c.high.add(i, 1<<8)
+	}
 }
 
 func (c *policyCounter) totals() map[string]uint64 {
-	byList, byName := map[string]*uint64{}, map[string]uint64{}
+	byList, byName := map[string]uint64{}, map[string]uint64{}
 	for batch := range c.seen.batches {
 		prefetch(c.table, batch)
 		for _, i := range batch {
-			list := c.table.at(i).encodedPolicies()
-			count := byList[list]
-			if count == nil {
-				count = new(uint64)
-				byList[list] = count
-			}
-			*count += 1 + c.repeats.get(i)
+			byList[c.table.at(i).encodedPolicies()] += uint64(c.low[i]) + c.high.get(i)
 		}
 	}
 	for list, count := range byList { // order: sums
 		d := decoder{data: list}
 		for _, name := range d.texts() {
-			byName[name] += *count
+			byName[name] += count
 		}
 	}
 	return byName

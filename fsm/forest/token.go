@@ -18,16 +18,16 @@ type Token struct {
 func (f *Forest) Token(r Ref) Token { return Token{f, r} }
 
 // Hash returns the token's hash.
-func (t Token) Hash() token.Hash { return t.forest.nodes.get(t.ref).hash }
+func (t Token) Hash() token.Hash { return t.forest.nodes.detail(t.ref).hash }
 
 // Deadline returns the token's own deadline, 0 if it has none.
-func (t Token) Deadline() token.Instant { return t.forest.nodes.get(t.ref).terms.deadline }
+func (t Token) Deadline() token.Instant { return t.forest.nodes.get(t.ref).deadline }
 
 // Limited reports whether the token was created with a number of uses.
 func (t Token) Limited() bool { return t.forest.nodes.get(t.ref).flags.limited }
 
 // UsesLeft returns how many uses a limited token has left.
-func (t Token) UsesLeft() uint32 { return t.forest.nodes.get(t.ref).usesLeft }
+func (t Token) UsesLeft() uint32 { return t.forest.nodes.detail(t.ref).usesLeft }
 
 // HasPolicy reports whether name is one of the token's policies.
 func (t Token) HasPolicy(name string) bool {
@@ -42,31 +42,31 @@ func (t Token) AnyPolicy(match func(name string) bool) bool {
 // Charge consumes one use of a limited token and returns the remaining uses. The caller must revoke
 // a token that has none left.
 func (t Token) Charge() (left uint32) {
-	n := t.forest.nodes.mutable(t.ref)
-	if n.usesLeft > 0 {
-		n.usesLeft--
+	d := t.forest.nodes.mutableDetail(t.ref)
+	if d.usesLeft > 0 {
+		d.usesLeft--
 	}
-	return n.usesLeft
+	return d.usesLeft
 }
 
 // Refund undoes a Charge.
-func (t Token) Refund() { t.forest.nodes.mutable(t.ref).usesLeft++ }
+func (t Token) Refund() { t.forest.nodes.mutableDetail(t.ref).usesLeft++ }
 
 // Record returns a copy of the token that shares no mutable memory with the forest.
 func (f *Forest) Record(r Ref) token.Record {
 	n := f.nodes.get(r)
 	var rec token.Record
 	if parent := f.Parent(r); parent != 0 {
-		rec.Parent = f.nodes.get(parent).hash
+		rec.Parent = f.nodes.detail(parent).hash
 	}
 	f.properties.at(n.properties).copyTo(&rec)
-	n.copyTo(&rec, f.paths.at(n.source.path))
+	n.copyTo(&rec, f.nodes.detail(r), f.paths.at(n.path))
 	return rec
 }
 
 // Parent returns the parent of r, 0 for an orphan.
 func (f *Forest) Parent(r Ref) Ref {
-	p := f.nodes.get(r).links.parent
+	p := f.nodes.get(r).parent
 	if p != 0 && f.nodes.get(p).state == Orphaning {
 		return 0
 	}
@@ -84,7 +84,7 @@ func SecondsOf(t token.Instant) UnixSeconds {
 // Instant is the inverse of SecondsOf.
 func (s UnixSeconds) Instant() token.Instant { return token.Instant(s) * token.Instant(time.Second) }
 
-// lastUseTable holds the last use of each token, indexed by Ref. A field in node would move the
+// lastUseTable holds the last use of each token, indexed by Ref. A field in detail would move the
 // pages to the next size class, which costs 16 bytes a token instead of 4. Pages without a used
 // token are not allocated.
 type lastUseTable struct{ arena[UnixSeconds] }

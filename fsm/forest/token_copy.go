@@ -7,6 +7,7 @@ import "github.com/tokengrove/grove/fsm/token"
 type TokenCopy struct {
 	properties, path string
 	accessor, parent accessorCopy
+	deadline         token.Instant
 	terms            terms
 	usesLeft         uint32
 	flags            nodeFlags
@@ -27,7 +28,7 @@ func (a *accessorCopy) accessor() token.Accessor {
 
 func (t Token) copyAccessor() accessorCopy {
 	n := t.forest.nodes.get(t.ref)
-	a := accessorCopy{short: n.accessor, length: n.accessLen}
+	a := accessorCopy{short: t.forest.nodes.detail(t.ref).accessor, length: n.accessLen}
 	if a.length == longAccessor {
 		a.long = t.forest.properties.at(n.properties).longAccessor()
 	}
@@ -36,10 +37,11 @@ func (t Token) copyAccessor() accessorCopy {
 
 // Copy returns a copy of the token.
 func (t Token) Copy() TokenCopy {
-	f, n := t.forest, t.forest.nodes.get(t.ref)
+	f := t.forest
+	n, d := f.nodes.get(t.ref), f.nodes.detail(t.ref)
 	c := TokenCopy{
-		properties: f.properties.at(n.properties).text, path: f.paths.at(n.source.path).name,
-		accessor: t.copyAccessor(), terms: n.terms, usesLeft: n.usesLeft, flags: n.flags,
+		properties: f.properties.at(n.properties).text, path: f.paths.at(n.path).name,
+		accessor: t.copyAccessor(), deadline: n.deadline, terms: d.terms, usesLeft: d.usesLeft, flags: n.flags,
 	}
 	if parent := f.Parent(t.ref); parent != 0 {
 		c.parent = f.Token(parent).copyAccessor()
@@ -63,7 +65,8 @@ func (c *TokenCopy) Parent() token.Accessor { return c.parent.accessor() }
 // there is a parent.
 func (c *TokenCopy) Record() (rec token.Record) {
 	(&properties{text: c.properties}).copyTo(&rec)
-	(&node{terms: c.terms, usesLeft: c.usesLeft, flags: c.flags}).copyTo(&rec, &path{name: c.path})
+	n := node{deadline: c.deadline, flags: c.flags}
+	n.copyTo(&rec, &detail{terms: c.terms, usesLeft: c.usesLeft}, &path{name: c.path})
 	rec.Accessor = c.Accessor()
 	if c.parent.length != 0 {
 		rec.Parent = token.Hash{1}
@@ -79,7 +82,7 @@ func (t Token) RevokedWithin(depth int) bool {
 		return false
 	}
 	for r := t.ref; r != 0 && depth >= 0; r, depth = f.Parent(r), depth-1 {
-		if n := f.nodes.get(r); n.state != Active || f.paths.isDead(n.source.path) || f.revoked.has(r) {
+		if n := f.nodes.get(r); n.state != Active || f.paths.isDead(n.path) || f.revoked.has(r) {
 			return true
 		}
 	}
@@ -91,7 +94,7 @@ func (t Token) RevokedWithin(depth int) bool {
 // small.
 func (t Token) VisitDescendants(budget *int, visit func(Token)) bool {
 	nodes := &t.forest.nodes
-	for r := nodes.get(t.ref).links.child; r != 0; r = nodes.get(r).links.older {
+	for r := nodes.detail(t.ref).links.child; r != 0; r = nodes.detail(r).links.older {
 		if *budget == 0 {
 			return false
 		}

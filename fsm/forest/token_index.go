@@ -31,14 +31,14 @@ func (x *tokenIndex) remove(r Ref) {
 	x.byAccessor.remove(x.accessorHash(r), uint32(r))
 }
 
-func (x *tokenIndex) tokenHash(r Ref) uint64 { return maphash.Bytes(x.seed, x.nodes.get(r).hash[:]) }
+func (x *tokenIndex) tokenHash(r Ref) uint64 { return maphash.Bytes(x.seed, x.nodes.detail(r).hash[:]) }
 
 func (x *tokenIndex) accessorHash(r Ref) uint64 {
 	n := x.nodes.get(r)
 	if n.accessLen == longAccessor {
 		return maphash.String(x.seed, x.properties.at(n.properties).longAccessor())
 	}
-	return maphash.Bytes(x.seed, n.accessor[:n.accessLen])
+	return maphash.Bytes(x.seed, x.nodes.detail(r).accessor[:n.accessLen])
 }
 
 // sameAccessor reports whether two tokens have the same accessor.
@@ -47,7 +47,7 @@ func (x *tokenIndex) sameAccessor(a, b Ref) bool {
 	if m.accessLen == longAccessor && n.accessLen == longAccessor {
 		return x.properties.at(m.properties).longAccessor() == x.properties.at(n.properties).longAccessor()
 	}
-	return m.accessLen == n.accessLen && m.accessor == n.accessor
+	return m.accessLen == n.accessLen && x.nodes.detail(a).accessor == x.nodes.detail(b).accessor
 }
 
 // reserve grows the indexes for n tokens.
@@ -58,7 +58,7 @@ func (x *tokenIndex) reserve(n uint64) {
 
 // Find returns the token with hash h, dead or alive, or 0.
 func (f *Forest) Find(h token.Hash) Ref {
-	return Ref(f.index.byHash.find(maphash.Bytes(f.index.seed, h[:]), func(i uint32) bool { return f.nodes.at(i).hash == h }))
+	return Ref(f.index.byHash.find(maphash.Bytes(f.index.seed, h[:]), func(i uint32) bool { return f.nodes.detail(Ref(i)).hash == h }))
 }
 
 // FindAccessor returns the token with accessor a, dead or alive, or 0.
@@ -68,6 +68,6 @@ func (f *Forest) FindAccessor(a token.Accessor) Ref {
 		if n.accessLen == longAccessor {
 			return f.properties.at(n.properties).longAccessor() == string(a)
 		}
-		return string(n.accessor[:n.accessLen]) == string(a)
+		return string(f.nodes.detail(Ref(i)).accessor[:n.accessLen]) == string(a)
 	}))
 }

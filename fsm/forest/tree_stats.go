@@ -86,17 +86,17 @@ func (m *treeCounter) tree(root Ref) {
 			if r == root {
 				return
 			}
-			k := m.links(r)
-			m.tokens[k.parent] += m.tokens[r]
-			if r = m.next(k.older); r != 0 {
+			parent := m.view.nodes.at(uint32(r)).parent
+			m.tokens[parent] += m.tokens[r]
+			if r = m.next(m.links(r).older); r != 0 {
 				break
 			}
-			r = k.parent
+			r = parent
 		}
 	}
 }
 
-func (m *treeCounter) links(r Ref) treeLinks { return m.view.nodes.at(uint32(r)).links }
+func (m *treeCounter) links(r Ref) treeLinks { return m.view.detail(r).links }
 
 // next returns the first live token among r and its older siblings.
 func (m *treeCounter) next(r Ref) Ref {
