@@ -112,7 +112,9 @@ func (c *ExpireTokens) apply(m *Machine, _ *applyContext) Result {
 //   - EndLeases ends the leases of dead tokens before their deaths are audited.
 //
 // Version 2 adds revocation by filter, locks, the last use of tokens and expiry notices.
-const ClusterVersion = 2
+//
+// Version 3 marks the tokens of a revocation by filter in smaller steps; see markLimit.
+const ClusterVersion = 3
 
 // FilterVersion is the cluster version that commands with a token filter need.
 const FilterVersion = 2

@@ -109,6 +109,10 @@ import (
 // microsecond, so the largest step takes no longer than one or two disk syncs.
 const reclaimStep = 4096
 
+// markStep is the number of tokens of a revocation by filter that one log entry marks. Such tokens
+// are scattered over memory, and after the freeze of a dry run each can cost the copy of a page.
+const markStep = 512
+
 // sweepStep is the number of expired idempotency records that one log entry removes. It is larger
 // than the number that one entry can add.
 const sweepStep = 1024
@@ -153,6 +157,18 @@ type metadata struct {
 
 // now implements Machine.Now.
 func (md *metadata) now(local token.Instant) token.Instant { return max(md.at, local) }
+
+// markLimit returns how many tokens an entry marks after it has revoked some by filter. A large
+// revocation leaves the marking to later entries, because requests have waited for its scan.
+func (md *metadata) markLimit(revoked int) int {
+	switch {
+	case md.version < 3:
+		return reclaimStep
+	case revoked > markStep:
+		return 0
+	}
+	return markStep
+}
 
 // New returns the empty machine that every log starts from.
 func New() *Machine {
@@ -209,13 +225,15 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	m.dedup.answers.DropExpired(m.meta.at, sweepStep)
 	m.tokens.receipts.DropExpired(m.meta.at, sweepStep)
 	m.tokens.expireLocks()
+	sets := m.tokens.forest.SetRevocations()
+	unmarked := sets.Len()
 	results := make([]Result, 0, len(commands))
 	for _, g := range e.Groups {
 		results = m.applyGroup(g, commands[:len(g.Items)], results)
 		commands = commands[len(g.Items):]
 	}
 	m.tokens.forest.ApplyPrefixRevocations(reclaimStep)
-	m.tokens.forest.SetRevocations().Apply(reclaimStep)
+	sets.Apply(m.meta.markLimit(sets.Len() - unmarked))
 	if !m.audit.defersPurge() {
 		m.tokens.forest.Reclaim(reclaimStep)
 	}

@@ -321,9 +321,9 @@ func TestRevokedSetIsDeadBeforeItIsMarked(t *testing.T) {
 		}
 		c.replicate(commands...)
 	}
-	create(3*reclaimStep, c.root)
+	create(3*markStep, c.root)
 	create(100, nthHash(0))
-	create(reclaimStep, c.root)
+	create(2*markStep, c.root)
 	youngest := nthHash(created - 1)
 	c.replicate(c.forRequest("first", &RevokeByFilter{Filter: "orphan == false"}))
 	create(500, c.root)
@@ -340,6 +340,36 @@ func TestRevokedSetIsDeadBeforeItIsMarked(t *testing.T) {
 		}
 		create(10, c.root)
 		c.wantEqualStates()
+	}
+}
+
+// TestMarkingStepDependsOnTheClusterVersion pins the progress of each entry, which snapshots show.
+func TestMarkingStepDependsOnTheClusterVersion(t *testing.T) {
+	for _, tc := range []struct {
+		version uint32
+		tokens  int
+		want    []int // unmarked tokens after the revocation and after each further entry
+	}{
+		{2, 4100, []int{4, 0}},
+		{3, 512, []int{0}},
+		{3, 1100, []int{1100, 588, 76, 0}},
+	} {
+		b := newFixture(t)
+		b.mustApply(&SetClusterVersion{Version: tc.version})
+		for i := range tc.tokens {
+			rec := token.Record{Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprint(i)), Type: token.Service, Role: "ci"}
+			if _, err := b.m.tokens.forest.Insert(&rec, 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		b.mustApply(&RevokeByFilter{Filter: `role == "ci"`})
+		for entry, want := range tc.want {
+			if got := b.m.tokens.forest.SetRevocations().Len(); got != want {
+				t.Errorf("version %d, %d tokens, entry %d: %d are unmarked, want %d", tc.version, tc.tokens, entry, got, want)
+			}
+			b.wantAlive(false, nthHash(0), nthHash(tc.tokens-1))
+			b.mustApply(&Tick{})
+		}
 	}
 }
 
