@@ -113,7 +113,9 @@ func (c *ExpireTokens) apply(m *Machine, _ *applyContext) Result {
 //
 // Version 2 adds revocation by filter, locks, the last use of tokens and expiry notices.
 //
-// Version 3 marks the tokens of a revocation by filter in smaller steps; see markLimit.
+// Version 3 changes:
+//   - The tokens of a revocation by filter are marked in smaller steps; see markLimit.
+//   - Unwrap refuses a dead wrapping token even if a lock matches it, instead of being stale.
 const ClusterVersion = 3
 
 // FilterVersion is the cluster version that commands with a token filter need.

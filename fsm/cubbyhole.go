@@ -376,6 +376,9 @@ func (c *Unwrap) caller() Caller { return c.Caller }
 
 // conflicts reports a lock on the wrapping token, which the proposer did not know.
 func (c *Unwrap) conflicts(m *Machine) bool {
+	if m.meta.version >= 3 && m.tokens.findLive(Target{Token: c.Token}) == 0 {
+		return false // the result must be the same before and after a dead token is reclaimed
+	}
 	return len(m.tokens.Status(c.Token, m.meta.at).Locks) > 0
 }
 

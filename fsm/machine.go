@@ -158,8 +158,9 @@ type metadata struct {
 // now implements Machine.Now.
 func (md *metadata) now(local token.Instant) token.Instant { return max(md.at, local) }
 
-// markLimit returns how many tokens an entry marks after it has revoked some by filter. A large
-// revocation leaves the marking to later entries, because requests have waited for its scan.
+// markLimit returns how many tokens an entry marks, given the number that the entry itself has
+// revoked by filter. A large revocation leaves the marking to later entries, because requests have
+// already waited for its scan.
 func (md *metadata) markLimit(revoked int) int {
 	switch {
 	case md.version < 3:

@@ -31,6 +31,19 @@ func TestLockSurvivesASnapshotAndExpires(t *testing.T) {
 	b.wantRefused(Invalid, "has passed", put)
 }
 
+// TestDeadWrappingTokenIsNotLocked unwraps a token that is expired, but not reclaimed.
+func TestDeadWrappingTokenIsNotLocked(t *testing.T) {
+	b := newFixture(t)
+	b.mustApply(&SetClusterVersion{Version: 2})
+	w := b.wrap(nil)
+	b.mustApply(w)
+	b.mustApply(&PutLock{Lock: Lock{Name: "l", Filter: `path == "auth/ci/login"`}})
+	b.at = b.at.Add(w.TTL)
+	b.wantStale(&Unwrap{Token: w.Hash})
+	b.upgradeCluster()
+	b.wantRefused(Invalid, NotWrapping, &Unwrap{Token: w.Hash})
+}
+
 func TestLocksAreBounded(t *testing.T) {
 	for text, most := range map[string]int{`role == "r"`: maxLocks, `role matches "^r+$"`: maxLockPatterns} {
 		b := newFixture(t)
