@@ -146,8 +146,9 @@ func (m *model) stepBatch(o *fsm.ByBatch) outcome {
 		return outcome{code: fsm.Forbidden, uses: -1}
 	}
 	c := mustCommand(fsm.Item{Kind: o.Inner, Body: o.Body})
-	epoch := callerOf(c).Epoch
-	if m.stale(c, &modelToken{rec: token.Record{Policies: o.Token.Policies}}, epoch) || !m.preconditionsHold(c) {
+	// A batch token always counts as just used.
+	caller := &modelToken{rec: o.Token.Record(token.Hash{}), parent: m.accessors[o.Token.Parent], lastUsed: m.at}
+	if m.stale(c, caller, callerOf(c).Epoch) || m.suspended(c, caller) || !m.preconditionsHold(c) {
 		return outcome{stale: true, uses: -1}
 	}
 	a := outcome{uses: -1}

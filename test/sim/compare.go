@@ -43,6 +43,7 @@ func sameRecord(want, got token.Record) error {
 
 // compareState checks the whole state against the model, the invariants, and a restored replica.
 func (r *run) compareState() error {
+	state := r.machine.Freeze()
 	return errors.Join(
 		r.compareTokens(),
 		r.compareRequests(),
@@ -51,6 +52,8 @@ func (r *run) compareState() error {
 		r.model.mounts.compare(r.machine),
 		r.model.leases.compare(r.machine, r.model.at),
 		r.model.compareBatches(r.machine),
+		r.model.compareFilter(state, filterTexts[int(r.index)%len(filters)]),
+		r.model.compareNotice(state, r.machine.Tokens().Notices()),
 		r.compareReplica(),
 	)
 }

@@ -3,7 +3,7 @@
 // A seed determines a sequence of log entries. Each entry is applied to a machine and to the model,
 // which uses only maps, pointers and walks to the root. After each entry:
 //
-//   - The results and the state of every token agree.
+//   - The results and the state of every token agree, and so do the matches of a filter.
 //   - Machine.Check passes.
 //   - A replica that restores the previous index and applies the entry has the same snapshot rows.
 //

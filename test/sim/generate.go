@@ -117,7 +117,7 @@ func (g *generator) command() fsm.Command {
 }
 
 func (g *generator) plain() fsm.Command {
-	switch n := g.r.IntN(100); {
+	switch n := g.r.IntN(108); {
 	case n < 4:
 		return g.wrapCommand()
 	case n < 29:
@@ -147,6 +147,8 @@ func (g *generator) plain() fsm.Command {
 		return &fsm.ExpireTokens{Limit: uint32(g.r.IntN(5))}
 	case n < 94:
 		return []fsm.Command{&fsm.Tick{}, g.purgeDead(), g.purgeDead()}[g.r.IntN(3)]
+	case n < 102:
+		return g.filterCommand()
 	}
 	return g.adminCommand()
 }

@@ -21,6 +21,7 @@ type model struct {
 	mounts    mountModel
 	leases    leaseModel
 	batches   batchModel
+	filters   filterModel
 }
 
 // stage is the lifecycle stage of the cluster.
@@ -36,6 +37,7 @@ func newModel() *model {
 		tokens: map[token.Hash]*modelToken{}, accessors: map[token.Accessor]*modelToken{},
 		config: newConfigModel(),
 		audits: newAuditModel(), mounts: newMountModel(),
+		filters: filterModel{locks: map[string]fsm.Lock{}},
 	}
 }
 
@@ -72,7 +74,7 @@ func (m *model) stepPlain(c fsm.Command) outcome {
 		if n = m.find(fsm.Target{Token: caller.Token}); n == nil {
 			return outcome{code: fsm.Forbidden, uses: -1}
 		}
-		if !ignoresEpoch(c) && m.stale(c, n, caller.Epoch) {
+		if !ignoresEpoch(c) && m.stale(c, n, caller.Epoch) || m.suspended(c, n) {
 			return outcome{stale: true, uses: -1}
 		}
 	}
@@ -171,6 +173,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.applyMount(c), nil
 	case *fsm.RecordLoginFailure, *fsm.UnlockUser:
 		return m.mounts.applyLockout(c, m.at), nil
+	case *fsm.RevokeByFilter, *fsm.PutLock, *fsm.DeleteLock, *fsm.RecordUses, *fsm.PutNotice, *fsm.RecordNotices, *fsm.DeleteNotice:
+		return m.applyFilterCommand(c), nil
 	case *fsm.Transact:
 		return m.transact(c)
 	}
@@ -201,6 +205,11 @@ func (m *model) preconditionsHold(c fsm.Command) bool {
 		return m.readsCurrent(&c.Transact)
 	case *fsm.AddKey:
 		return c.Key.Term == m.batches.terms+1
+	case *fsm.PutNotice:
+		return c.Notice.Version == m.filters.notice.Version
+	case *fsm.Unwrap:
+		n := m.find(fsm.Target{Token: c.Token})
+		return n == nil || len(m.locksOf(n)) == 0
 	}
 	t := leaseStepOf(c)
 	return t == nil || m.readsCurrent(t)

@@ -16,6 +16,7 @@ type modelToken struct {
 	parent    *modelToken
 	revoked   bool
 	usedUp    bool // the token ended with its last use
+	lastUsed  token.Instant
 	cubbyhole map[string]string
 }
 
