@@ -178,14 +178,22 @@ func (c *client) revokeSubtree(s *poolToken) {
 	c.pool.markRevoked(s)
 	c.revokeDuringCreate(s, func() {
 		o, a := c.op(history.Revoke, s), request{method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": s.id}}
-		if c.rand.IntN(3) == 0 {
-			a = request{method: "POST", path: "auth/token/revoke-self", token: s.id}
-		} else {
-			o.By = 0
+		o.By = 0
+		switch c.rand.IntN(3) {
+		case 0:
+			o.By, a = s.number, request{method: "POST", path: "auth/token/revoke-self", token: s.id}
+		case 1:
+			a = c.revokeByFilter(fmt.Sprintf(`meta.token == "%d"`, s.number))
 		}
 		c.moveOnFailure(c.home, c.record(o, a, c.home))
 	})
 	c.useRevoked(s)
+}
+
+// revokeByFilter returns the request for a revocation by filter. The history records it as the
+// Revoke or RevokePrefix with the same effect.
+func (c *client) revokeByFilter(filter string) request {
+	return request{method: "POST", path: "sys/grove/tokens/revoke", token: c.cfg.Root, body: map[string]any{"filter": filter}}
 }
 
 // revokeDuringCreate calls kill, often while another client creates a descendant of s and then uses
@@ -224,7 +232,11 @@ func (c *client) revokeTree(t *tree) {
 	trees := c.pool.treesAtPath(t.path)
 	c.revokeDuringCreate(root, func() {
 		o := history.Operation{Client: c.index, Kind: history.RevokePrefix, Request: history.Request{Path: t.path}}
-		c.moveOnFailure(c.home, c.record(o, request{method: "PUT", path: "sys/leases/revoke-prefix/" + t.path, token: c.cfg.Root}, c.home))
+		a := request{method: "PUT", path: "sys/leases/revoke-prefix/" + t.path, token: c.cfg.Root}
+		if c.rand.IntN(2) == 0 {
+			a = c.revokeByFilter(fmt.Sprintf("path == %q", t.path))
+		}
+		c.moveOnFailure(c.home, c.record(o, a, c.home))
 	})
 	for _, o := range trees {
 		c.pool.markRevoked(o.tokens[0])
