@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -37,7 +38,8 @@ func heapBytes() uint64 {
 	return m.HeapAlloc
 }
 
-// BenchmarkMemory reports the memory of one typical token, including all indexes.
+// BenchmarkMemory reports the memory of one typical token, including all indexes, before and after
+// its last use is recorded.
 func BenchmarkMemory(b *testing.B) {
 	for _, n := range []int{700_000, 1_000_000, 1_300_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -45,6 +47,10 @@ func BenchmarkMemory(b *testing.B) {
 				before := heapBytes()
 				f := benchForest(b, n)
 				b.ReportMetric(float64(heapBytes()-before)/float64(n), "B/token")
+				for r := range f.Walk {
+					f.Token(r).RecordUse(token.Instant(time.Hour))
+				}
+				b.ReportMetric(float64(heapBytes()-before)/float64(n), "B/used-token")
 				runtime.KeepAlive(f)
 			}
 		})
