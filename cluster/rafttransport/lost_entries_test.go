@@ -51,12 +51,17 @@ func TestLostEndOfTheLog(t *testing.T) {
 			t.Parallel()
 			lost := make(chan struct{}, 9)
 			f := newTestFollower(t, true, raftlog.Hooks{WriteDeadline: c.deadline, OnEntriesLost: func() { lost <- struct{}{} }})
-			// on a busy machine a write may miss its deadline
-			for !f.append(1, 0, leaderEntries(1, 10, 0), 10) || !f.append(2, 10, leaderEntries(11, 20, 1), 10) {
-				if t.Context().Err() != nil {
-					t.Fatal("the follower takes no entries")
+			// On a busy machine a write may miss its deadline. The store then deletes its entries.
+			appendUntilStored := func(term, prev uint64, entries []*raft.Log) {
+				for end := time.Now().Add(time.Minute); !f.append(term, prev, entries, 10); {
+					if time.Now().After(end) {
+						t.Fatal("the follower takes no entries")
+					}
 				}
 			}
+			appendUntilStored(1, 0, leaderEntries(1, 10, 0))
+			appendUntilStored(2, 10, leaderEntries(11, 20, 1))
+			f.disk.begun.Store(false)
 			c.fail(f.disk)
 			for !f.disk.begun.Load() {
 				if f.append(3, 10, leaderEntries(11, 25, 0), 25) {
