@@ -41,7 +41,8 @@
 // Every command has a bound on its work, for any size of the state, because no request is served
 // while an entry is applied. Larger work continues in later entries, and the leader creates entries
 // while any is pending; to readers it is complete from the first entry on. The exception is
-// RevokeByFilter, which reads every token once; its writes are bounded like all others.
+// RevokeByFilter: without a usable Preselection, it reads every token once. Its writes are bounded
+// like all others.
 //
 // # Reclaiming
 //
@@ -226,6 +227,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	m.dedup.answers.DropExpired(m.meta.at, sweepStep)
 	m.tokens.receipts.DropExpired(m.meta.at, sweepStep)
 	m.tokens.expireLocks()
+	m.tokens.preselections.dropExpired(m.meta.at)
 	sets := m.tokens.forest.SetRevocations()
 	unmarked := sets.Len()
 	results := make([]Result, 0, len(commands))
@@ -438,6 +440,9 @@ type Metrics struct {
 	Restores    uint64                 // restored snapshots
 	Created     uint64                 // service tokens that were ever created
 	Charges     uint64                 // since the machine was made or restored
+	// FullScans counts the revocations by filter for which Apply read every token, in the same
+	// period. The others had a Preselection.
+	FullScans uint64
 }
 
 // Metrics returns the current figures in constant time.
@@ -445,6 +450,6 @@ func (m *Machine) Metrics() Metrics {
 	t := m.leases.table.RevocationCounts()
 	return Metrics{
 		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t, Restores: m.maintenance.lastRestore.StoreEpoch,
-		Created: m.tokens.forest.Created(), Charges: m.tokens.charges,
+		Created: m.tokens.forest.Created(), Charges: m.tokens.charges, FullScans: m.tokens.preselections.fullScans,
 	}
 }

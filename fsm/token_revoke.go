@@ -2,8 +2,11 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -225,4 +228,147 @@ func (c *ForRequest) apply(m *Machine, _ *applyContext) Result {
 	m.tokens.forest.AttributeTo(c.Request)
 	defer m.tokens.forest.AttributeTo("")
 	return m.applyCommand(c.command)
+}
+
+// RevokeByFilter revokes all tokens that match Filter, with their descendants. If Expect is set and
+// differs from their total number, the result is Conflict and nothing is revoked.
+type RevokeByFilter struct {
+	Caller Caller  `cbor:"1,keyasint"`
+	Filter string  `cbor:"2,keyasint"`
+	Expect *uint64 `cbor:"3,keyasint"`
+}
+
+func (*RevokeByFilter) Kind() Kind       { return KindRevokeByFilter }
+func (c *RevokeByFilter) caller() Caller { return c.Caller }
+
+func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
+	if m.meta.version < FilterVersion {
+		return refuse(Invalid, "a revocation by filter needs cluster version %d", FilterVersion)
+	}
+	f, err := filter.Parse(c.Filter)
+	if err != nil || f.Empty() {
+		// The proposer reports the details, whose wording must stay out of the state hash.
+		return refuse(Invalid, "the filter is empty or invalid")
+	}
+	s := searchInPlace(m)
+	revoked, err := m.tokens.selectRevocation(s, f)
+	if err != nil {
+		return refuse(Invalid, "%v", err)
+	}
+	if n := uint64(revoked.Len()); c.Expect != nil && *c.Expect != n {
+		return refuse(Conflict, "the filter selects %d tokens with their descendants, but expect is %d: nothing was revoked", n, *c.Expect)
+	}
+	report := s.reportTokens(revoked)
+	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.caller), m.leases.TooManyToReport()
+	if !report.LeasesUncounted {
+		report.Leases = s.countLeases(revoked, &Scope{})
+	}
+	encoded, err := encMode.Marshal(&report)
+	if err != nil {
+		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
+	}
+	m.tokens.forest.SetRevocations().Add(revoked)
+	m.tokens.receipts.RevokeAll()
+	if report.Matched > 0 {
+		m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causeFilter, More: true, Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens}})
+	}
+	return Result{Count: report.Matched, Report: string(encoded)}
+}
+
+// RevocationReport decodes the report of an applied RevokeByFilter.
+func (r *Result) RevocationReport() (report RevocationReport, err error) {
+	err = decMode.Unmarshal([]byte(r.Report), &report)
+	return report, err
+}
+
+// selectRevocation returns the matches of f with their descendants. It scans all tokens unless a
+// preselection can be updated.
+func (ts *Tokens) selectRevocation(s *Search, f *filter.Filter) (*forest.Revocation, error) {
+	if p := ts.preselections.take(f); p != nil {
+		if revoked := p.Update(ts.forest, s.view, s.env); revoked != nil {
+			return revoked, nil
+		}
+	}
+	ts.preselections.fullScans++
+	revoked := s.view.NewRevocation(maxReportSample)
+	if err := s.addMatches(revoked.Selection, f); err != nil {
+		return nil, err
+	}
+	revoked.AddDescendants()
+	return revoked, nil
+}
+
+// RevocationFilter returns the filter of c if c is a RevokeByFilter or contains one.
+func RevocationFilter(c Command) (text string, ok bool) {
+	switch c := c.(type) {
+	case *RevokeByFilter:
+		return c.Filter, true
+	case *ForRequest:
+		return RevocationFilter(c.command)
+	case *Wrap:
+		return RevocationFilter(c.command)
+	case *Once:
+		return RevocationFilter(c.command)
+	case *ByBatch:
+		return RevocationFilter(c.command)
+	}
+	return "", false
+}
+
+const (
+	// A Preselection serves an entry whose time is in this range around the local time. The entry
+	// has the leader's time, which may be behind.
+	preselectionSkew = time.Second
+	preselectionLife = 30 * time.Second
+	// maxPreselections bounds the frozen copies that wait for an entry.
+	maxPreselections = 8
+)
+
+// Preselection moves the scan of a RevokeByFilter out of Apply. It is a cache of one replica: Apply
+// gives the same results and the same state with it and without it.
+type Preselection struct{ selection *forest.Preselection }
+
+// Preselect freezes the tokens for a RevokeByFilter that is about to be proposed. Like Freeze, it
+// needs the writer's lock.
+func (m *Machine) Preselect(f *filter.Filter, now token.Instant) Preselection {
+	env := m.tokens.environment(m.meta.now(now.Add(-preselectionSkew)))
+	return Preselection{forest.NewPreselection(m.tokens.forest, f, env, env.Now.Add(preselectionLife), maxReportSample)}
+}
+
+// Scan selects the tokens, and needs no lock. It fails if the filter is too expensive.
+func (p Preselection) Scan() error {
+	if err := p.selection.Scan(); err != nil {
+		return Errorf(Invalid, "%v", err)
+	}
+	return nil
+}
+
+// Offer passes p to m after a successful Scan. It needs the writer's lock.
+func (p Preselection) Offer(m *Machine) {
+	c := &m.tokens.preselections
+	if c.waiting = append(c.waiting, p.selection); len(c.waiting) > maxPreselections {
+		c.waiting = slices.Delete(c.waiting, 0, 1)
+	}
+}
+
+// preselections holds the offers that wait for their entries. It is not part of the state.
+type preselections struct {
+	waiting   []*forest.Preselection // oldest first
+	fullScans uint64                 // see Metrics.FullScans
+}
+
+// take removes and returns the newest preselection of f, nil if there is none.
+func (c *preselections) take(f *filter.Filter) *forest.Preselection {
+	for i, p := range slices.Backward(c.waiting) {
+		if p.Filter().String() == f.String() {
+			c.waiting = slices.Delete(c.waiting, i, i+1)
+			return p
+		}
+	}
+	return nil
+}
+
+// dropExpired releases the frozen copies of preselections whose entries did not come.
+func (c *preselections) dropExpired(now token.Instant) {
+	c.waiting = slices.DeleteFunc(c.waiting, func(p *forest.Preselection) bool { return p.Expired(now) })
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -23,6 +22,8 @@ type Search struct {
 	locks  lockTable
 	// ancestry caches the tests of locks on ancestors, so that deep trees are walked once.
 	ancestry map[*filter.Filter]func(forest.Ref) bool
+	// find is the index by hash. It is nil in the search of a Frozen, which has no index.
+	find func(token.Hash) forest.Ref
 }
 
 // Search returns a search of the tokens that are alive at now.
@@ -39,7 +40,7 @@ func searchInPlace(m *Machine) *Search {
 	return &Search{
 		view: forest.NewLiveView(m.tokens.forest, m.meta.at), index: m.meta.index,
 		leases: m.leases.table.Freeze(), mounts: sortedValues(m.mounts.byPath), locks: m.tokens.locks,
-		env: forest.Environment{Now: m.meta.at, TrackedSince: m.tokens.trackedSince, Locks: m.tokens.locks.filters(m.meta.at)},
+		env: m.tokens.environment(m.meta.at), find: m.tokens.forest.Find,
 	}
 }
 
@@ -272,6 +273,14 @@ func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[strin
 	candidates := revoked.All
 	if anyInScope {
 		candidates = s.view.Tokens
+	} else if s.find != nil {
+		candidates = func(yield func(forest.Ref) bool) {
+			for owner := range byOwner { // order: sums
+				if ref := s.find(owner); revoked.Has(ref) && !yield(ref) {
+					return
+				}
+			}
+		}
 	}
 	for ref := range candidates {
 		for _, l := range byOwner[s.view.Hash(ref)] {
@@ -285,55 +294,3 @@ func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[strin
 
 // TooManyToReport reports whether RevokeByFilter would leave the leases uncounted.
 func (ls *Leases) TooManyToReport() bool { return ls.table.Len() > maxReportLeases }
-
-// RevokeByFilter revokes all tokens that match Filter, with their descendants. If Expect is set and
-// differs from their total number, the result is Conflict and nothing is revoked.
-type RevokeByFilter struct {
-	Caller Caller  `cbor:"1,keyasint"`
-	Filter string  `cbor:"2,keyasint"`
-	Expect *uint64 `cbor:"3,keyasint"`
-}
-
-func (*RevokeByFilter) Kind() Kind       { return KindRevokeByFilter }
-func (c *RevokeByFilter) caller() Caller { return c.Caller }
-
-func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
-	if m.meta.version < FilterVersion {
-		return refuse(Invalid, "a revocation by filter needs cluster version %d", FilterVersion)
-	}
-	f, err := filter.Parse(c.Filter)
-	if err != nil || f.Empty() {
-		// The proposer reports the details, whose wording must stay out of the state hash.
-		return refuse(Invalid, "the filter is empty or invalid")
-	}
-	s := searchInPlace(m)
-	revoked := s.view.NewRevocation(maxReportSample)
-	if err := s.addMatches(revoked.Selection, f); err != nil {
-		return refuse(Invalid, "%v", err)
-	}
-	revoked.AddDescendants()
-	if n := uint64(revoked.Len()); c.Expect != nil && *c.Expect != n {
-		return refuse(Conflict, "the filter selects %d tokens with their descendants, but expect is %d: nothing was revoked", n, *c.Expect)
-	}
-	report := s.reportTokens(revoked)
-	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.caller), m.leases.TooManyToReport()
-	if !report.LeasesUncounted {
-		report.Leases = s.countLeases(revoked, &Scope{})
-	}
-	encoded, err := encMode.Marshal(&report)
-	if err != nil {
-		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
-	}
-	m.tokens.forest.SetRevocations().Add(revoked)
-	m.tokens.receipts.RevokeAll()
-	if report.Matched > 0 {
-		m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causeFilter, More: true, Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens}})
-	}
-	return Result{Count: report.Matched, Report: string(encoded)}
-}
-
-// RevocationReport decodes the report of an applied RevokeByFilter.
-func (r *Result) RevocationReport() (report RevocationReport, err error) {
-	err = decMode.Unmarshal([]byte(r.Report), &report)
-	return report, err
-}

@@ -22,6 +22,7 @@ var reusedSlots = flag.Bool("reused-slots", false, "benchmark tokens whose order
 func millionOwnedTokens(b *testing.B) *Machine {
 	m, random := New(), rand.New(rand.NewPCG(1, 2))
 	m.meta.version, m.meta.at = ClusterVersion, token.InstantOf(time.Unix(1_800_000_000, 0))
+	m.tokens.startTracking()
 	root, err := m.tokens.forest.Insert(&token.Record{Hash: token.Hash{1}, Accessor: "root"}, 0)
 	if *reusedSlots {
 		shuffleFreeSlots(b, m.tokens.forest, random)
@@ -98,20 +99,32 @@ func BenchmarkSearch(b *testing.B) {
 	})
 }
 
-// BenchmarkRevokeByFilter applies the entry that revokes 200,000 tokens. Lookups wait meanwhile.
+// BenchmarkRevokeByFilter applies the entry that revokes 200,000 tokens. Other requests wait
+// meanwhile. Between a preselection and the entry, 1,000 tokens are renewed or revoked.
 func BenchmarkRevokeByFilter(b *testing.B) {
-	kind, body, err := EncodeCommand(&RevokeByFilter{Filter: `"ci" in policies`})
+	const text = `"ci" in policies`
+	kind, body, err := EncodeCommand(&RevokeByFilter{Filter: text})
 	if err != nil {
 		b.Fatal(err)
 	}
 	entry := AppendEntry(nil, Entry{Groups: []Group{{Items: []Item{{Kind: kind, Body: body}}}}})
-	for b.Loop() {
-		b.StopTimer()
-		m := millionOwnedTokens(b)
-		m.Freeze() // as a dry run does
-		b.StartTimer()
-		if rs, err := m.Apply(1, entry); err != nil || rs[0].Count != million/5 {
-			b.Fatalf("results %+v, error %v, want 200,000 matches", rs, err)
-		}
+	for _, name := range []string{"preselected", "full-scan"} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				b.StopTimer()
+				m := millionOwnedTokens(b)
+				if f := m.tokens.forest; name == "preselected" {
+					preselect(b, m, text, m.meta.at)
+					for i := 0; i < million; i += 2000 {
+						f.Renew(f.Find(nthHash(i+500)), m.meta.at.Add(time.Hour), m.meta.at, 0)
+						f.UndoInsert(f.Find(nthHash(i + 1500)))
+					}
+				}
+				b.StartTimer()
+				if rs, err := m.Apply(1, entry); err != nil || rs[0].Count < million/5-500 {
+					b.Fatalf("results %+v, error %v, want about 200,000 matches", rs, err)
+				}
+			}
+		})
 	}
 }

@@ -19,11 +19,12 @@ import (
 type Tokens struct {
 	forest *forest.Forest
 	// trackedSince is the time from which uses are recorded, 0 before FilterVersion.
-	trackedSince token.Instant
-	locks        lockTable
-	notices      Notices
-	receipts     receipt.Table
-	charges      uint64 // for monitoring only: a snapshot does not contain it
+	trackedSince  token.Instant
+	locks         lockTable
+	notices       Notices
+	receipts      receipt.Table
+	charges       uint64 // for monitoring only: a snapshot does not contain it
+	preselections preselections
 
 	meta  *metadata
 	audit *auditState // decides when dead tokens may be removed
@@ -66,6 +67,11 @@ func (ft *frozenTokens) rows(yield func(RowKind, any) error) error {
 		}
 	}
 	return nil
+}
+
+// environment returns the inputs of a filter that is evaluated at now.
+func (ts *Tokens) environment(now token.Instant) forest.Environment {
+	return forest.Environment{Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.filters(now)}
 }
 
 // startTracking notes the time from which uses are recorded. Tokens are not known to be idle before

@@ -149,6 +149,26 @@ func (s refSet) batches(yield func([]uint32) bool) {
 	}
 }
 
+// list returns the members in ascending order.
+func (s refSet) list() []uint32 {
+	members := make([]uint32, 0, s.count())
+	for batch := range s.batches {
+		members = append(members, batch...)
+	}
+	return members
+}
+
+// word returns the i-th word of the bitmap, which is empty behind its end.
+func (s refSet) word(i int) uint64 {
+	if i < len(s) {
+		return s[i]
+	}
+	return 0
+}
+
+// contains is has for a Ref that may be behind the end of the bitmap.
+func (s refSet) contains(r Ref) bool { return int(r/64) < len(s) && s.has(r) }
+
 func (s refSet) all(yield func(Ref) bool) {
 	for i, word := range s {
 		for ; word != 0; word &= word - 1 {

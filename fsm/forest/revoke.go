@@ -91,7 +91,7 @@ type revokedSet struct {
 	request string
 }
 
-func (s *revokedSets) has(r Ref) bool { return int(r/64) < len(s.members) && s.members.has(r) }
+func (s *revokedSets) has(r Ref) bool { return s.members.contains(r) }
 
 func (s *revokedSets) add(r Ref) {
 	if len(s.members) <= int(r/64) {
@@ -126,36 +126,32 @@ func (s *revokedSets) freeze() revokedSets {
 
 // Add applies a revocation that was selected in a NewLiveView.
 func (s SetRevocations) Add(revocation *Revocation) {
-	f, targets := s.forest, revocation.targets
-	if targets.count() == 0 {
-		return
-	}
-	enqueue := func(tokens []uint32) {
+	f := s.forest
+	if tokens := revocation.targetsOldestFirst(f.nextSeq); len(tokens) > 0 {
+		f.revoked.addAll(revocation.targets)
 		f.revoked.queue = append(f.revoked.queue, revokedSet{tokens, f.nextSeq, f.queue.requests.current})
-	}
-	f.revoked.addAll(targets)
-	if revocation.unsorted { // slots were reused
-		enqueue(f.nodes.oldestFirst(targets, f.nextSeq))
-		return
-	}
-	// Small allocations reuse free memory, whereas a large one often waits for page faults.
-	for batch := range targets.batches {
-		enqueue(slices.Clone(batch))
 	}
 }
 
-// oldestFirst sorts tokens by their creation numbers, which are below bound. It is a radix sort,
-// because all requests wait for it.
-func (t *nodeTable) oldestFirst(set refSet, bound uint64) []uint32 {
-	tokens := make([]uint32, 0, set.count())
-	for batch := range set.batches {
-		tokens = append(tokens, batch...)
+// targetsOldestFirst returns the targets in the order of their creation numbers, which are below
+// bound.
+func (s *Revocation) targetsOldestFirst(bound uint64) []uint32 {
+	if s.order == nil {
+		if s.order = s.targets.list(); s.unsorted { // slots were reused
+			s.order = sortByCreation(&s.view.nodes, s.order, bound)
+		}
 	}
+	return s.order
+}
+
+// sortByCreation sorts tokens by their creation numbers, which are below bound. It is a radix sort,
+// because all requests may have to wait for it.
+func sortByCreation(nodes *frozenNodes, tokens []uint32, bound uint64) []uint32 {
 	const digitBits = 12
 	sorted, digits := make([]uint32, len(tokens)), make([]uint16, len(tokens))
 	for shift := 0; bound>>shift != 0; shift += digitBits {
 		for i, r := range tokens { // a loop of its own, so that the cache misses overlap
-			digits[i] = uint16(t.at(r).seq>>shift) % (1 << digitBits)
+			digits[i] = uint16(nodes.at(r).seq>>shift) % (1 << digitBits)
 		}
 		var next [1 << digitBits]uint32
 		for _, digit := range digits {

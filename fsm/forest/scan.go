@@ -97,9 +97,7 @@ func (c *LiveView) findLiving(b block) {
 			alive |= 1 << i
 		}
 	}
-	if word := int(b.first / 64); word < len(c.revoked.members) {
-		alive &^= c.revoked.members[word]
-	}
+	alive &^= c.revoked.members.word(int(b.first / 64))
 	if c.first != 0 || len(c.prefixRevocations) > 0 {
 		alive &^= b.where(alive, func(_ Ref, n *node) bool { return c.isDead(c.paths.at(n.path)) })
 	}
@@ -169,12 +167,17 @@ type matcher struct {
 	view   *LiveView
 	cost   int64
 	locked blockTest // nil until a condition needs it
+	drift  *drift    // nil unless the scan is a Preselection
 }
 
 func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 	var tests []blockTest
 	for _, c := range f.Conditions() {
-		tests = append(tests, m.compileCondition(c, env))
+		test := m.compileCondition(c, env)
+		if m.drift != nil && c.Range(env.Now) != c.Range(m.drift.until) {
+			test = m.drift.watch(test, m.compileCondition(c, Environment{Now: m.drift.until, TrackedSince: env.TrackedSince}))
+		}
+		tests = append(tests, test)
 	}
 	return func(b block, candidates uint64) uint64 {
 		return f.Select(candidates, func(c *filter.Condition, open uint64) uint64 {

@@ -65,6 +65,7 @@ type Revocation struct {
 	targets  refSet   // the tokens that were selected directly
 	unsorted bool     // the order of the targets in memory may differ from that of creation
 	last     numbered // the token that was added last
+	order    []uint32 // the result of targetsOldestFirst, once it is known
 	byPath   counters
 	byPolicy *policyCounter
 	oldest   smallest[numbered]
@@ -163,11 +164,13 @@ type policyCounter struct {
 	// tokens, and a byte for each keeps the counters in the processor's cache.
 	low  []uint8
 	high counters
+	// byName holds the totals of the tokens that are in neither low nor high.
+	byName map[string]uint64
 }
 
 func newPolicyCounter(table *frozenArena[properties]) *policyCounter {
 	pages := len(table.pages)
-	return &policyCounter{table, newRefSet(pages), make([]uint8, pages*pageSize), make(counters, pages)}
+	return &policyCounter{table, newRefSet(pages), make([]uint8, pages*pageSize), make(counters, pages), map[string]uint64{}}
 }
 
 // add counts one token with the properties i.
@@ -178,8 +181,9 @@ func (c *policyCounter) add(i uint32) {
 	}
 }
 
+// totals returns the number of tokens with each policy. No token can be added afterwards.
 func (c *policyCounter) totals() map[string]uint64 {
-	byList, byName := map[string]uint64{}, map[string]uint64{}
+	byList := map[string]uint64{}
 	for batch := range c.seen.batches {
 		prefetch(c.table, batch)
 		for _, i := range batch {
@@ -189,8 +193,9 @@ func (c *policyCounter) totals() map[string]uint64 {
 	for list, count := range byList { // order: sums
 		d := decoder{data: list}
 		for _, name := range d.texts() {
-			byName[name] += count
+			c.byName[name] += count
 		}
 	}
-	return byName
+	clear(c.seen)
+	return c.byName
 }

@@ -8,18 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 func selectRevocation(t *testing.T, f *Forest, text string) *Revocation {
 	t.Helper()
-	parsed, err := filter.Parse(text)
-	if err != nil {
-		t.Fatal(err)
-	}
 	revocation := NewLiveView(f, 1).NewRevocation(1)
-	if err := revocation.AddMatches(parsed, Environment{Now: 1}); err != nil {
+	if err := revocation.AddMatches(mustParseFilter(t, text), Environment{Now: 1}); err != nil {
 		t.Fatal(err)
 	}
 	revocation.AddDescendants()

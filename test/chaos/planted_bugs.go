@@ -58,7 +58,7 @@ var bugs = []bug{
 		{"fsm/token_revoke.go", "\tm.leases.revokeBelow(path, false)\n\treturn Result{Count: m.revokeTokensBelow(path)}", "\treturn Result{Count: m.tokens.forest.RevokePrefix(path + \"/\")}"},
 	}},
 	{"filter-only-counts", "a revocation by filter reports its matches and leaves them alive", []string{"P3", "P4"}, []edit{
-		{"fsm/token_search.go", "\tm.tokens.forest.SetRevocations().Add(revoked)\n", ""},
+		{"fsm/token_revoke.go", "\tm.tokens.forest.SetRevocations().Add(revoked)\n", ""},
 	}},
 	{"child-of-the-dead", "a creation that comes after its parent's death is accepted", []string{"P3", "P4"}, []edit{
 		{"fsm/deduplication.go", "\tcase rec.Accessor == \"\":\n", "\tcase rec.Accessor == \"\":\n\t\treturn m.applyCommand(c.command)\n\tcase false:\n"},

@@ -66,6 +66,21 @@ func (g *generator) filterCommand() fsm.Command {
 	return &fsm.DeleteNotice{Caller: g.caller(), Name: noticeName}
 }
 
+// preselect offers the machine a preselection of each filter in turn. A revocation uses it some
+// steps later, while the restored replicas and the replay scan all tokens.
+func (r *run) preselect() error {
+	f, err := filter.Parse(filterTexts[int(r.index)%len(filters)])
+	if err != nil {
+		return err
+	}
+	p := r.machine.Preselect(f, r.model.at)
+	if err := p.Scan(); err != nil {
+		return err
+	}
+	p.Offer(r.machine)
+	return nil
+}
+
 // applyFilterCommand applies a command made by filterCommand.
 func (m *model) applyFilterCommand(c fsm.Command) fsm.Code {
 	switch c := c.(type) {

@@ -94,6 +94,9 @@ func (r *run) apply(groups ...fsm.Group) ([]fsm.Result, error) {
 func (r *run) step() error {
 	r.advanceClock()
 	r.issueBatchToken()
+	if err := r.preselect(); err != nil {
+		return err
+	}
 	var want []outcome
 	g := fsm.Group{Session: session, Low: r.seq + 1}
 	r.model.mounts.index = r.index + 1

@@ -1,0 +1,102 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+func preselect(tb testing.TB, m *Machine, text string, now token.Instant) {
+	tb.Helper()
+	p := m.Preselect(mustParseFilter(tb, text), now)
+	if err := p.Scan(); err != nil {
+		tb.Fatal(err)
+	}
+	p.Offer(m)
+}
+
+// TestPreselectionChangesNoResult lets one replica preselect, and the others scan in Apply.
+func TestPreselectionChangesNoResult(t *testing.T) {
+	seeds, fullScans := inputSize(12, 300), 0
+	for seed := range uint64(seeds) {
+		c := newRandomForest(t, seed)
+		c.addRestoredFollower()
+		text := c.randomFilter(c.rand.IntN(3)).text
+		preselect(t, c.m, text, c.at)
+		for i := range c.rand.IntN(20) {
+			c.at = c.at.Add(time.Duration(c.rand.IntN(2)) * time.Second)
+			c.createRandomToken(1000+i, c.hashes[c.rand.IntN(len(c.hashes))])
+			target := c.hashes[c.rand.IntN(len(c.hashes))]
+			c.replicate([]Command{
+				&RevokeToken{Target: Target{Token: target}}, &RevokeOrphan{Target: Target{Token: target}}, &UseToken{Caller: c.as(target)},
+				&RenewToken{Target: Target{Token: target}, Increment: time.Minute, DefaultTTL: time.Hour, MaxTTL: time.Hour},
+			}[c.rand.IntN(4)])
+		}
+		c.replicate(&RevokeByFilter{Filter: text})
+		c.wantEqualStates()
+		fullScans += int(c.m.Metrics().FullScans)
+	}
+	if fullScans > seeds/10 {
+		t.Errorf("%d of %d revocations scanned all tokens, want almost none", fullScans, seeds)
+	}
+}
+
+func TestPreselectionIsUsedOnceAndExpires(t *testing.T) {
+	const text = `role == "ci"`
+	for _, tc := range []struct {
+		name          string
+		between       func(b *fixture)
+		wantFullScans uint64
+	}{
+		{"the entry follows", func(*fixture) {}, 0},
+		{"another filter comes first", func(b *fixture) { b.mustApply(&RevokeByFilter{Filter: `role == "cd"`}) }, 1},
+		{"the same filter comes first", func(b *fixture) { b.mustApply(&RevokeByFilter{Filter: text}) }, 1},
+		{"the entry is late", func(b *fixture) {
+			b.at = b.at.Add(preselectionLife + 1)
+			if b.mustApply(&Tick{}); len(b.m.tokens.preselections.waiting) > 0 {
+				b.Error("an expired preselection keeps its frozen copy")
+			}
+		}, 1},
+		{"too many others wait", func(b *fixture) {
+			for i := range maxPreselections {
+				preselect(b, b.m, fmt.Sprintf(`role == "%d"`, i), b.at)
+			}
+		}, 1},
+	} {
+		b := newFixture(t)
+		b.upgradeCluster()
+		h := b.createToken(b.root, func(r *token.Record) { r.Role = "ci" })
+		preselect(t, b.m, text, b.at)
+		tc.between(b)
+		b.mustApply(&RevokeByFilter{Filter: text})
+		b.wantAlive(false, h)
+		if got := b.m.Metrics().FullScans; got != tc.wantFullScans {
+			t.Errorf("%s: %d full scans, want %d", tc.name, got, tc.wantFullScans)
+		}
+	}
+}
+
+func TestRevocationFilterLooksInsideOtherCommands(t *testing.T) {
+	must := func(c Command, err error) Command {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	byBatch := must(NewByBatch(&BatchToken{}, &RevokeByFilter{Filter: "a"}))
+	wrapped := &Wrap{}
+	must(wrapped, wrapped.Around(must(NewOnce(idempotency.Key{}, idempotency.Digest{}, nil, &RevokeByFilter{Filter: "a"}))))
+	for _, c := range []Command{byBatch, must(NewForRequest("r", wrapped))} {
+		if text, ok := RevocationFilter(c); text != "a" || !ok {
+			t.Errorf("%T: got %q, %t, want the filter a", c, text, ok)
+		}
+	}
+	for _, c := range []Command{&Wrap{}, &RevokeToken{}} {
+		if text, ok := RevocationFilter(c); ok {
+			t.Errorf("%T: got the filter %q, want none", c, text)
+		}
+	}
+}
