@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/preselect"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
@@ -24,13 +25,14 @@ import (
 // adminServices holds the components behind the operator API. They do most of their work on the
 // leader, and the other nodes reach them by RPC.
 type adminServices struct {
-	members  *membership.Service
-	transfer *leaderTransfer
-	backup   *backup.Service
-	checker  *consistency.Checker
-	ca       *caService
-	keys     *dataKeyRotator
-	uses     *lastuse.Collector
+	members   *membership.Service
+	transfer  *leaderTransfer
+	backup    *backup.Service
+	checker   *consistency.Checker
+	ca        *caService
+	keys      *dataKeyRotator
+	uses      *lastuse.Collector
+	preselect *preselect.Service
 }
 
 // startLeaderLoops starts the background work of the services. ctx ends with the leadership.

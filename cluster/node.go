@@ -115,11 +115,17 @@ func (n *Node) Freeze() (*fsm.Frozen, error) {
 }
 
 // Propose replicates c and returns its result. It retries across leader changes, and c is applied
-// at most once. The error is an *fsm.Error: Unavailable (certainly not applied) or OutcomeUnknown.
-// A refusal by the state machine is part of the Result.
+// at most once. The error is an *fsm.Error: OutcomeUnknown, or certainly not applied (Unavailable,
+// or Invalid for a command that is too large or too expensive). A refusal by the state machine is
+// part of the Result.
 func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if n.raft.Get() == nil {
 		return fsm.Result{}, localraft.NoClusterError()
+	}
+	if filter, ok := fsm.RevocationFilter(c); ok {
+		if err := n.admin.preselect.Run(ctx, filter); err != nil {
+			return fsm.Result{}, err
+		}
 	}
 	return n.forwarder.Propose(ctx, c)
 }

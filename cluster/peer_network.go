@@ -64,6 +64,7 @@ func (n *Node) handlers(reporter *infoReporter) rpc.Handlers {
 		rpc.CallAutopilot: n.raft.RequireMember(n.admin.members.ServeAutopilot),
 		rpc.CallUses:      n.raft.RequireMember(n.admin.uses.ServeReport),
 		rpc.CallLeave:     n.raft.RequireMember(n.admin.members.ServeLeave),
+		rpc.CallPreselect: n.admin.preselect.Serve,
 	}
 	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.admin.backup.ServeRestoreStream}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/preselect"
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
@@ -149,6 +150,9 @@ func (n *Node) wireAdmin(id *identityStore, proposer *propose.Proposer) {
 	}
 	n.admin.backup = newBackupService(n, proposer)
 	n.admin.uses = newUseCollector(n)
+	n.admin.preselect = preselect.New(preselect.Config{
+		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft, RPC: n.peers.rpc, Now: n.Now,
+	})
 	n.admin.checker = consistency.New(consistency.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer,

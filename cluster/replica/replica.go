@@ -14,6 +14,8 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Config holds the dependencies of a Replica. Only Logger is required.
@@ -164,6 +166,21 @@ func (r *Replica) Freeze() (*fsm.Frozen, error) {
 		return nil, fmt.Errorf("the replica has stopped: %w", err)
 	}
 	return r.visibleMachine().Freeze(), nil
+}
+
+// Preselect scans the tokens for a revocation by filter that is about to be proposed. It does not
+// hold the lock during the scan. See fsm.Preselection.
+func (r *Replica) Preselect(f *filter.Filter, now token.Instant) error {
+	r.mu.Lock()
+	p := r.machine.Preselect(f, now)
+	r.mu.Unlock()
+	if err := p.Scan(); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p.Offer(r.machine)
+	return nil
 }
 
 // VerifyInvariants checks the invariants of the state machine. It releases the lock between checks,

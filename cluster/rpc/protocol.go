@@ -29,6 +29,7 @@ const (
 	CallCheck     byte = 22
 	CallCheckAll  byte = 23
 	// 24 is reserved.
+	CallPreselect byte = 25
 
 	statusOK        byte = 0
 	statusNotLeader byte = 1 // not executed

@@ -50,6 +50,10 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	}
 	gauge("leases", "Live leases.", float64(f.Leases))
 	gauge("restores", "Snapshots that were restored in the history of this state.", float64(f.Restores))
+	yield(metric.Metric{
+		Name: "blocking_scans_total", Help: "Revocations by filter during whose scan other requests had to wait.",
+		Value: float64(f.FullScans), Counter: true,
+	})
 	// The registry sorts the metrics, so map order does not matter.
 	for state, n := range revocationsByState(&f) {
 		yield(metric.Metric{
