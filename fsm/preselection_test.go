@@ -12,7 +12,7 @@ import (
 func preselect(tb testing.TB, m *Machine, text string, now token.Instant) {
 	tb.Helper()
 	p := m.Preselect(mustParseFilter(tb, text), now)
-	if err := p.Scan(); err != nil {
+	if err := p.Scan(func() {}); err != nil {
 		tb.Fatal(err)
 	}
 	p.Offer(m)

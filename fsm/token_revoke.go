@@ -335,9 +335,10 @@ func (m *Machine) Preselect(f *filter.Filter, now token.Instant) Preselection {
 	return Preselection{forest.NewPreselection(m.tokens.forest, f, env, env.Now.Add(preselectionLife), maxReportSample)}
 }
 
-// Scan selects the tokens, and needs no lock. It fails if the filter is too expensive.
-func (p Preselection) Scan() error {
-	if err := p.selection.Scan(); err != nil {
+// Scan selects the tokens, and needs no lock. It calls yield between small steps. It fails if the
+// filter is too expensive.
+func (p Preselection) Scan(yield func()) error {
+	if err := p.selection.Scan(yield); err != nil {
 		return Errorf(Invalid, "%v", err)
 	}
 	return nil

@@ -8,10 +8,11 @@ package preselect
 
 import (
 	"context"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/replica"
@@ -22,11 +23,11 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// The proposer waits for the other members for peerFactor times the duration of its own scan, plus
-// peerGrace. A member that does not answer must not delay a revocation for long.
+// After its own scan, the proposer waits for the other members for at most peerFactor times as
+// long, plus peerGrace. A member that does not answer must not delay a revocation for long.
 const (
 	peerFactor = 2
-	peerGrace  = 50 * time.Millisecond
+	peerGrace  = 25 * time.Millisecond
 )
 
 // Config holds the dependencies of a Service. All fields are required.
@@ -49,33 +50,45 @@ type Service struct {
 // New returns a Service.
 func New(cfg Config) *Service { return &Service{cfg: cfg, scans: make(task.Semaphore, 1)} }
 
-// Run preselects a filter on all members. The local replica scans first, so a filter that is too
-// expensive reaches neither the other members nor the log. The error is an *fsm.Error, and means
-// that the revocation must not be proposed.
+// Run preselects a filter on all members at once. The error is an *fsm.Error, and means that the
+// revocation must not be proposed. In particular, a filter that is too expensive stays out of the
+// log, where it would block every replica.
 func (s *Service) Run(ctx context.Context, text string) error {
 	f, err := filter.Parse(text)
 	if err != nil || f.Empty() {
 		return nil // Apply refuses it without a scan
 	}
-	start := time.Now()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	start, answers := time.Now(), s.callOthers(ctx, text)
 	if err := s.scan(ctx, f); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, peerFactor*time.Since(start)+s.cfg.Raft.Scale(peerGrace))
-	defer cancel()
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	for _, server := range s.cfg.Raft.Servers() {
-		if string(server.ID) == s.cfg.Raft.ID() {
-			continue
+	timeout := time.After(peerFactor*time.Since(start) + s.cfg.Raft.Scale(peerGrace))
+	for range cap(answers) {
+		select {
+		case <-answers:
+		case <-timeout:
+			return nil
 		}
-		calls.Go(func() {
-			if _, err := s.cfg.RPC.Call(ctx, string(server.Address), rpc.CallPreselect, []byte(text)); err != nil {
-				s.cfg.Logger.Debug("a member has not preselected a revocation by filter", "node", server.ID, "error", err)
-			}
-		})
 	}
 	return nil
+}
+
+// callOthers asks the other members to preselect. The capacity of the channel is their number, and
+// it receives a value when a call has ended.
+func (s *Service) callOthers(ctx context.Context, text string) <-chan struct{} {
+	others := slices.DeleteFunc(slices.Clone(s.cfg.Raft.Servers()), func(m raft.Server) bool { return string(m.ID) == s.cfg.Raft.ID() })
+	answers := make(chan struct{}, len(others))
+	for _, member := range others {
+		s.cfg.Tasks.Go(func() {
+			if _, err := s.cfg.RPC.Call(ctx, string(member.Address), rpc.CallPreselect, []byte(text)); err != nil {
+				s.cfg.Logger.Debug("a member has not preselected a revocation by filter", "node", member.ID, "error", err)
+			}
+			answers <- struct{}{}
+		})
+	}
+	return answers
 }
 
 // Serve preselects the filter in arg for another member.
@@ -100,5 +113,10 @@ func (s *Service) scan(ctx context.Context, f *filter.Filter) error {
 	case <-s.cfg.Tasks.Done():
 		return fsm.Errorf(fsm.Unavailable, "this node is shutting down")
 	}
-	return s.cfg.Replica.Preselect(f, token.InstantOf(s.cfg.Now()))
+	yield := func() {} // a revocation must also work when file descriptors have run out
+	if y, err := newYielder(); err == nil {
+		defer y.close()
+		yield = y.yield
+	}
+	return s.cfg.Replica.Preselect(f, token.InstantOf(s.cfg.Now()), yield)
 }

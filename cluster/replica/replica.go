@@ -170,11 +170,11 @@ func (r *Replica) Freeze() (*fsm.Frozen, error) {
 
 // Preselect scans the tokens for a revocation by filter that is about to be proposed. It does not
 // hold the lock during the scan. See fsm.Preselection.
-func (r *Replica) Preselect(f *filter.Filter, now token.Instant) error {
+func (r *Replica) Preselect(f *filter.Filter, now token.Instant, yield func()) error {
 	r.mu.Lock()
 	p := r.machine.Preselect(f, now)
 	r.mu.Unlock()
-	if err := p.Scan(); err != nil {
+	if err := p.Scan(yield); err != nil {
 		return err
 	}
 	r.mu.Lock()

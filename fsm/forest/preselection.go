@@ -53,18 +53,26 @@ func (p *Preselection) Filter() *filter.Filter { return p.filter }
 // Expired reports whether now is too late for an Update.
 func (p *Preselection) Expired(now token.Instant) bool { return now > p.drift.until }
 
-// Scan selects the matches and their descendants in the frozen copy. Any goroutine may run it.
-func (p *Preselection) Scan() error {
+// Scan selects the matches and their descendants in the frozen copy. Any goroutine may run it. It
+// calls yield between small steps, so that the caller can let other work run.
+func (p *Preselection) Scan(yield func()) error {
+	const tokensPerStep = 2048
 	s := p.revoked
 	m := matcher{view: s.view, drift: &p.drift}
-	if err := m.scan(memoryOrder, m.compile(p.filter, p.env), s.addBlock); err != nil {
+	err := m.scan(memoryOrder, m.compile(p.filter, p.env), func(b block, matches uint64) {
+		if s.addBlock(b, matches); b.first%tokensPerStep == 0 {
+			yield()
+		}
+	})
+	if err != nil {
 		return err
 	}
 	p.cost = m.cost
 	s.AddDescendants()
-	// Both keep their results for Update.
-	s.byPolicy.totals()
-	s.targetsOldestFirst(s.view.header.NextSeq)
+	yield()
+	s.byPolicy.totals() // keeps its result for Update
+	yield()
+	s.targetsOldestFirst(s.view.header.NextSeq) // likewise
 	return nil
 }
 

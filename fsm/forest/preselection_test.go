@@ -139,7 +139,7 @@ func TestUpdatedPreselectionEqualsAFullScan(t *testing.T) {
 		for range c.random.IntN(200) {
 			c.change()
 		}
-		if err := p.Scan(); err != nil {
+		if err := p.Scan(func() {}); err != nil {
 			t.Fatal(err)
 		}
 		env.Now = c.now
@@ -188,7 +188,7 @@ func TestPreselectionLeavesHardCasesToAFullScan(t *testing.T) {
 		}
 		env := Environment{Now: beforeMidnight, TrackedSince: 1, Locks: []*filter.Filter{mustParseFilter(t, `path == "p/1"`)}}
 		p := NewPreselection(f, mustParseFilter(t, tc.filter), env, env.Now.Add(time.Minute), 1)
-		if err := p.Scan(); err != nil {
+		if err := p.Scan(func() {}); err != nil {
 			t.Fatal(err)
 		}
 		if p.Update(New(), NewLiveView(New(), env.Now), env) != nil {
@@ -214,14 +214,14 @@ func TestPreselectionDoesNotHideTheCost(t *testing.T) {
 	}
 	insertHalfTheLimit()
 	p := NewPreselection(f, pattern, env, 2, 1)
-	if err := p.Scan(); err != nil {
+	if err := p.Scan(func() {}); err != nil {
 		t.Fatal(err)
 	}
 	insertHalfTheLimit()
 	if p.Update(f, NewLiveView(f, 1), env) != nil {
 		t.Error("the preselection was updated, want a full scan")
 	}
-	if err := NewPreselection(f, pattern, env, 2, 1).Scan(); !errors.Is(err, ErrTooExpensive) {
+	if err := NewPreselection(f, pattern, env, 2, 1).Scan(func() {}); !errors.Is(err, ErrTooExpensive) {
 		t.Errorf("a new scan has the error %v, want %v", err, ErrTooExpensive)
 	}
 }

@@ -74,7 +74,7 @@ func (r *run) preselect() error {
 		return err
 	}
 	p := r.machine.Preselect(f, r.model.at)
-	if err := p.Scan(); err != nil {
+	if err := p.Scan(func() {}); err != nil {
 		return err
 	}
 	p.Offer(r.machine)
