@@ -58,7 +58,7 @@ func (s *Service) Run(ctx context.Context, text string) error {
 	if err != nil || f.Empty() {
 		return nil // Apply refuses it without a scan
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, rpc.RequestTimeout)
 	defer cancel()
 	start, answers := time.Now(), s.callOthers(ctx, text)
 	if err := s.scan(ctx, f); err != nil {

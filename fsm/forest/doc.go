@@ -25,6 +25,8 @@
 // Filters need no index. A LiveView scans the nodes once, 64 at a time, and evaluates a condition
 // on shared properties or a source path only for the first token that has them. For tokens that
 // share nothing, a Bloom filter of 32 bits rejects most properties without reading their texts.
+// A Preselection scans a frozen copy, and later finds the changes by comparing the pages that the
+// forest no longer shares with it.
 //
 // # Memory
 //
