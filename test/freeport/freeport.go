@@ -10,7 +10,9 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"sync"
+	"syscall"
 )
 
 const firstPort, blockSize, blocks = 12000, 750, 24
@@ -70,6 +72,12 @@ func Get(n int) (int, error) {
 }
 
 func isFree(port int) bool {
+	// A process that starts during the probe would keep the port busy until its exec. On other
+	// systems, package net takes this lock itself, and taking it twice can deadlock.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
 	at := fmt.Sprintf("127.0.0.1:%d", port)
 	l, err := net.Listen("tcp", at)
 	if err != nil {

@@ -5,8 +5,10 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -67,5 +69,38 @@ func TestBusyPortIsSkipped(t *testing.T) {
 	}
 	if _, err := Get(blockSize + 1); err == nil {
 		t.Error("Get returned more ports than a block has")
+	}
+}
+
+// TestPortIsFreeWhileProcessesStart: a new process holds a copy of every socket until its exec.
+func TestPortIsFreeWhileProcessesStart(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("SKIPPED: the probe excludes new processes only on Linux")
+	}
+	start := func() {
+		if err := exec.Command("true").Run(); err != nil {
+			t.Error(err)
+		}
+	}
+	start() // the first start clones the process once more, without the fork lock
+	port, err := Get(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var done atomic.Bool
+	go func() {
+		defer done.Store(true)
+		for range 100 {
+			start()
+		}
+	}()
+	busy := 0
+	for !done.Load() {
+		if !isFree(port) {
+			busy++
+		}
+	}
+	if busy > 0 {
+		t.Errorf("earlier probes kept the port busy %d times, want never", busy)
 	}
 }

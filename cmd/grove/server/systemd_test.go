@@ -42,7 +42,7 @@ func TestNotify(t *testing.T) {
 
 // TestSystemdUnit verifies the packaged systemd unit and configuration.
 func TestSystemdUnit(t *testing.T) {
-	t.Parallel()
+	// Not parallel: until its exec, the child would keep the ports of restarting nodes busy.
 	if _, warnings, err := loadConfig([]string{"../../../scripts/debian/etc/grove"}, &process.Env{Getenv: func(string) string { return "" }}); err != nil || len(warnings) > 0 {
 		t.Errorf("the packaged configuration: %v, %v", err, warnings)
 	}
