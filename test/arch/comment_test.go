@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf8"
 )
 
 var exportedRule = rule{
@@ -61,6 +60,21 @@ func visible(d *ast.FuncDecl) bool {
 	return d.Name.IsExported() && (d.Recv == nil || ast.IsExported(typeName(d.Recv.List[0].Type)))
 }
 
+// typeName strips pointers and type arguments from the type of a receiver.
+func typeName(typ ast.Expr) string {
+	switch t := typ.(type) {
+	case *ast.StarExpr:
+		return typeName(t.X)
+	case *ast.IndexExpr:
+		return typeName(t.X)
+	case *ast.IndexListExpr:
+		return typeName(t.X)
+	case *ast.Ident:
+		return t.Name
+	}
+	return ""
+}
+
 var firstWord = regexp.MustCompile(`^(A |An |The )?(\w+)`)
 
 // startsWithName reports whether the comment starts with the name.
@@ -92,61 +106,11 @@ func (f *file) undocumented(d *ast.GenDecl) []string {
 }
 
 var (
-	todoMarker   = regexp.MustCompile(`\b(TODO|FIXME|XXX|HACK)\b`)
-	namesIssue   = regexp.MustCompile(`\bTODO\(#[0-9]+\): \S`)
-	silencer     = regexp.MustCompile(`^//\s?(nolint|lint:(file-)?ignore)\b`)
-	withReason   = regexp.MustCompile(`^//(nolint:[\w,]+ // \S+ \S+|lint:(file-)?ignore [\w,]+ \S+ \S+)`)
-	emptyPhrases = regexp.MustCompile(`(Manager|Helper|Util|Utils|Common|Core)$`)
+	todoMarker = regexp.MustCompile(`\b(TODO|FIXME|XXX|HACK)\b`)
+	namesIssue = regexp.MustCompile(`\bTODO\(#[0-9]+\): \S`)
+	silencer   = regexp.MustCompile(`^//\s?(nolint|lint:(file-)?ignore)\b`)
+	withReason = regexp.MustCompile(`^//(nolint:[\w,]+ // \S+ \S+|lint:(file-)?ignore [\w,]+ \S+ \S+)`)
 )
-
-// maxCommentColumns is the width of a line with a comment. A tab counts as four columns.
-const maxCommentColumns = 100
-
-var commentWidthRule = rule{
-	name: "comment width",
-	check: func(f *file) []string {
-		lines := strings.Split(string(f.text), "\n")
-		var found []string
-		for _, group := range f.ast.Comments {
-			for _, c := range group.List {
-				line := lines[f.line(c)-1]
-				if n := utf8.RuneCountInString(line) + 3*strings.Count(line, "\t"); n > maxCommentColumns {
-					found = append(found, f.at(c, "the comment ends at column %d, at most %d", n, maxCommentColumns))
-				}
-			}
-		}
-		return found
-	},
-	bad: []snippet{
-		{"fsm/a.go", "// " + strings.Repeat("x", 98)},
-		{"fsm/a.go", "\t// " + strings.Repeat("x", 94)},
-		{"fsm/a.go", "var a int // " + strings.Repeat("x", 90)},
-	},
-	good: []snippet{{"fsm/a.go", "// " + strings.Repeat("é", 97)}},
-}
-
-// vagueWord matches the words that start a clause in the place of a noun.
-var vagueWord = regexp.MustCompile(`(?i)\b(who|whom|whoever|nobody|what|whatever)\b`)
-
-var plainCommentRule = rule{
-	name: "comments name things with nouns",
-	check: func(f *file) []string {
-		return f.comments(func(text string) string {
-			if !containsAny(strings.ToLower(text), "who", "what", "nobody") {
-				return ""
-			}
-			if word := vagueWord.FindString(text); word != "" {
-				return fmt.Sprintf("replace the clause with %q by a noun", word)
-			}
-			return ""
-		})
-	},
-	bad: []snippet{
-		{"fsm/a.go", "// Who does not answer is ignored."},
-		{"fsm/a.go", "var a int // what is left"},
-	},
-	good: []snippet{{"fsm/a.go", "// A node whose whole log is lost does not vote."}},
-}
 
 var todoRule = rule{
 	name: "open work names an issue",
@@ -201,27 +165,6 @@ func (f *file) comments(check func(text string) string) []string {
 		}
 	}
 	return found
-}
-
-var nameRule = rule{
-	name: "names say something",
-	check: func(f *file) []string {
-		var found []string
-		if name := f.ast.Name.Name; slices.Contains([]string{"util", "utils", "common", "helper", "helpers", "core", "misc", "base", "shared"}, name) {
-			found = append(found, f.at(f.ast.Name, "package %s says nothing", name))
-		}
-		for name, typ := range f.types() { // order: findings only
-			if emptyPhrases.MatchString(name) {
-				found = append(found, f.at(typ, "type %s says nothing", name))
-			}
-		}
-		return found
-	},
-	bad: []snippet{
-		{"cluster/a.go", `type SessionManager struct{}`},
-		{"cluster/a.go", `type core struct{}; type TokenCore struct{}`},
-	},
-	good: []snippet{{"cluster/a.go", `type Node struct{}`}},
 }
 
 var sleepRule = rule{

@@ -1,5 +1,5 @@
 // Package arch enforces the rules of the repository as tests: the direction of imports, the
-// determinism of the state machine, size limits, the style of comments, and references in the
+// determinism of the state machine, comments on packages and exported names, and references in the
 // manual.
 //
 // Every rule is also tested on examples that break it, so a rule that detects nothing fails. An

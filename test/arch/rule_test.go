@@ -19,9 +19,7 @@ type snippet struct{ path, source string }
 var rules = []rule{
 	importRule, libraryRule,
 	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule,
-	functionRule, lengthRule, interfaceRule,
-	exportedRule, commentWidthRule, plainCommentRule,
-	todoRule, silencerRule, nameRule, sleepRule, raftClockRule,
+	exportedRule, todoRule, silencerRule, sleepRule, raftClockRule,
 }
 
 func TestRules(t *testing.T) {

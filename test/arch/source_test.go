@@ -1,7 +1,6 @@
 package arch
 
 import (
-	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -55,13 +54,7 @@ func (f *file) in(folders ...string) bool {
 	return false
 }
 
-// lines is the length of the file.
-func (f *file) lines() int { return bytes.Count(f.text, []byte("\n")) }
-
 func (f *file) line(n ast.Node) int { return fset.Position(n.Pos()).Line }
-
-// span is the number of lines that n takes.
-func (f *file) span(n ast.Node) int { return fset.Position(n.End()).Line - f.line(n) + 1 }
 
 // at formats a finding at n.
 func (f *file) at(n ast.Node, format string, args ...any) string {
