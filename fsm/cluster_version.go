@@ -1,0 +1,84 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+)
+
+// ClusterVersion is the newest cluster version that this build supports.
+//
+// During a rolling upgrade, builds of different releases apply the same log and must reach the same
+// state. A release may therefore change the effects and results of apply, or the rows of a
+// snapshot, only from a new cluster version on. The leader raises the version when every server
+// supports the next one. At version 0, the machine behaves exactly like the first release.
+//
+// Version 1 changes:
+//   - In a snapshot, each remembered result of a session is a row of its own. A session keeps at
+//     most MaxWindowBytes of results.
+//   - A node has at most MaxNodeSessions sessions.
+//   - The texts of a token, and those of all large tokens together, are bounded (MaxTokenBytes,
+//     MaxLargeTokens).
+//   - A command that is Unavailable does not charge its caller.
+//   - Repeating a pending prefix revocation of leases does not add another one.
+//   - No token or lease lives longer than MaxLife.
+//   - Too many revoked paths are merged at the mount that has most of them, instead of at all
+//     mounts. Locked-out users are not forgotten while other users have fewer failures.
+//   - One entry marks at most reclaimStep source paths as revoked. Later entries mark the others.
+//     The result counts only the tokens of the first ones.
+//   - One entry expires at most reclaimStep tokens.
+//   - A dead token releases its hash when a new token needs it. Dead tokens are always reclaimed in
+//     their order.
+//   - A mount may be local, and an audit device may have the option skip_test. Earlier builds know
+//     neither.
+//   - Cubbyholes reserve room for wrapped responses. In its cubbyhole, its idempotency records and
+//     its wrapped responses, a token may use at most an eighth of the remaining room each.
+//   - A root token that expires may be created without a caller.
+//   - EndLeases ends the leases of dead tokens before their deaths are audited.
+//
+// Version 2 adds revocation by filter, locks, the last use of tokens and expiry notices.
+//
+// Version 3 changes:
+//   - The tokens of a revocation by filter are marked in smaller steps; see markLimit.
+//   - Unwrap refuses a dead wrapping token even if a lock matches it, instead of being stale.
+//
+// Version 4 is that of release 0.3.0. Each of its changes has a named constant beside the code that
+// depends on it.
+const ClusterVersion = 4
+
+// FilterVersion is the cluster version that commands with a token filter need.
+const FilterVersion = 2
+
+// ErrClusterVersion is wrapped if the log or a snapshot needs a newer build than this one.
+var ErrClusterVersion = errors.New("this build of Grove is too old for the cluster")
+
+func checkClusterVersion(version uint32) error {
+	if version > ClusterVersion {
+		return fmt.Errorf("%w: the cluster is at version %d, this build supports up to version %d; install the release that the other servers run", ErrClusterVersion, version, ClusterVersion)
+	}
+	return nil
+}
+
+// SetClusterVersion raises the cluster version. It never lowers it.
+type SetClusterVersion struct {
+	Version uint32 `cbor:"1,keyasint"`
+}
+
+func (*SetClusterVersion) Kind() Kind { return KindSetClusterVersion }
+
+// afterDecode refuses a version that this build does not support. From that entry on, its state
+// could differ from that of the other servers.
+func (c *SetClusterVersion) afterDecode() error { return checkClusterVersion(c.Version) }
+
+func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
+	m.meta.version = max(m.meta.version, c.Version)
+	m.tokens.startTracking()
+	return Result{}
+}
+
+// boundFromVersion returns bound from the given cluster version on, and 0 before.
+func (md *metadata) boundFromVersion(version uint32, bound int) int {
+	if md.version < version {
+		return 0
+	}
+	return bound
+}
