@@ -448,3 +448,18 @@ func TestNoSealer(t *testing.T) {
 		t.Errorf("made %q", b.made)
 	}
 }
+
+// Clients take a renewal below their increment for the end of the lease.
+func TestSlowRenewalReportsTheWholeIncrement(t *testing.T) {
+	s, b := newLeaseServer(t)
+	leaseID := s.get(rootID, "bank/creds/amy").want(200).text("lease_id")
+	b.renew = func(*engine.Lease) (*engine.Renewal, error) {
+		return &engine.Renewal{Make: func(context.Context, time.Time) error {
+			s.clock = s.clock.Add(2500 * time.Millisecond)
+			return nil
+		}}, nil
+	}
+	body := obj{"lease_id": leaseID, "increment": 3600}
+	s.put(rootID, "sys/leases/renew", body).want(200).is("lease_duration", 3600).warns()
+	s.callTwice("PUT", rootID, "sys/leases/renew", body, "key").want(200).is("lease_duration", 3600)
+}

@@ -23,7 +23,7 @@ type Memo struct {
 	Replaced  []string      `json:"r,omitempty"`
 	ID        token.ID      `json:"t,omitempty"` // custom ID of a new token, or the renewed token
 	JoinToken string        `json:"x,omitempty"`
-	TTL       time.Duration `json:"d,omitempty"` // of JoinToken
+	TTL       time.Duration `json:"d,omitempty"` // of JoinToken, or of a renewed lease
 	Period    time.Duration `json:"p,omitempty"` // period that a renewal has capped
 	Refused   bool          `json:"n,omitempty"` // the API layer refused with Status and Messages
 	Messages  []string      `json:"f,omitempty"`

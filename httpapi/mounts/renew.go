@@ -92,7 +92,7 @@ func leaseExpiry(rq *request.Context, l *lease.Lease, terms *engine.Renewal, inc
 	at := &rq.Mount.Request.Mount
 	maxTTL = request.MinNonZero(at.MaxTTL, terms.MaxTTL)
 	want := cmp.Or(increment, cmp.Or(terms.TTL, at.DefaultTTL))
-	expires = min(rq.State.Now.Add(want), l.Issued.Add(request.MinNonZero(l.MaxTTL, maxTTL)))
+	expires = min(rq.State.Now.Add(want), l.Issued.Add(request.MinNonZero(l.MaxTTL, maxTTL, fsm.MaxLife)))
 	if got := expires.Sub(rq.State.Now); got < want {
 		rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", want, got.Truncate(time.Second))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -114,19 +115,32 @@ func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	r, err := rq.Propose(c)
-	return showRenewedLease(rq, &r, err)
+	// The TTL counts from the start of the request, as in the expiry. Clients take a TTL below
+	// their increment for the end of the lease, so the time spent meanwhile is not subtracted.
+	ttl := c.Expires.Sub(rq.State.Now)
+	if rq.Idempotency != nil {
+		rq.Idempotency.Memo.TTL = ttl
+	}
+	if _, err := rq.Propose(c); err != nil {
+		return nil, err
+	}
+	return showRenewedLease(rq, ttl)
 }
 
-func showRenewedLease(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+// replayLeaseRenewal repeats the answer of a renewal. The memos of earlier releases have no TTL.
+func replayLeaseRenewal(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	return showRenewedLease(rq, cmp.Or(rq.Idempotency.Memo.TTL, r.Granted))
+}
+
+func showRenewedLease(rq *request.Context, ttl time.Duration) (*wire.Response, error) {
 	id, err := leaseID(rq)
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Lease: wire.Lease{ID: id, Renewable: true, TTL: r.Granted}, MountType: "system"}, nil
+	return &wire.Response{Lease: wire.Lease{ID: id, Renewable: true, TTL: ttl}, MountType: "system"}, nil
 }
 
 // countLeases counts the live or the irrevocable leases of secrets engines, by mount.

@@ -85,9 +85,9 @@ var leaseRoutes = []request.Route{
 	{Path: "sys/leases/lookup", Ops: request.Ops{acl.Update: request.Query(leaseField, lookupLease)}},
 	{Path: "sys/leases/lookup/", Sudo: true, LargeList: true, Ops: request.Ops{acl.List: request.Read(listLeases)}},
 	{Path: "sys/leases/lookup/" + request.PrefixVar, Sudo: true, LargeList: true, Ops: request.Ops{acl.List: request.Read(listLeases)}},
-	{Path: "sys/leases/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease)}},
+	{Path: "sys/leases/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal)}},
 	{Path: "sys/leases/renew/" + leaseIDVar, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease),
+		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal),
 	}},
 	{Path: "sys/leases/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
 	{Path: "sys/leases/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
@@ -110,9 +110,9 @@ var leaseRoutes = []request.Route{
 		acl.Update: request.Write(nil, forceRevocation),
 	}},
 	{Path: "sys/grove/revocations/" + revocationVar, Sudo: true, Ops: request.Ops{acl.Read: request.Read(readRevocation)}},
-	{Path: "sys/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease)}},
+	{Path: "sys/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal)}},
 	{Path: "sys/renew/" + leaseIDVar, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, showRenewedLease),
+		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal),
 	}},
 	{Path: "sys/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
 	{Path: "sys/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
