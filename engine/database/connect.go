@@ -91,12 +91,19 @@ func (db *database) currentPassword(ctx context.Context) (string, error) {
 	return "", err // either password may be valid
 }
 
-// verifiedPassword is like currentPassword, but also requires a successful login. A refusal of the
-// new password does not prove that the old one is valid: the server may refuse all logins.
+// verifiedPassword is like currentPassword, but also requires a new login with the result. A
+// refusal of the new password does not prove that the old one is valid: the server may refuse all
+// logins. Nor does a pooled connection, which outlives a change of the password.
 func (db *database) verifiedPassword(ctx context.Context) (string, error) {
 	password, err := db.currentPassword(ctx)
 	if err != nil {
 		return "", err
 	}
-	return password, db.withPassword(password, "", func(x Database) error { return x.Ping(ctx) })
+	a := *db.account
+	a.Password = password
+	login := func() error { return a.verify(ctx, db.plugin, true) }
+	if db.worker {
+		return password, login()
+	}
+	return password, db.d.waitLimits.use(db.key, db.name, login)
 }

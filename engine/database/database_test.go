@@ -25,8 +25,10 @@ type server struct {
 	loseReplies bool
 	// refuseLogins makes all logins fail, even with the right password.
 	refuseLogins bool
-	opened, open int
-	dropped      []string // statements
+	// ignorePasswords makes SetPassword succeed without effect.
+	ignorePasswords bool
+	opened, open    int
+	dropped         []string // statements
 }
 
 func (s *server) Fields() engine.Group {
@@ -120,7 +122,9 @@ func (c *session) SetPassword(_ context.Context, name, password string, _ []stri
 		if c.passwords[name] == "" {
 			return engine.Invalid("no user %q", name)
 		}
-		c.passwords[name] = password
+		if !c.ignorePasswords {
+			c.passwords[name] = password
+		}
 		return nil
 	})
 }
@@ -266,6 +270,27 @@ func TestRootRotation(t *testing.T) {
 	w.Write("rotate-root/main", nil)
 	if w.passwords["root"] == third {
 		t.Error("not changed again")
+	}
+}
+
+func TestRootRotationWithoutEffectKeepsThePassword(t *testing.T) {
+	w := newTestMount(t)
+	w.ignorePasswords = true
+	w.Refused(fsm.Invalid, "check root_rotation_statements", engine.Write, "rotate-root/main", nil)
+	w.issue()
+	w.Now = w.Now.Add(rotationTimeout)
+	w.due()
+	if c := w.config("main"); c.Pending != 0 {
+		t.Error("the rotation is still pending")
+	}
+	w.issue()
+}
+
+func TestRevocationThatNamesNoUserIsWarnedOf(t *testing.T) {
+	for statement, want := range map[string]int{"SELECT 1": 1, "": 0, `DROP ROLE "{{name}}"`: 0, "DROP USER {{username}}": 0} {
+		if got := revocationWarnings([]string{statement}); len(got) != want {
+			t.Errorf("%q: got the warnings %q, want %d", statement, got, want)
+		}
 	}
 }
 

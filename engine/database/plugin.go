@@ -2,7 +2,6 @@ package database
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -39,8 +38,8 @@ type Database interface {
 	Close() error
 }
 
-// Users manages the users of a database. statements come from the role and contain placeholders;
-// see Fill. If they are empty, the plugin uses its defaults.
+// Users manages the users of a database. statements are those of the role as they were
+// written; see DecodeStatements and Fill. If they are blank, the plugin uses its defaults.
 type Users interface {
 	// Create creates a user that can log in until u.Expires.
 	Create(ctx context.Context, u User, statements []string) error
@@ -56,23 +55,4 @@ type Users interface {
 type User struct {
 	Name, Password string
 	Expires        time.Time
-}
-
-// Fill splits statements at semicolons, drops empty ones and replaces each {{key}} with its value.
-// It does not quote or escape: the statements supply the quotes, and the engine allows none in
-// usernames and passwords.
-func Fill(statements []string, values map[string]string) []string {
-	var pairs, all []string
-	for name, v := range values { // order: no placeholder is a part of another
-		pairs = append(pairs, "{{"+name+"}}", v)
-	}
-	fill := strings.NewReplacer(pairs...)
-	for _, s := range statements {
-		for one := range strings.SplitSeq(s, ";") {
-			if one = strings.TrimSpace(one); one != "" {
-				all = append(all, fill.Replace(one))
-			}
-		}
-	}
-	return all
 }

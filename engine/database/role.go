@@ -63,7 +63,11 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	if err := checkCredentialType(rq); err != nil {
 		return nil, err
 	}
-	return nil, rq.Storage.Save(rolePrefix+name, r)
+	var rs *engine.Response
+	if warnings := revocationWarnings(r.Revocation); warnings != nil {
+		rs = &engine.Response{Warnings: warnings}
+	}
+	return rs, rq.Storage.Save(rolePrefix+name, r)
 }
 
 func checkCredentialType(rq *engine.Request) error {

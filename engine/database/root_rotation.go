@@ -81,6 +81,14 @@ func (d *backend) applyRootPassword(name string) engine.Handler {
 		if err != nil {
 			return nil, err // recoverRootRotation will determine the valid password
 		}
+		// Statements can succeed without changing this account's password. Both passwords stay
+		// stored until a login has shown which one is valid.
+		switch password, err := db.verifiedPassword(ctx); {
+		case err != nil:
+			return nil, err
+		case password != db.Next:
+			return nil, engine.Invalid("the database refuses the new password of connection %q and still accepts the old one: check root_rotation_statements", name)
+		}
 		return nil, db.finishRootRotation(rq, name, db.Next)
 	}
 }

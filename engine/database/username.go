@@ -1,8 +1,10 @@
 package database
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"fmt"
 	"regexp"
 	"strings"
@@ -18,8 +20,9 @@ const (
 	minRandom   = 8
 	maxRandom   = 100
 	maxTemplate = 1024
-	// randomMarker replaces each random character while a template is validated.
-	randomMarker = "\x01"
+	// maxText limits the result of a function. Nested calls could otherwise grow exponentially.
+	maxText   = 64 << 10
+	hexDigits = "0123456789abcdef"
 )
 
 // wideFormat matches printf verbs whose width could produce very large output.
@@ -28,9 +31,11 @@ var wideFormat = regexp.MustCompile(`%[^a-zA-Z%]*(\d{3}|\*)`)
 // templateData is the input of a username_template.
 type templateData struct{ DisplayName, RoleName string }
 
-// templateFuncs returns the functions of Vault's username templates. generate supplies random
-// characters.
-func templateFuncs(rq *engine.Request, generate func(n int) (string, error)) template.FuncMap {
+// generator returns n random characters of an alphabet.
+type generator func(n int, alphabet string) (string, error)
+
+// templateFuncs returns the functions of Vault's username templates.
+func templateFuncs(rq *engine.Request, generate generator) template.FuncMap {
 	now := rq.Now.Time().UTC()
 	truncate := func(n int, s string) (string, error) {
 		if n <= 0 {
@@ -42,13 +47,30 @@ func templateFuncs(rq *engine.Request, generate func(n int) (string, error)) tem
 		if n <= 0 || n > maxRandom {
 			return "", fmt.Errorf("random %d: want 1 to %d", n, maxRandom)
 		}
-		return generate(n)
+		return generate(n, alphanumeric)
 	}
 	return template.FuncMap{
 		"random": random, "truncate": truncate, "uppercase": strings.ToUpper, "lowercase": strings.ToLower,
-		"replace":          func(from, to, s string) string { return strings.ReplaceAll(s, from, to) },
+		"uuid": func() (string, error) {
+			s, err := generate(32, hexDigits)
+			if err != nil {
+				return "", err
+			}
+			return strings.Join([]string{s[:8], s[8:12], s[12:16], s[16:20], s[20:]}, "-"), nil
+		},
+		"replace": func(from, to, s string) (string, error) { return bounded(strings.ReplaceAll(s, from, to)) },
+		"hex":     func(s string) (string, error) { return bounded(hex.EncodeToString([]byte(s))) },
+		"decode_hex": func(s string) (string, error) {
+			b, err := hex.DecodeString(s)
+			return string(b), err
+		},
+		"decode_base64": func(s string) (string, error) {
+			b, err := base64.StdEncoding.DecodeString(s)
+			return string(b), err
+		},
+		"glob":             engine.Glob,
 		"sha256":           func(s string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(s))) },
-		"base64":           func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) },
+		"base64":           func(s string) (string, error) { return bounded(base64.StdEncoding.EncodeToString([]byte(s))) },
 		"unix_time":        func() string { return fmt.Sprint(now.Unix()) },
 		"unix_time_millis": func() string { return fmt.Sprint(now.UnixMilli()) },
 		"timestamp":        now.Format,
@@ -62,9 +84,39 @@ func templateFuncs(rq *engine.Request, generate func(n int) (string, error)) tem
 			if wideFormat.MatchString(format) {
 				return "", fmt.Errorf("printf %q: the width is too large", format)
 			}
-			return fmt.Sprintf(format, args...), nil
+			return bounded(fmt.Sprintf(format, args...))
 		},
 	}
+}
+
+func bounded(s string) (string, error) {
+	if len(s) > maxText {
+		return "", fmt.Errorf("the result has %d bytes, at most %d are allowed", len(s), maxText)
+	}
+	return s, nil
+}
+
+// checkNodes refuses loops and calls of templates, whose cost has no bound.
+func checkNodes(list *parse.ListNode) error {
+	if list == nil {
+		return nil
+	}
+	for _, n := range list.Nodes {
+		var err error
+		switch n := n.(type) {
+		case *parse.TextNode, *parse.ActionNode:
+		case *parse.IfNode:
+			err = cmp.Or(checkNodes(n.List), checkNodes(n.ElseList))
+		case *parse.WithNode:
+			err = cmp.Or(checkNodes(n.List), checkNodes(n.ElseList))
+		default:
+			err = engine.Invalid("username_template: %s is not supported: use only text, pipelines, if and with", n)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // renderUsername executes a username_template.
@@ -76,12 +128,8 @@ func renderUsername(text string, data templateData, functions template.FuncMap) 
 	if t.Tree == nil || len(t.Templates()) > 1 {
 		return "", engine.Invalid("username_template: nested templates are not supported")
 	}
-	for _, n := range t.Root.Nodes {
-		switch n.(type) {
-		case *parse.TextNode, *parse.ActionNode:
-		default:
-			return "", engine.Invalid("username_template: %s is not supported: use only text and pipelines", n)
-		}
+	if err := checkNodes(t.Root); err != nil {
+		return "", err
 	}
 	var b strings.Builder
 	if err := t.Execute(&b, data); err != nil {
@@ -96,19 +144,44 @@ func checkTemplate(rq *engine.Request, text string) error {
 		return engine.Invalid("username_template has %d bytes, at most %d are allowed", len(text), maxTemplate)
 	}
 	long := strings.Repeat("x", 64)
-	name, err := renderUsername(text, templateData{long, long}, templateFuncs(rq, func(n int) (string, error) { return strings.Repeat(randomMarker, n), nil }))
-	if err != nil {
-		return err
+	return checkRandomness(rq, text, templateData{long, long})
+}
+
+// checkRandomness refuses a template whose names for data keep too few random characters. It renders
+// the name twice, with two markers in the place of random characters, and counts the differences.
+func checkRandomness(rq *engine.Request, text string, data templateData) error {
+	var names [2]string
+	var drawn, kept int
+	for i, marker := range []string{"\x01", "\x02"} {
+		var err error
+		drawn = 0
+		names[i], err = renderUsername(text, data, templateFuncs(rq, func(n int, _ string) (string, error) {
+			drawn += n
+			return strings.Repeat(marker, n), nil
+		}))
+		if err != nil {
+			return err
+		}
 	}
-	if n := strings.Count(name, randomMarker); n < minRandom {
-		return engine.Invalid("username_template: names have %d random characters, at least %d are needed, even with long role and display names: use {{random 20}}", n, minRandom)
+	for i := range min(len(names[0]), len(names[1])) {
+		if names[0][i] != names[1][i] {
+			kept++
+		}
 	}
-	return checkQuotable("generated username", strings.ReplaceAll(name, randomMarker, "x"))
+	if n := min(drawn, kept); n < minRandom {
+		return engine.Invalid("username_template: names have %d random characters, at least %d are needed, even with long role and display names: use {{random 20}} or {{uuid}}", n, minRandom)
+	}
+	return checkQuotable("generated username", strings.ReplaceAll(names[0], "\x01", "x"))
 }
 
 // templatedUsername generates and validates a username from a template.
 func templatedUsername(rq *engine.Request, text, role string, length int) (string, error) {
-	name, err := renderUsername(text, templateData{rq.Client.DisplayName, role}, templateFuncs(rq, func(n int) (string, error) { return randomString(rq.Rand, n, alphanumeric) }))
+	// A holder chooses the display name, which could push the random part out of a truncated name.
+	data := templateData{rq.Client.DisplayName, role}
+	if err := checkRandomness(rq, text, data); err != nil {
+		return "", err
+	}
+	name, err := renderUsername(text, data, templateFuncs(rq, func(n int, alphabet string) (string, error) { return randomString(rq.Rand, n, alphabet) }))
 	if err != nil {
 		return "", err
 	}

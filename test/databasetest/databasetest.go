@@ -25,6 +25,8 @@ type Kind struct {
 	Values func(host string, port int) engine.Values
 	// Create holds the statements that create a read-only user.
 	Create []string
+	// SQL is set if statements are SQL.
+	SQL bool
 	// Login opens a session as a user.
 	Login func(t *testing.T, name, password string) (Session, error)
 }
@@ -75,6 +77,11 @@ func Refused(t *testing.T, err error, code fsm.Code, text string, passwords ...s
 func (k *Kind) Test(t *testing.T) {
 	db := k.Open(t, k.At.Host, k.At.Port, k.At.Password)
 	t.Run("lifecycle", func(t *testing.T) { k.testLifecycle(t, db) })
+	t.Run("blank statements", func(t *testing.T) { k.testBlankStatements(t, db) })
+	if k.SQL {
+		t.Run("forms of statements", func(t *testing.T) { k.testStatementForms(t, db) })
+	}
+	t.Run("connection counts", k.testConnectionCounts)
 	t.Run("unknown user", func(t *testing.T) { k.testUnknownUser(t, db) })
 	t.Run("own password", func(t *testing.T) { k.testOwnPassword(t, db) })
 	t.Run("many at once", func(t *testing.T) { k.testConcurrent(t, db) })

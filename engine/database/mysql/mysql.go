@@ -43,8 +43,8 @@ func (plugin) Fields() engine.Group {
 		{Name: "connection_url", Kind: engine.Text, Format: engine.Masked, Required: true,
 			Help: "For example {{username}}:{{password}}@tcp(db.example:3306)/"},
 		{Name: "max_open_connections", Kind: engine.Integer,
-			Help: "Maximum number of connections of each node."},
-		{Name: "max_connection_lifetime", Kind: engine.Seconds,
+			Help: "Maximum number of connections of each node; 4 by default, -1 for no limit."},
+		{Name: "max_connection_lifetime", Kind: engine.SignedSeconds,
 			Help: "Time after which a connection is replaced."},
 		{Name: "max_idle_connections", Kind: engine.Integer,
 			Help: "Maximum number of unused connections of each node."},
@@ -74,16 +74,13 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 		return nil, err
 	}
 	open := cmp.Or(int(c.Integer("max_open_connections")), defaultMaxOpen)
-	idle := cmp.Or(int(c.Integer("max_idle_connections")), open)
-	if open < 0 {
-		return nil, engine.Invalid("max_open_connections is %d: 1 or more are allowed, and 0 for %d", open, defaultMaxOpen)
-	}
+	idle := cmp.Or(int(c.Integer("max_idle_connections")), max(open, defaultMaxOpen))
 	connector, err := driver.NewConnector(conf)
 	if err != nil {
 		return nil, errURL
 	}
 	db := sql.OpenDB(connector)
-	db.SetMaxOpenConns(open)
+	db.SetMaxOpenConns(open) // a negative number means no limit
 	db.SetMaxIdleConns(idle)
 	db.SetConnMaxLifetime(c.Seconds("max_connection_lifetime"))
 	db.SetConnMaxIdleTime(maxIdleTime)

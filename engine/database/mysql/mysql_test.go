@@ -75,7 +75,7 @@ func TestMariaDB(t *testing.T) {
 	must(t, root.do("CREATE DATABASE app"))
 	must(t, root.do("CREATE TABLE app.t (n INT)"))
 	k := &databasetest.Kind{
-		Plugin: New(), At: at, Values: values, Create: []string{create},
+		Plugin: New(), At: at, Values: values, Create: []string{create}, SQL: true,
 		Login: func(t *testing.T, name, password string) (databasetest.Session, error) {
 			return login(t, at, name, password)
 		},
@@ -237,8 +237,6 @@ func TestConfiguration(t *testing.T) {
 			t.Errorf("%q: %v", url, err)
 		}
 	}
-	_, err := New().Open(&database.Connection{Values: engine.Values{"connection_url": "u@tcp(h)/", "max_open_connections": int64(-1)}})
-	databasetest.Refused(t, err, fsm.Invalid, "max_open_connections is -1")
 
 	conf, err := configure(&database.Connection{Username: "a:b@c/d", Password: "p@/:?x=(y)", Values: engine.Values{
 		"connection_url": "{{username}}:{{password}}@tcp(h:1)/db?allowAllFiles=true&multiStatements=true",

@@ -37,7 +37,7 @@ func (s *server) Ping(ctx context.Context) error {
 // Create implements database.Database. MySQL users do not expire: they can log in until their lease
 // is revoked.
 func (s *server) Create(ctx context.Context, u database.User, statements []string) error {
-	if len(database.Fill(statements, nil)) == 0 {
+	if statements = decode(statements); len(statements) == 0 {
 		return engine.Invalid("creation_statements are missing: use, for example, CREATE USER '{{name}}'@'%%' IDENTIFIED BY '{{password}}'")
 	}
 	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
@@ -52,8 +52,12 @@ func (s *server) Renew(context.Context, string, time.Time, []string) error { ret
 
 // SetPassword implements database.Database.
 func (s *server) SetPassword(ctx context.Context, name, password string, statements []string) error {
+	statements = decode(statements)
+	if err := database.CheckRotation(statements); err != nil {
+		return err
+	}
 	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
-		if len(database.Fill(statements, nil)) == 0 {
+		if len(statements) == 0 {
 			at := hostsOrWildcard(hosts(ctx, c, name))
 			if name == s.account { // leave accounts with the same name at other hosts unchanged
 				at = make([]string, 1)
@@ -64,7 +68,6 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 			if len(at) == 0 {
 				return engine.Invalid("the database has no user %q", name)
 			}
-			statements = nil
 			for _, h := range at {
 				statements = append(statements, "ALTER USER '{{name}}'@'"+h+"' IDENTIFIED BY '{{password}}'")
 			}
@@ -76,8 +79,7 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 // Drop implements database.Database.
 func (s *server) Drop(ctx context.Context, name string, statements []string) error {
 	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
-		if len(database.Fill(statements, nil)) == 0 {
-			statements = nil
+		if statements = decode(statements); len(statements) == 0 {
 			for _, h := range hostsOrWildcard(hosts(ctx, c, name)) {
 				at := "'{{name}}'@'" + h + "'"
 				statements = append(statements, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM "+at, "DROP USER IF EXISTS "+at)
@@ -92,6 +94,11 @@ func (s *server) Drop(ctx context.Context, name string, statements []string) err
 		}
 		return endSessions(ctx, c, name)
 	})
+}
+
+// decode returns single statements, because the connection accepts only one at a time.
+func decode(statements []string) []string {
+	return database.DecodeStatements(statements, func(sql string) []string { return strings.Split(sql, ";") })
 }
 
 // withConn calls work with a connection and a context limited to callTimeout.

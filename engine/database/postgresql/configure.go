@@ -3,6 +3,7 @@ package postgresql
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"math"
 	"slices"
 	"strings"
 
@@ -48,8 +49,8 @@ func configure(c *database.Connection) (*pgxpool.Config, error) {
 // configureLimits sets the size of the pool and the lifetime of its connections.
 func configureLimits(conf *pgxpool.Config, c *database.Connection) error {
 	switch n := c.Integer("max_open_connections"); {
-	case n < 0 || n > maxConnections:
-		return engine.Invalid("max_open_connections %d is out of range: 1 to %d are allowed, and the default is %d", n, maxConnections, defaultConnections)
+	case n < 0 || n > math.MaxInt32:
+		conf.MaxConns = math.MaxInt32 // no limit but the engine's on waiting requests
 	case n == 0:
 		conf.MaxConns = defaultConnections
 	default:

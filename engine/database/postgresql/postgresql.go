@@ -36,8 +36,8 @@ func (plugin) Fields() engine.Group {
 		{Name: "password_authentication", Kind: engine.Text, Default: "password", Choices: []string{"password", "scram-sha-256"},
 			Help: "With scram-sha-256, statements contain a hash instead of the password."},
 		{Name: "max_open_connections", Kind: engine.Integer,
-			Help: "Maximum number of connections of each node."},
-		{Name: "max_connection_lifetime", Kind: engine.Seconds,
+			Help: "Maximum number of connections of each node; 4 by default, -1 for no limit."},
+		{Name: "max_connection_lifetime", Kind: engine.SignedSeconds,
 			Help: "Time after which a connection is replaced."},
 		{Name: "tls_ca", Kind: engine.Text, Format: engine.Multiline,
 			Help: "Authority of the server in PEM format."},
@@ -62,7 +62,6 @@ func (plugin) UsernameLength() int { return 63 }
 
 const (
 	defaultConnections = 4
-	maxConnections     = 64
 	connectTimeout     = 5 * time.Second
 	// maxIdleTime is how long an unused connection stays open.
 	maxIdleTime = time.Minute

@@ -170,7 +170,7 @@ func TestPlugin(t *testing.T) {
 	p := testservices.NewPostgreSQL(t)
 	p.Exec("CREATE TABLE things (n int)")
 	k := &databasetest.Kind{
-		Plugin: New(), At: p.Database, Create: []string{create},
+		Plugin: New(), At: p.Database, Create: []string{create}, SQL: true,
 		Values: func(host string, port int) engine.Values {
 			return engine.Values{"connection_url": fmt.Sprintf("postgresql://{{username}}:{{password}}@%s:%d/postgres?sslmode=disable", host, port)}
 		},
@@ -209,7 +209,6 @@ func TestConfiguration(t *testing.T) {
 	for text, v := range map[string]engine.Values{
 		"connection_url is missing": {},
 		"cannot parse":              {"connection_url": "postgresql://a:hidden@host:notaport/x"},
-		"1 to 64 are allowed":       {"connection_url": "postgresql://a@h/x", "max_open_connections": int64(65)},
 		"scram-sha-256 are allowed": {"connection_url": "postgresql://a@h/x", "password_authentication": "md5"},
 		"tls_ca has no certificate": {"connection_url": "postgresql://a@h/x?sslmode=verify-full", "tls_ca": "nothing"},
 	} {

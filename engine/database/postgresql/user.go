@@ -17,7 +17,7 @@ const expirationLayout = "2006-01-02 15:04:05-0700"
 
 // Create implements database.Users.
 func (s *server) Create(ctx context.Context, u database.User, statements []string) error {
-	if len(statements) == 0 {
+	if statements = database.DecodeStatements(statements, nil); len(statements) == 0 {
 		return engine.Invalid(`the role has no creation_statements, such as CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`)
 	}
 	encoded, err := s.encodePassword(u.Password)
@@ -29,7 +29,7 @@ func (s *server) Create(ctx context.Context, u database.User, statements []strin
 
 // Renew implements database.Users.
 func (s *server) Renew(ctx context.Context, name string, until time.Time, statements []string) error {
-	if len(statements) == 0 {
+	if statements = database.DecodeStatements(statements, nil); len(statements) == 0 {
 		statements = []string{`ALTER ROLE "{{name}}" VALID UNTIL '{{expiration}}'`}
 	}
 	return s.exec(ctx, "", fill(statements, name, "", until))
@@ -37,6 +37,10 @@ func (s *server) Renew(ctx context.Context, name string, until time.Time, statem
 
 // SetPassword implements database.Users.
 func (s *server) SetPassword(ctx context.Context, name, password string, statements []string) error {
+	statements = database.DecodeStatements(statements, nil)
+	if err := database.CheckRotation(statements); err != nil {
+		return err
+	}
 	encoded, err := s.encodePassword(password)
 	if err != nil {
 		return err
@@ -67,7 +71,7 @@ func (s *server) encodePassword(password string) (string, error) {
 // Drop implements database.Users. By default it disables the role's login, terminates its sessions,
 // reassigns its objects to the engine's account, revokes its grants and drops it.
 func (s *server) Drop(ctx context.Context, name string, statements []string) error {
-	if len(statements) > 0 {
+	if statements = database.DecodeStatements(statements, nil); len(statements) > 0 {
 		return s.transact(ctx, "", func(run runner) error {
 			n, err := run("SELECT FROM pg_roles WHERE rolname = " + literal(name))
 			if err == nil && n > 0 {
@@ -111,11 +115,12 @@ func literal(s string) string {
 	return ` E'` + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(s) + `'`
 }
 
-// fill replaces the placeholders and joins the statements. Unlike database.Fill, it does not split
-// at semicolons, which would break PL/pgSQL blocks.
+// fill replaces the placeholders and joins the statements. The server splits them: splitting at
+// semicolons here would break PL/pgSQL blocks. Each separator has a line of its own, so that a
+// comment at the end of a statement cannot swallow it.
 func fill(statements []string, name, password string, until time.Time) string {
-	r := strings.NewReplacer("{{name}}", name, "{{username}}", name, "{{password}}", password, "{{expiration}}", until.Format(expirationLayout))
-	return r.Replace(strings.Join(statements, ";\n"))
+	values := map[string]string{"name": name, "username": name, "password": password, "expiration": until.Format(expirationLayout)}
+	return strings.Join(database.Fill(statements, values), "\n;\n")
 }
 
 const (

@@ -1,8 +1,8 @@
 // Package redis is the database.Plugin for Redis 6 and later, and for Valkey.
 //
-// Creation statements are JSON arrays of ACL rules; other statements are ignored. Dropping a user
-// closes its connections. The server keeps users in memory, so a restart loses those created since
-// its ACLs were last saved.
+// Each creation statement is an ACL rule or a JSON array of them; other statements are ignored.
+// Dropping a user closes its connections. The server keeps users in memory, so a restart loses
+// those created since its ACLs were last saved.
 //
 // Calls are rare, so each one opens its own connection. This avoids stale connections after a
 // server restart or a password change.
@@ -128,6 +128,12 @@ func parseRules(statements []string) (rules []any, err error) {
 		statements = []string{defaultRules}
 	}
 	for _, s := range statements {
+		if s = strings.TrimSpace(s); !strings.HasPrefix(s, "[") {
+			if s != "" {
+				rules = append(rules, s)
+			}
+			continue
+		}
 		var some []string
 		if err := json.Unmarshal([]byte(s), &some); err != nil {
 			return nil, engine.Invalid("creation_statements: want a JSON array of ACL rules in a string, such as %s", defaultRules)

@@ -59,7 +59,7 @@ func testRules(t *testing.T, at *testservices.Database, db database.Database) {
 		statements []string
 		text       string
 	}{
-		{[]string{"+@read"}, "want a JSON array of ACL rules"},
+		{[]string{`["+@read"`}, "want a JSON array of ACL rules"},
 		{[]string{`["~*", 1]`}, "want a JSON array of ACL rules"},
 		{[]string{`["~*", "+@nothing"]`}, "'+@nothing'"},
 	} {
@@ -68,7 +68,7 @@ func testRules(t *testing.T, at *testservices.Database, db database.Database) {
 			t.Errorf("%v made a user", c.statements)
 		}
 	}
-	if err := db.Create(ctx, u, []string{`["~app:*", "+get"]`, `["+set"]`}); err != nil {
+	if err := db.Create(ctx, u, []string{`["~app:*", "+get"]`, "", "+set"}); err != nil {
 		t.Fatal(err)
 	}
 	s, err := login(t, at, u.Name, u.Password)
