@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"time"
 )
@@ -32,6 +33,11 @@ func (r Response) Text(keys ...string) string {
 
 // Call sends a request once, with a body in JSON unless it is nil. path begins after /v1/.
 func (n *Node) Call(ctx context.Context, method, path, token string, body any) (Response, error) {
+	return n.CallWithHeader(ctx, method, path, token, nil, body)
+}
+
+// CallWithHeader is Call with additional headers.
+func (n *Node) CallWithHeader(ctx context.Context, method, path, token string, header http.Header, body any) (Response, error) {
 	var text []byte
 	if body != nil {
 		var err error
@@ -44,6 +50,7 @@ func (n *Node) Call(ctx context.Context, method, path, token string, body any) (
 	if err != nil {
 		return Response{}, err
 	}
+	maps.Copy(req.Header, header)
 	if token != "" {
 		req.Header.Set("X-Vault-Token", token)
 	}

@@ -68,7 +68,7 @@ func New(bin, dir string, size int, o Options) (*Cluster, error) {
 
 func (c *Cluster) newNode() (*Node, error) {
 	c.made++
-	n := &Node{Name: fmt.Sprintf("n%d", c.made), bin: c.bin}
+	n := &Node{Name: fmt.Sprintf("n%d", c.made), Binary: c.bin}
 	n.dir = filepath.Join(c.dir, n.Name)
 	return n, errors.Join(n.takePorts(), os.MkdirAll(n.Data(), 0o700))
 }

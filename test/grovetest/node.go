@@ -19,9 +19,11 @@ type Node struct {
 	Output *os.File
 	// Env holds additional variables of the next process, as NAME=VALUE.
 	Env []string
+	// Binary is the server that the next process runs.
+	Binary string
 
-	bin, dir string
-	port     int
+	dir  string
+	port int
 
 	mu     sync.Mutex
 	cmd    *exec.Cmd     // of the last process; nil: none yet
@@ -50,7 +52,7 @@ func (n *Node) Start() error {
 		defer log.Close()
 		out = log
 	}
-	cmd, exited := exec.Command(n.bin, "server", "-config="+n.config()), make(chan struct{})
+	cmd, exited := exec.Command(n.Binary, "server", "-config="+n.config()), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = append(os.Environ(), n.Env...)
 	n.mu.Lock()

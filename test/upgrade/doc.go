@@ -1,0 +1,7 @@
+// Package upgrade tests a rolling upgrade from the previous release, and its rollback, on three
+// processes under load. scripts/upgrade builds that release and runs the test.
+//
+// Clients reach the nodes through a load balancer that drains a node before it stops. They send
+// each request once, and every unexpected answer fails the test. After each stage, the replicas
+// must be equal, and every node must show the effect of the acknowledged writes.
+package upgrade
