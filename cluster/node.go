@@ -35,6 +35,7 @@ type Node struct {
 	forwarder *propose.Forwarder // writes
 	reads     *readIndexer
 	replica   *replica.Replica
+	freshness freshness
 
 	admin adminServices
 }
@@ -137,12 +138,16 @@ func (n *Node) Barrier(ctx context.Context) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
 	}
+	requested := time.Now()
 	index, err := n.reads.readIndex(ctx)
 	if err == nil {
 		n.replica.NoteCommitted(index)
 		err = n.WaitIndex(ctx, index)
 	}
-	if err != nil && !isFSMError(err) {
+	switch {
+	case err == nil:
+		n.freshness.confirm(requested)
+	case !isFSMError(err):
 		return fsm.Errorf(fsm.Unavailable, "not ready for a consistent read: %v", err)
 	}
 	return err

@@ -48,7 +48,7 @@ func (ri *readIndexer) confirmLeadership(time.Time) (uint64, error) {
 	if !ok || !t.Local || !ri.raft.LeadsInTerm(t.Term) {
 		return 0, rpc.ErrNotLeader
 	}
-	index := ri.raft.ReadIndex()
+	index := ri.raft.CommitIndex()
 	others, need := ri.raft.OtherVoters()
 	if need > 0 {
 		ctx, cancel := context.WithTimeout(leaderCtx, rpc.RequestTimeout)
@@ -130,15 +130,34 @@ func (ri *readIndexer) serveTerm(context.Context, []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, r.CurrentTerm()), nil
 }
 
-// serveReadIndex returns a read index to a follower. arg is the follower's term.
-func (ri *readIndexer) serveReadIndex(ctx context.Context, arg []byte) ([]byte, error) {
+// backgroundMark is set in the term of a request for a read index that no client waits for. Such a
+// request lets the cluster quiesce. A leader of an earlier release sees a different term, and asks
+// the voters itself.
+const backgroundMark uint64 = 1 << 63
+
+// acceptRequest returns the follower's term from a request for a read index, and notes the read of
+// a client. It returns false for a malformed request.
+func (ri *readIndexer) acceptRequest(arg []byte) (term uint64, ok bool) {
 	if len(arg) != 8 {
+		return 0, false
+	}
+	term = binary.BigEndian.Uint64(arg)
+	if term&backgroundMark == 0 {
+		ri.raft.NoteRead()
+	}
+	return term &^ backgroundMark, true
+}
+
+// serveReadIndex returns a read index to a follower.
+func (ri *readIndexer) serveReadIndex(ctx context.Context, arg []byte) ([]byte, error) {
+	term, ok := ri.acceptRequest(arg)
+	if !ok {
 		return nil, rpc.RefusedError("malformed read index request")
 	}
 	if _, err := ri.leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	if index, ok := ri.readIndexForVoter(rpc.CallerOf(ctx), arg); ok {
+	if index, ok := ri.readIndexForVoter(rpc.CallerOf(ctx), term); ok {
 		return binary.BigEndian.AppendUint64(nil, index), nil
 	}
 	index, err := ri.confirmations.Get(ctx)
@@ -150,16 +169,16 @@ func (ri *readIndexer) serveReadIndex(ctx context.Context, arg []byte) ([]byte, 
 
 // readIndexForVoter returns a read index without any RPC if the caller is a voter in the leader's
 // term and forms a majority with the leader.
-func (ri *readIndexer) readIndexForVoter(caller string, arg []byte) (uint64, bool) {
+func (ri *readIndexer) readIndexForVoter(caller string, term uint64) (uint64, bool) {
 	t, ok, _ := ri.leader.Current()
-	if !ok || !t.Local || len(arg) != 8 || binary.BigEndian.Uint64(arg) != t.Term {
+	if !ok || !t.Local || term != t.Term {
 		return 0, false
 	}
 	others, need := ri.raft.OtherVoters()
 	if need > 1 || !slices.ContainsFunc(others, func(s raft.Server) bool { return string(s.ID) == caller }) {
 		return 0, false
 	}
-	index := ri.raft.ReadIndex()
+	index := ri.raft.CommitIndex()
 	return index, ri.raft.LeadsInTerm(t.Term) && !ri.replica.ReadsBlocked()
 }
 
@@ -170,7 +189,11 @@ func (ri *readIndexer) answerInline(ctx context.Context, kind byte, arg []byte) 
 		payload, err := ri.serveTerm(ctx, arg)
 		return payload, err == nil
 	case rpc.CallReadIndex:
-		if index, ok := ri.readIndexForVoter(rpc.CallerOf(ctx), arg); ok {
+		term, ok := ri.acceptRequest(arg)
+		if !ok {
+			return nil, false
+		}
+		if index, ok := ri.readIndexForVoter(rpc.CallerOf(ctx), term); ok {
 			return binary.BigEndian.AppendUint64(nil, index), true
 		}
 	}
@@ -186,7 +209,7 @@ func (ri *readIndexer) fetchReadIndex(start time.Time) (uint64, error) {
 		if err != nil {
 			return 0, err
 		}
-		index, err := ri.readIndexFrom(leaderCtx, t)
+		index, err := ri.readIndexFrom(leaderCtx, t, 0)
 		if err == nil {
 			return index, nil
 		}
@@ -197,11 +220,21 @@ func (ri *readIndexer) fetchReadIndex(start time.Time) (uint64, error) {
 	}
 }
 
-func (ri *readIndexer) readIndexFrom(ctx context.Context, t leadership.Target) (uint64, error) {
+// backgroundReadIndex asks the current leader once for a read index that no client waits for.
+func (ri *readIndexer) backgroundReadIndex(ctx context.Context) (uint64, error) {
+	t, known, _ := ri.leader.Current()
+	if !known {
+		return 0, rpc.ErrNotLeader
+	}
+	return ri.readIndexFrom(ctx, t, backgroundMark)
+}
+
+// readIndexFrom asks t for a read index. mark is backgroundMark or 0.
+func (ri *readIndexer) readIndexFrom(ctx context.Context, t leadership.Target, mark uint64) (uint64, error) {
 	if t.Local {
 		return ri.confirmations.Get(ctx)
 	}
-	b, err := ri.peers.rpc.Call(ctx, t.Addr, rpc.CallReadIndex, binary.BigEndian.AppendUint64(nil, ri.raft.Get().CurrentTerm()))
+	b, err := ri.peers.rpc.Call(ctx, t.Addr, rpc.CallReadIndex, binary.BigEndian.AppendUint64(nil, ri.raft.CurrentTerm()|mark))
 	if err != nil {
 		return 0, err
 	}
@@ -214,6 +247,7 @@ func (ri *readIndexer) readIndexFrom(ctx context.Context, t leadership.Target) (
 // readIndex returns a read index that was requested after the call began. A leader first tries to
 // confirm its own leadership. If that fails, it waits for a leader like any other node.
 func (ri *readIndexer) readIndex(ctx context.Context) (uint64, error) {
+	ri.raft.NoteRead()
 	if index, err := ri.soleVoterReadIndex(); err == nil {
 		return index, nil
 	}

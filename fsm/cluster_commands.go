@@ -201,7 +201,13 @@ type ClusterStatus struct {
 	Lagging     bool      // a read has found this node far behind the leader
 	ConfigIndex uint64    // log index of the Raft configuration
 	Servers     []Server  // in the order of the Raft configuration
+	// StateAge bounds how far the local state is behind: it holds every write that was acknowledged
+	// more than StateAge ago. It is UnknownAge until the node has caught up after its start.
+	StateAge time.Duration
 }
+
+// UnknownAge is the StateAge of a node whose state may be of any age. It exceeds every limit.
+const UnknownAge time.Duration = 1<<63 - 1
 
 // Server is a member of the Raft configuration.
 type Server struct {

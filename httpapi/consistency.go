@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"strconv"
-	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -47,26 +46,18 @@ func waitForIndex(rq *request.Context) error {
 // allowsStaleRead reports whether the client accepts a stale read and the replica is recent enough.
 // It records the age of the last applied entry as the staleness.
 func (ro *router) allowsStaleRead(rq *request.Context) bool {
-	if rq.Input.HTTP.Header.Get("X-Grove-Consistency") != "stale" {
+	if rq.Input.HTTP.Header.Get("X-Grove-Consistency") != "stale" || !ro.withinStaleAge() {
 		return false
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Staleness = max(0, rq.Node.LocalInstant().Sub(m.Now(0))) })
-	if !ro.withinStaleAge(rq.State.Staleness) {
-		rq.State.Staleness = -1
-		return false
-	}
 	return true
 }
 
 // withinStaleAge reports whether the replica is at most StaleAge behind, which bounds how long a
-// revoked token works for stale reads. age is the time since the last applied entry.
-func (ro *router) withinStaleAge(age time.Duration) bool {
-	maxAge := ro.limits.staleAge
-	if maxAge < 0 {
-		return false
-	}
+// revoked token works for stale reads.
+func (ro *router) withinStaleAge() bool {
 	st := ro.cluster.Status()
-	return st.IsLeader || time.Since(st.LastContact) <= maxAge && (st.Applied >= st.Committed || age <= maxAge)
+	return st.StateAge <= ro.limits.staleAge
 }
 
 // chargedByCommand reports whether a read is preceded by a command that charges a limited token.

@@ -327,6 +327,31 @@ func TestIndexHeaders(t *testing.T) {
 	}
 }
 
+// TestStaleReadNeedsARecentState: neither leadership nor a heartbeat makes an old state recent.
+func TestStaleReadNeedsARecentState(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		leads    bool
+		age      time.Duration
+		barriers int
+	}{
+		"a follower that is current":       {false, time.Second, 0},
+		"a restarted follower":             {false, fsm.UnknownAge, 1},
+		"a follower with heartbeats only":  {false, 11 * time.Second, 1},
+		"a leader that is current":         {true, time.Second, 0},
+		"a leader at the end of its pause": {true, 15 * time.Second, 1},
+	} {
+		s := newServer(t)
+		st := &s.cluster.status
+		st.IsLeader, st.StateAge, st.LastContact = tc.leads, tc.age, time.Now()
+		before := s.store.barriers
+		s.call("GET", rootID, "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale", "X-Grove-Index", "1").want(200)
+		if got := s.store.barriers - before; got != tc.barriers {
+			t.Errorf("%s: got %d barriers, want %d", name, got, tc.barriers)
+		}
+	}
+}
+
 func TestStaleReads(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

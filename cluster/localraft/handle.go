@@ -77,12 +77,11 @@ func (h *Handle) Scale(d time.Duration) time.Duration {
 // AllowQuiescing sets whether this node, as leader, may send fewer heartbeats without requests.
 func (h *Handle) AllowQuiescing(allowed bool) { h.quiesceAllowed.Store(allowed) }
 
-// ReadIndex returns the commit index for a read, and keeps the cluster from quiescing.
-func (h *Handle) ReadIndex() uint64 {
+// NoteRead records a client's read, which keeps the cluster from quiescing.
+func (h *Handle) NoteRead() {
 	if !h.servedRead.Load() {
 		h.servedRead.Store(true)
 	}
-	return h.CommitIndex()
 }
 
 // MayQuiesce reports whether quiescing is allowed and no read was served since the last call.
