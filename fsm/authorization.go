@@ -1,11 +1,10 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/setting"
@@ -14,45 +13,39 @@ import (
 // Rules holds the policies and roles, which decide the permissions and properties of tokens. It
 // also holds the settings, and tracks the changes that make an authorisation stale.
 type Rules struct {
-	policies map[string]policy.Policy
-	roles    map[string]role.Role
+	policies ordered.Map[policy.Policy]
+	roles    ordered.Map[role.Role]
 	settings setting.Table
 	epoch    uint64 // of the last change of a policy, role, mount or audit device
 	changes  changes
 }
 
 func newRules() Rules {
-	return Rules{policies: map[string]policy.Policy{}, roles: map[string]role.Role{}, changes: changes{last: map[string]uint64{}}}
+	return Rules{changes: changes{last: map[string]uint64{}}}
 }
 
 // Policy returns a stored policy. The root policy is not stored.
-func (r *Rules) Policy(name string) (policy.Policy, bool) {
-	p, ok := r.policies[name]
-	return p, ok
-}
+func (r *Rules) Policy(name string) (policy.Policy, bool) { return r.policies.Get(name) }
 
 // PolicyNames returns the names of all stored policies, sorted.
-func (r *Rules) PolicyNames() []string { return slices.Sorted(maps.Keys(r.policies)) }
+func (r *Rules) PolicyNames() []string { return r.policies.Keys() }
 
 // Role returns a token role.
-func (r *Rules) Role(name string) (role.Role, bool) {
-	ro, ok := r.roles[name]
-	return ro, ok
-}
+func (r *Rules) Role(name string) (role.Role, bool) { return r.roles.Get(name) }
 
 // RoleNames returns the names of all token roles, sorted.
-func (r *Rules) RoleNames() []string { return slices.Sorted(maps.Keys(r.roles)) }
+func (r *Rules) RoleNames() []string { return r.roles.Keys() }
 
-// frozenRules are the snapshot rows of Rules.
+// frozenRules is an immutable copy of Rules.
 type frozenRules struct {
-	policies []policy.Policy
-	roles    []role.Role
-	changes  []Change
+	policies ordered.Map[policy.Policy]
+	roles    ordered.Map[role.Role]
+	changes  changeQueue
 	settings setting.Table
 }
 
 func (r *Rules) freeze() frozenRules {
-	return frozenRules{sortedValues(r.policies), sortedValues(r.roles), r.changes.rows(), r.settings}
+	return frozenRules{r.policies, r.roles, r.changes.queue, r.settings}
 }
 
 // PutPolicy writes a policy and increments the authorisation epoch.
@@ -71,7 +64,7 @@ func (c *PutPolicy) apply(m *Machine, _ *applyContext) Result {
 	case policy.Root:
 		return refuse(Invalid, "cannot update %q policy", policy.Root)
 	}
-	m.rules.policies[c.Policy.Name] = c.Policy
+	m.rules.policies = m.rules.policies.Put(c.Policy.Name, c.Policy, 0)
 	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Policy.Name}})
 	return m.rules.bumpEpoch(policyKey(c.Policy.Name))
 }
@@ -93,10 +86,10 @@ func (c *DeletePolicy) apply(m *Machine, _ *applyContext) Result {
 	case policy.Default:
 		return refuse(Invalid, "cannot delete default policy")
 	}
-	if _, ok := m.rules.policies[c.Name]; !ok {
+	if _, ok := m.rules.policies.Get(c.Name); !ok {
 		return Result{}
 	}
-	delete(m.rules.policies, c.Name)
+	m.rules.policies = m.rules.policies.Delete(c.Name)
 	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Name}})
 	return m.rules.bumpEpoch(policyKey(c.Name))
 }
@@ -119,7 +112,7 @@ func (c *PutRole) apply(m *Machine, _ *applyContext) Result {
 	if c.Role.Name == "" {
 		return refuse(Invalid, "a role needs a name")
 	}
-	m.rules.roles[c.Role.Name] = c.Role
+	m.rules.roles = m.rules.roles.Put(c.Role.Name, c.Role, 0)
 	return m.rules.bumpEpoch(roleKey(c.Role.Name))
 }
 
@@ -134,10 +127,10 @@ func (*DeleteRole) Kind() Kind       { return KindDeleteRole }
 func (c *DeleteRole) caller() Caller { return c.Caller }
 
 func (c *DeleteRole) apply(m *Machine, _ *applyContext) Result {
-	if _, ok := m.rules.roles[c.Name]; !ok {
+	if _, ok := m.rules.roles.Get(c.Name); !ok {
 		return Result{}
 	}
-	delete(m.rules.roles, c.Name)
+	m.rules.roles = m.rules.roles.Delete(c.Name)
 	return m.rules.bumpEpoch(roleKey(c.Name))
 }
 
@@ -198,9 +191,13 @@ type Change struct {
 // changes counts as changed.
 type changes struct {
 	last  map[string]uint64
-	queue []Change // oldest first; an entry is obsolete if last has a later epoch for its key
-	floor uint64   // decisions of an earlier epoch are always stale
+	queue changeQueue
+	floor uint64 // decisions of an earlier epoch are always stale
 }
+
+// changeQueue lists changes, oldest first. An entry is obsolete if a later one has the same key.
+// Entries are never overwritten, so a Frozen can share them.
+type changeQueue []Change
 
 func policyKey(name string) string { return "p" + name }
 func roleKey(name string) string   { return "r" + name }
@@ -222,20 +219,22 @@ func (c *changes) record(key string, epoch uint64) {
 		}
 	}
 	if len(c.queue) > 2*maxChanges {
-		c.queue = c.rows()
+		c.queue = c.queue.rows()
 	}
 }
 
 // changedSince reports whether key changed after epoch.
 func (c *changes) changedSince(key string, epoch uint64) bool { return c.last[key] > epoch }
 
-// rows returns the remembered changes, oldest first.
-func (c *changes) rows() []Change {
-	rows := make([]Change, 0, len(c.last))
-	for k, e := range c.last { // order: sorted below
-		rows = append(rows, Change{k, e})
+// rows returns the changes that are not obsolete, oldest first.
+func (q changeQueue) rows() (rows []Change) {
+	seen := make(map[string]bool, len(q))
+	for _, c := range slices.Backward(q) {
+		if !seen[c.Key] {
+			seen[c.Key], rows = true, append(rows, c)
+		}
 	}
-	slices.SortFunc(rows, func(a, b Change) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	slices.Reverse(rows)
 	return rows
 }
 

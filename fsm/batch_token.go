@@ -146,7 +146,7 @@ func (c *BatchLogin) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, "the login of a batch token has no other effect")
 	}
 	user := lockout.User{Mount: t.UUID, Alias: c.Alias}
-	if m.mounts.lockouts.lockedNow(m.mounts.byPath[t.Mount], user) {
+	if m.mounts.lockouts.lockedNow(m.mounts.byPath.At(t.Mount), user) {
 		return refuse(Forbidden, "permission denied")
 	}
 	r := t.apply(m, x)

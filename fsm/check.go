@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
 )
@@ -36,7 +37,7 @@ func (m *Machine) Checks() []func() error {
 
 // checkRest verifies everything except the forest.
 func checkRest(m *Machine) error {
-	if !m.Initialized() && (m.tokens.forest.Len() > 0 || len(m.rules.policies) > 0 || len(m.rules.roles) > 0) {
+	if !m.Initialized() && (m.tokens.forest.Len() > 0 || m.rules.policies.Len() > 0 || m.rules.roles.Len() > 0) {
 		return fmt.Errorf("state before the cluster was initialized")
 	}
 	for _, check := range []func() error{
@@ -70,10 +71,10 @@ func (r *Rules) check(initialized bool) error {
 			return fmt.Errorf("change of %q at epoch %d, the epoch is %d and the floor %d", k, e, r.epoch, r.changes.floor)
 		}
 	}
-	if _, ok := r.policies[policy.Root]; ok {
+	if _, ok := r.policies.Get(policy.Root); ok {
 		return fmt.Errorf("the root policy is stored")
 	}
-	if _, ok := r.policies[policy.Default]; initialized && !ok {
+	if _, ok := r.policies.Get(policy.Default); initialized && !ok {
 		return fmt.Errorf("the default policy is missing")
 	}
 	return cmp.Or(
@@ -98,8 +99,8 @@ func (d *Deduplication) checkSessions() error {
 }
 
 // checkNames verifies that the keys of a map are the names of its values.
-func checkNames[V any](kind string, values map[string]V, name func(V) string) error {
-	for k, v := range values { // order: any failure will do
+func checkNames[V any](kind string, values ordered.Map[V], name func(V) string) error {
+	for k, v := range values.All {
 		if name(v) != k {
 			return fmt.Errorf("%s %q is stored as %q", kind, name(v), k)
 		}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -446,10 +447,7 @@ func (d *Deduplication) checkAnswers() error {
 	if err := d.answers.Check(d.meta.at); err != nil {
 		return err
 	}
-	for _, r := range d.answers.Freeze() {
-		if r == nil {
-			continue
-		}
+	for r := range d.answers.All {
 		if rs, err := DecodeResults(r.Result); err != nil || len(rs) != 1 {
 			return fmt.Errorf("a remembered answer of %d results: %w", len(rs), err)
 		}
@@ -464,14 +462,11 @@ func (d *Deduplication) checkAnswers() error {
 // frozenDeduplication is an immutable copy of Deduplication.
 type frozenDeduplication struct {
 	sessions []SessionRow
-	answers  []*idempotency.Record
+	answers  iter.Seq[*idempotency.Record]
 }
 
 func (d *frozenDeduplication) answerRows(yield func(RowKind, any) error) error {
-	for _, r := range d.answers {
-		if r == nil {
-			continue // a removed record
-		}
+	for r := range d.answers {
 		if err := yield(RowAnswer, *r); err != nil {
 			return err
 		}

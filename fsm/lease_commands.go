@@ -125,7 +125,7 @@ func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
 	if expires <= x.at {
 		return refuse(Invalid, "past the max TTL, cannot renew")
 	}
-	after, err := c.Step.storageAfterWrites(m.mounts.stores[c.Step.UUID], x.index)
+	after, err := c.Step.storageAfterWrites(m.mounts.stores.At(c.Step.UUID), x.index)
 	if err != nil {
 		return refuse(Invalid, "%v", err)
 	}

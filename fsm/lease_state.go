@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -40,7 +41,7 @@ const lastUse = "Secret cannot be returned; token had one use left, so leased cr
 
 // add adds a lease of the caller and writes the storage of the engine.
 func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *applyContext) Result {
-	mt := ls.mounts.byPath[step.Mount]
+	mt := ls.mounts.byPath.At(step.Mount)
 	switch {
 	case x.caller == 0:
 		return refuse(Invalid, "a lease is that of a token")
@@ -51,7 +52,7 @@ func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *apply
 	case d.TTL <= 0 || d.MaxTTL < d.TTL:
 		return refuse(Invalid, "a lease of %s and at most %s", d.TTL, d.MaxTTL)
 	}
-	after, err := step.storageAfterWrites(ls.mounts.stores[step.UUID], x.index)
+	after, err := step.storageAfterWrites(ls.mounts.stores.At(step.UUID), x.index)
 	if err != nil {
 		return refuse(Invalid, "%v", err)
 	}
@@ -105,8 +106,8 @@ func (ls *Leases) revokeBelow(path string, forced bool) {
 
 // finishDisabledMount deletes a disabled mount and its storage after its last lease was revoked.
 func (ls *Leases) finishDisabledMount(uuid string) {
-	if _, ok := ls.mounts.disabled[uuid]; ok && ls.table.OfMount(uuid) == 0 {
-		delete(ls.mounts.disabled, uuid)
+	if _, ok := ls.mounts.disabled.Get(uuid); ok && ls.table.OfMount(uuid) == 0 {
+		ls.mounts.disabled = ls.mounts.disabled.Delete(uuid)
 		ls.mounts.setStorage(uuid, storage.Store{})
 	}
 }
@@ -115,19 +116,19 @@ func (ls *Leases) finishDisabledMount(uuid string) {
 // restored snapshot. They were issued after the snapshot.
 func (ls *Leases) revokeIssuedSince(now *Leases) {
 	known := map[string]bool{}
-	for _, mt := range ls.mounts.byPath { // order: a set
+	for _, mt := range ls.mounts.byPath.All {
 		known[mt.UUID] = true
 	}
 	ls.table.RevokeUnknown(&now.table, ls.meta.at, func(uuid string) {
-		if _, disabled := ls.mounts.disabled[uuid]; known[uuid] || disabled {
+		if _, disabled := ls.mounts.disabled.Get(uuid); known[uuid] || disabled {
 			return
 		}
-		mt, ok := now.mounts.disabled[uuid]
+		mt, ok := now.mounts.disabled.Get(uuid)
 		if !ok {
 			mt = now.mounts.mountByUUID(uuid)
 		}
-		ls.mounts.disabled[uuid] = mt
-		ls.mounts.setStorage(uuid, now.mounts.stores[uuid])
+		ls.mounts.disabled = ls.mounts.disabled.Put(uuid, mt, 0)
+		ls.mounts.setStorage(uuid, now.mounts.stores.At(uuid))
 	})
 }
 
@@ -142,10 +143,10 @@ func (ls *Leases) check() error {
 		}
 	}
 	known := map[string]bool{}
-	for _, mt := range ls.mounts.byPath { // order: a set
+	for _, mt := range ls.mounts.byPath.All {
 		known[mt.UUID] = true
 	}
-	for uuid, mt := range ls.mounts.disabled { // order: any failure will do
+	for uuid, mt := range ls.mounts.disabled.All {
 		if known[uuid] || mt.UUID != uuid || ls.table.OfMount(uuid) == 0 {
 			return fmt.Errorf("disabled mount %s has %d leases; also enabled: %v", uuid, ls.table.OfMount(uuid), known[uuid])
 		}
@@ -165,11 +166,11 @@ func (ls *Leases) check() error {
 // only.
 type frozenLeases struct {
 	table          *lease.Frozen
-	disabledMounts []mount.Mount
+	disabledMounts ordered.Map[mount.Mount]
 }
 
 func (ls *Leases) freeze() frozenLeases {
-	return frozenLeases{ls.table.Freeze(), sortedValues(ls.mounts.disabled)}
+	return frozenLeases{ls.table.Freeze(), ls.mounts.disabled}
 }
 
 // rows yields the snapshot rows, in the order that Table.Restore expects.
@@ -188,7 +189,7 @@ func (f *frozenLeases) rows(yield func(RowKind, any) error) error {
 	if err := yieldRows(RowLeasePrefixRevocation, f.table.PrefixRevocations(), yield); err != nil {
 		return err
 	}
-	return yieldRows(RowDisabledMount, f.disabledMounts, yield)
+	return yieldRows(RowDisabledMount, f.disabledMounts.Values(), yield)
 }
 
 func (ls *Leases) restore(kind RowKind, body []byte) error {
@@ -202,7 +203,7 @@ func (ls *Leases) restore(kind RowKind, body []byte) error {
 	case RowLeasePrefixRevocation:
 		return decodeRow(body, func(c lease.PrefixRevocation) error { return ls.table.Restore(c) })
 	}
-	return decodeRow(body, func(mt mount.Mount) error { return insertUnique(ls.mounts.disabled, mt.UUID, mt) })
+	return decodeRow(body, func(mt mount.Mount) error { return putUnique(&ls.mounts.disabled, mt.UUID, mt) })
 }
 
 // Get returns the live lease with that ID.
@@ -246,7 +247,7 @@ func (ls *Leases) IssuedBefore(uuid string, before token.Instant, after string, 
 func (ls *Leases) CountByMount(now token.Instant) map[string]int {
 	now = ls.meta.now(now)
 	counts, paths := map[string]int{}, map[string]string{}
-	for _, mt := range ls.mounts.byPath { // order: fills a map
+	for _, mt := range ls.mounts.byPath.All {
 		paths[mt.UUID] = mt.Path
 	}
 	ls.table.Walk("", "", func(l *lease.Lease) bool {
@@ -298,7 +299,7 @@ func (ls *Leases) Revocation(id string) (LeaseRevocation, bool) {
 }
 
 func (ls *Leases) revocation(l *lease.Lease) LeaseRevocation {
-	mt, ok := ls.mounts.disabled[l.Mount]
+	mt, ok := ls.mounts.disabled.Get(l.Mount)
 	if !ok {
 		mt = ls.mounts.mountByUUID(l.Mount)
 	}

@@ -247,7 +247,7 @@ func TestChangesAreBounded(t *testing.T) {
 	if len(c.last) > maxChanges || len(c.queue) > 2*maxChanges || c.floor == 0 {
 		t.Errorf("%d names, %d queued, floor %d", len(c.last), len(c.queue), c.floor)
 	}
-	for _, r := range c.rows() {
+	for _, r := range c.queue.rows() {
 		if r.Epoch <= c.floor {
 			t.Fatalf("%+v is remembered below the floor %d", r, c.floor)
 		}

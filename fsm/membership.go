@@ -62,7 +62,12 @@ func (ms *Membership) check() error {
 	if err := ms.autopilot.check(); err != nil {
 		return fmt.Errorf("autopilot: %w", err)
 	}
-	return checkNames("member", ms.members, func(mb Member) string { return mb.ID })
+	for id, mb := range ms.members { // order: any failure will do
+		if mb.ID != id {
+			return fmt.Errorf("member %q is stored as %q", mb.ID, id)
+		}
+	}
+	return nil
 }
 
 // memberRows are the snapshot rows of a Membership.

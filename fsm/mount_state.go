@@ -3,12 +3,11 @@ package fsm
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
@@ -20,11 +19,11 @@ const maxMountPath = 512
 
 // MountTable holds the mounts with their storage and failed logins.
 type MountTable struct {
-	byPath map[string]mount.Mount
+	byPath ordered.Map[mount.Mount]
 	// disabled are the disabled mounts with unrevoked leases, by UUID. Their storage is kept,
 	// because revoking the leases needs it.
-	disabled map[string]mount.Mount
-	stores   map[string]storage.Store // by the UUID of the mount, without empty ones
+	disabled ordered.Map[mount.Mount]
+	stores   ordered.Map[storage.Store] // by the UUID of the mount, without empty ones
 	// listingSums caches the digests of listings that transactions have relied on, by the UUID of
 	// the mount and the prefix. A change of the storage clears them. They are not part of the
 	// state.
@@ -37,23 +36,19 @@ type MountTable struct {
 
 func newMountTable(meta *metadata, rules *Rules) MountTable {
 	return MountTable{
-		byPath: map[string]mount.Mount{}, disabled: map[string]mount.Mount{},
-		stores: map[string]storage.Store{}, listingSums: map[string]map[string]storage.Sum{},
-		lockouts: Lockouts{failures: lockout.New(), meta: meta}, meta: meta, rules: rules,
+		listingSums: map[string]map[string]storage.Sum{},
+		lockouts:    Lockouts{failures: lockout.New(), meta: meta}, meta: meta, rules: rules,
 	}
 }
 
 // Get returns the mount at path, which ends in a slash.
-func (t *MountTable) Get(path string) (mount.Mount, bool) {
-	mt, ok := t.byPath[path]
-	return mt, ok
-}
+func (t *MountTable) Get(path string) (mount.Mount, bool) { return t.byPath.Get(path) }
 
 // All returns all mounts, sorted by path.
-func (t *MountTable) All() []mount.Mount { return sortedValues(t.byPath) }
+func (t *MountTable) All() []mount.Mount { return t.byPath.Values() }
 
 func (t *MountTable) mountByUUID(uuid string) mount.Mount {
-	for _, mt := range t.byPath { // order: UUIDs are unique
+	for _, mt := range t.byPath.All {
 		if mt.UUID == uuid {
 			return mt
 		}
@@ -63,14 +58,14 @@ func (t *MountTable) mountByUUID(uuid string) mount.Mount {
 
 // setStorage replaces the storage of a mount.
 func (t *MountTable) setStorage(uuid string, s storage.Store) {
-	if t.stores[uuid] == s {
+	if t.stores.At(uuid) == s {
 		return
 	}
 	delete(t.listingSums, uuid)
 	if s.Len() == 0 {
-		delete(t.stores, uuid)
+		t.stores = t.stores.Delete(uuid)
 	} else {
-		t.stores[uuid] = s
+		t.stores = t.stores.Put(uuid, s, 0)
 	}
 }
 
@@ -87,24 +82,24 @@ func (t *MountTable) listingSum(uuid, prefix string) storage.Sum {
 	if t.listingSums[uuid] == nil || len(t.listingSums[uuid]) >= maxSums {
 		t.listingSums[uuid] = map[string]storage.Sum{}
 	}
-	sum := t.stores[uuid].SumOf(prefix)
+	sum := t.stores.At(uuid).SumOf(prefix)
 	t.listingSums[uuid][prefix] = sum
 	return sum
 }
 
 // capVersions lowers the versions of storage entries that are above index.
 func (t *MountTable) capVersions(index uint64) {
-	for uuid, s := range t.stores { // order: the stores are independent
-		t.stores[uuid] = s.CapVersions(index)
+	for uuid, s := range t.stores.All {
+		t.stores = t.stores.Put(uuid, s.CapVersions(index), 0)
 	}
 }
 
 // remove deletes a mount with its storage and failed logins, but not its tokens and leases.
 // The storage stays as long as there are leases, because revoking them needs it.
 func (t *MountTable) remove(mt *mount.Mount, hasLeases bool) {
-	delete(t.byPath, mt.Path)
+	t.byPath = t.byPath.Delete(mt.Path)
 	if hasLeases {
-		t.disabled[mt.UUID] = *mt
+		t.disabled = t.disabled.Put(mt.UUID, *mt, 0)
 	} else {
 		t.setStorage(mt.UUID, storage.Store{})
 	}
@@ -125,10 +120,10 @@ func (t *MountTable) check() error {
 		}
 		known[mt.UUID], last = true, mt.Path
 	}
-	for uuid := range t.disabled { // order: a set
+	for uuid := range t.disabled.All {
 		known[uuid] = true
 	}
-	for uuid, s := range t.stores { // order: any failure will do
+	for uuid, s := range t.stores.All {
 		if err := checkStore(s, t.meta.index); err != nil || !known[uuid] || s.Len() == 0 {
 			return fmt.Errorf("storage of mount %q, known %v, with %d entries: %w", uuid, known[uuid], s.Len(), err)
 		}
@@ -163,7 +158,7 @@ func (t *MountTable) Containing(path string) (mount.Mount, bool) {
 		if path[i] != '/' {
 			continue
 		}
-		if mt, ok := t.byPath[path[:i+1]]; ok {
+		if mt, ok := t.byPath.Get(path[:i+1]); ok {
 			return mt, true
 		}
 	}
@@ -172,7 +167,7 @@ func (t *MountTable) Containing(path string) (mount.Mount, bool) {
 
 // ByAccessor returns the mount with that accessor.
 func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
-	for _, mt := range t.byPath { // order: accessors are random, and no two mounts share one
+	for _, mt := range t.byPath.All {
 		if mt.Accessor == accessor {
 			return mt, true
 		}
@@ -182,7 +177,7 @@ func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
 
 // mountAt returns the mount at path if it has that UUID.
 func (t *MountTable) mountAt(path, uuid string) (mount.Mount, bool) {
-	mt, ok := t.byPath[path]
+	mt, ok := t.byPath.Get(path)
 	return mt, ok && mt.UUID == uuid
 }
 
@@ -194,7 +189,7 @@ func (t *MountTable) Unchanged(path, uuid string, epoch uint64) bool {
 }
 
 // Storage returns the storage of a mount. It may be read without the machine's lock.
-func (t *MountTable) Storage(uuid string) storage.Store { return t.stores[uuid] }
+func (t *MountTable) Storage(uuid string) storage.Store { return t.stores.At(uuid) }
 
 // shortPath returns the path of a mount without "auth/", as the API shows it.
 func shortPath(path string) string { return strings.TrimPrefix(path, "auth/") }
@@ -215,18 +210,18 @@ func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
 	if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
 		return r
 	}
-	for _, mt := range m.mounts.byPath { // order: one match is enough
+	for _, mt := range m.mounts.byPath.All {
 		if mt.UUID == c.Mount.UUID || mt.Accessor == c.Mount.Accessor {
 			return refuse(Invalid, "this UUID or accessor is that of another mount")
 		}
 	}
-	if _, disabled := m.mounts.disabled[c.Mount.UUID]; disabled {
+	if _, disabled := m.mounts.disabled.Get(c.Mount.UUID); disabled {
 		return refuse(Invalid, "this UUID is that of another mount")
 	}
-	if len(m.mounts.byPath)+len(m.mounts.disabled) >= MaxMounts {
+	if m.mounts.byPath.Len()+m.mounts.disabled.Len() >= MaxMounts {
 		return refuse(Invalid, "%d mounts are there, and no more are allowed: disable some first", MaxMounts)
 	}
-	m.mounts.byPath[c.Mount.Path] = c.Mount
+	m.mounts.byPath = m.mounts.byPath.Put(c.Mount.Path, c.Mount, 0)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
@@ -274,7 +269,7 @@ func (c *TuneMount) apply(m *Machine, _ *applyContext) Result {
 	if old.Type != c.Mount.Type || old.Accessor != c.Mount.Accessor {
 		return refuse(Invalid, "type and accessor of a mount do not change")
 	}
-	m.mounts.byPath[c.Mount.Path] = c.Mount
+	m.mounts.byPath = m.mounts.byPath.Put(c.Mount.Path, c.Mount, 0)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
@@ -293,7 +288,7 @@ func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
 	if c.Path == tokenMount {
 		return refuse(Invalid, "token credential backend cannot be disabled")
 	}
-	mt, ok := m.mounts.byPath[c.Path]
+	mt, ok := m.mounts.byPath.Get(c.Path)
 	if !ok {
 		return Result{}
 	}
@@ -316,7 +311,7 @@ func (*MoveMount) Kind() Kind       { return KindMoveMount }
 func (c *MoveMount) caller() Caller { return c.Caller }
 
 func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
-	mt, ok := m.mounts.byPath[c.From]
+	mt, ok := m.mounts.byPath.Get(c.From)
 	switch {
 	case !ok:
 		return refuse(Invalid, "no matching mount at %q", c.From)
@@ -329,9 +324,9 @@ func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
 		return r
 	}
 	m.leases.revokeBelow(strings.TrimSuffix(c.From, "/"), false)
-	delete(m.mounts.byPath, c.From)
+	m.mounts.byPath = m.mounts.byPath.Delete(c.From)
 	mt.Path = c.To
-	m.mounts.byPath[c.To] = mt
+	m.mounts.byPath = m.mounts.byPath.Put(c.To, mt, 0)
 	m.rules.bumpEpoch(mountKey(c.From))
 	r := m.rules.bumpEpoch(mountKey(c.To))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.From, "/"))
@@ -356,14 +351,14 @@ func (c *PutMount) apply(m *Machine, _ *applyContext) Result {
 	if !strings.HasSuffix(c.Mount.Path, "/") || c.Mount.Type == "" {
 		return refuse(Invalid, "a mount needs a type and a path that ends in a slash")
 	}
-	if old, ok := m.mounts.byPath[c.Mount.Path]; ok && old.UUID != c.Mount.UUID {
+	if old, ok := m.mounts.byPath.Get(c.Mount.Path); ok && old.UUID != c.Mount.UUID {
 		return refuse(Invalid, "another mount is at %s", shortPath(c.Mount.Path))
 	} else if !ok {
 		if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
 			return r
 		}
 	}
-	m.mounts.byPath[c.Mount.Path] = c.Mount
+	m.mounts.byPath = m.mounts.byPath.Put(c.Mount.Path, c.Mount, 0)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
@@ -375,23 +370,22 @@ type StorageRow struct {
 	Version uint64 `cbor:"4,keyasint"`
 }
 
-// frozenMounts is an immutable copy of a MountTable. Making it takes time for mounts and failures,
-// but not for storage entries.
+// frozenMounts is an immutable copy of a MountTable.
 type frozenMounts struct {
-	mounts   []mount.Mount
-	stores   map[string]storage.Store
-	failures []lockout.Failures
+	mounts   ordered.Map[mount.Mount]
+	stores   ordered.Map[storage.Store]
+	failures ordered.Map[lockout.Failures]
 }
 
 func (t *MountTable) freeze() frozenMounts {
-	return frozenMounts{sortedValues(t.byPath), maps.Clone(t.stores), t.lockouts.Failures()}
+	return frozenMounts{t.byPath, t.stores, t.lockouts.failures.Freeze()}
 }
 
 // storageRows yields the storage entries of all mounts, sorted by UUID and key.
 func (f *frozenMounts) storageRows(yield func(RowKind, any) error) error {
-	for _, uuid := range slices.Sorted(maps.Keys(f.stores)) {
+	for uuid, store := range f.stores.All {
 		var err error
-		f.stores[uuid].Walk("", func(key string, e storage.Entry) bool {
+		store.Walk("", func(key string, e storage.Entry) bool {
 			err = yield(RowStorage, StorageRow{Mount: uuid, Key: key, Value: e.Value, Version: e.Version})
 			return err == nil
 		})
@@ -404,10 +398,10 @@ func (f *frozenMounts) storageRows(yield func(RowKind, any) error) error {
 
 // restoreStorage adds the next storage entry of a snapshot.
 func (t *MountTable) restoreStorage(row StorageRow) error {
-	s := t.stores[row.Mount]
+	s := t.stores.At(row.Mount)
 	if s.Find(row.Key).Version != 0 || row.Version == 0 {
 		return fmt.Errorf("entry %q of mount %s of version %d, after one of version %d", row.Key, row.Mount, row.Version, s.Find(row.Key).Version)
 	}
-	t.stores[row.Mount] = s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version})
+	t.stores = t.stores.Put(row.Mount, s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version}), 0)
 	return nil
 }

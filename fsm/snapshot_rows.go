@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -124,8 +125,10 @@ type Frozen struct {
 	audit       auditState
 }
 
-// Freeze returns an immutable copy. It shares tokens, storage entries and leases, so its cost
-// depends on the forest's page count and the remaining state. It must run on the machine's writer.
+// Freeze returns an immutable copy. It must run on the machine's writer, and every search, scrape
+// and snapshot calls it, so a table that can grow must be shared and not copied. Freeze copies the
+// page tables of the forest and of the idempotency records, the results and deaths that are under
+// way, and the small tables of the cluster's membership.
 func (m *Machine) Freeze() *Frozen {
 	f := &Frozen{
 		header: HeaderRow{
@@ -191,19 +194,19 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.sessionRows(yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowPolicy, f.rules.policies, yield); err != nil {
+	if err := yieldRows(RowPolicy, f.rules.policies.Values(), yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowRole, f.rules.roles, yield); err != nil {
+	if err := yieldRows(RowRole, f.rules.roles.Values(), yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowMount, f.mounts.mounts, yield); err != nil {
+	if err := yieldRows(RowMount, f.mounts.mounts.Values(), yield); err != nil {
 		return err
 	}
 	if err := yieldRows(RowMember, f.membership.members, yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowChange, f.rules.changes, yield); err != nil {
+	if err := yieldRows(RowChange, f.rules.changes.rows(), yield); err != nil {
 		return err
 	}
 	if err := f.forest.Tokens(tokens); err != nil {
@@ -224,7 +227,7 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.mounts.storageRows(yield); err != nil {
 		return err
 	}
-	if err := yieldRows(RowFailures, f.mounts.failures, yield); err != nil {
+	if err := yieldRows(RowFailures, f.mounts.failures.Values(), yield); err != nil {
 		return err
 	}
 	if err := f.audit.rows(yield); err != nil {
@@ -361,11 +364,11 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 	case RowSession:
 		return decodeRow(body, m.dedup.restoreSession)
 	case RowPolicy:
-		return decodeRow(body, func(p policy.Policy) error { return insertUnique(m.rules.policies, p.Name, p) })
+		return decodeRow(body, func(p policy.Policy) error { return putUnique(&m.rules.policies, p.Name, p) })
 	case RowRole:
-		return decodeRow(body, func(ro role.Role) error { return insertUnique(m.rules.roles, ro.Name, ro) })
+		return decodeRow(body, func(ro role.Role) error { return putUnique(&m.rules.roles, ro.Name, ro) })
 	case RowMount:
-		return decodeRow(body, func(mt mount.Mount) error { return insertUnique(m.mounts.byPath, mt.Path, mt) })
+		return decodeRow(body, func(mt mount.Mount) error { return putUnique(&m.mounts.byPath, mt.Path, mt) })
 	case RowMember:
 		return decodeRow(body, func(mb Member) error { return insertUnique(m.membership.members, mb.ID, mb) })
 	case RowChange:
@@ -437,6 +440,15 @@ func insertUnique[K comparable, V any](dst map[K]V, k K, v V) error {
 		return fmt.Errorf("duplicate key %v", k)
 	}
 	dst[k] = v
+	return nil
+}
+
+// putUnique is insertUnique for an ordered map.
+func putUnique[V any](dst *ordered.Map[V], key string, v V) error {
+	if _, ok := dst.Get(key); ok {
+		return fmt.Errorf("duplicate key %v", key)
+	}
+	*dst = dst.Put(key, v, 0)
 	return nil
 }
 

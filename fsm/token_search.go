@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -18,7 +19,7 @@ type Search struct {
 	env    forest.Environment
 	index  uint64
 	leases *lease.Frozen
-	mounts []mount.Mount
+	mounts ordered.Map[mount.Mount]
 	locks  lockTable
 	// ancestry caches the tests of locks on ancestors, so that deep trees are walked once.
 	ancestry map[*filter.Filter]func(forest.Ref) bool
@@ -39,7 +40,7 @@ func (f *Frozen) Search(now token.Instant) *Search {
 func searchInPlace(m *Machine) *Search {
 	return &Search{
 		view: forest.NewLiveView(m.tokens.forest, m.meta.at), index: m.meta.index,
-		leases: m.leases.table.Freeze(), mounts: sortedValues(m.mounts.byPath), locks: m.tokens.locks,
+		leases: m.leases.table.Freeze(), mounts: m.mounts.byPath, locks: m.tokens.locks,
 		env: m.tokens.environment(m.meta.at), find: m.tokens.forest.Find,
 	}
 }
@@ -267,7 +268,7 @@ func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[strin
 	if len(byOwner) == 0 {
 		return counts
 	}
-	for _, mt := range s.mounts {
+	for _, mt := range s.mounts.All {
 		paths[mt.UUID] = mt.Path
 	}
 	candidates := revoked.All

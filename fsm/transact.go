@@ -92,7 +92,7 @@ func (c *Transact) conflicts(m *Machine) bool {
 	if !m.mounts.Unchanged(c.Mount, c.UUID, c.Caller.Epoch) {
 		return true
 	}
-	s := m.mounts.stores[c.UUID]
+	s := m.mounts.stores.At(c.UUID)
 	return slices.ContainsFunc(c.Reads, func(r Read) bool { return s.Find(r.Key).Version != r.Version }) ||
 		slices.ContainsFunc(c.Listed, func(l Listing) bool { return m.mounts.listingSum(c.UUID, l.Prefix) != l.Sum })
 }
@@ -102,7 +102,7 @@ func (c *Transact) apply(m *Machine, x *applyContext) Result {
 	if c.Login != nil && c.Renew != nil {
 		return refuse(Invalid, "a transaction has one effect")
 	}
-	after, err := c.storageAfterWrites(m.mounts.stores[c.UUID], x.index)
+	after, err := c.storageAfterWrites(m.mounts.stores.At(c.UUID), x.index)
 	if err != nil {
 		return refuse(Invalid, "%v", err)
 	}
@@ -157,7 +157,7 @@ func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.St
 // login creates the token.
 func (c *Transact) login(m *Machine, x *applyContext) Result {
 	user := lockout.User{Mount: c.UUID, Alias: c.Login.Alias}
-	if m.mounts.lockouts.lockedNow(m.mounts.byPath[c.Mount], user) {
+	if m.mounts.lockouts.lockedNow(m.mounts.byPath.At(c.Mount), user) {
 		return refuse(Forbidden, "permission denied")
 	}
 	create := CreateToken{Token: c.Login.Token}

@@ -8,8 +8,8 @@ import (
 
 // Restore adds the next record of a snapshot.
 func (t *Table) Restore(r Record) error {
-	if n := len(t.queue); n > 0 && t.queue[n-1].At > r.At {
-		return fmt.Errorf("a remembered answer of %d after one of %d", r.At, t.queue[n-1].At)
+	if q := &t.queue; q.len() > 0 && q.at(q.end-1).At > r.At {
+		return fmt.Errorf("a remembered answer of %d after one of %d", r.At, q.at(q.end-1).At)
 	}
 	if s := t.callers[r.Caller]; s != nil {
 		if _, ok := s.places[r.Key]; ok {
@@ -23,10 +23,7 @@ func (t *Table) Restore(r Record) error {
 // Check verifies the invariants of the package at the machine's time.
 func (t *Table) Check(at token.Instant) error {
 	count, bytes, last := 0, 0, token.Instant(0)
-	for i, r := range t.queue {
-		if r == nil {
-			continue
-		}
+	for i, r := range t.queue.all {
 		if r.At < last || r.At > at {
 			return fmt.Errorf("an answer of time %d follows one of time %d, the time is %d", r.At, last, at)
 		}
@@ -34,7 +31,7 @@ func (t *Table) Check(at token.Instant) error {
 		if s == nil {
 			return fmt.Errorf("answer of the unknown caller %s", r.Caller)
 		}
-		if place, ok := s.places[r.Key]; !ok || place != t.first+uint64(i) {
+		if place, ok := s.places[r.Key]; !ok || place != i {
 			return fmt.Errorf("answer %d of caller %s is missing in the caller's index", i, r.Caller)
 		}
 		if !t.isRevoked(s) {
@@ -42,7 +39,7 @@ func (t *Table) Check(at token.Instant) error {
 		}
 		count, last = count+1, r.At
 	}
-	if len(t.queue) > 0 && t.queue[0] == nil {
+	if t.queue.len() > 0 && t.queue.at(t.queue.first) == nil {
 		return fmt.Errorf("the queue of answers starts with a gap")
 	}
 	for _, s := range t.callers { // order: a sum
@@ -85,7 +82,7 @@ func (t *Table) checkCallers() error {
 func (t *Table) checkCaller(h token.Hash, s *callerRecords) error {
 	bytes, one := callerOverhead, t.anyRecord(s)
 	for _, place := range s.places { // order: any failure will do
-		r := *t.at(place)
+		r := t.queue.at(place)
 		if r.Caller != h || r.Accessor != one.Accessor || (r.AfterDeath == nil) != (one.AfterDeath == nil) {
 			return fmt.Errorf("caller %s has answers of different tokens", h)
 		}

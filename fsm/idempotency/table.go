@@ -14,7 +14,7 @@
 package idempotency
 
 import (
-	"slices"
+	"iter"
 
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
@@ -32,11 +32,9 @@ type Table struct {
 	// revoked holds the ranges that were cut out of revocable. Their records are inaccessible, and
 	// DropExpired deletes them in bounded steps.
 	revoked []ordered.Map[*callerRecords]
-	// queue holds the records in time order. A dropped record leaves nil.
-	queue []*Record
-	first uint64 // number of queue[0], counted from the first record ever
-	count int
-	bytes int
+	queue   queue
+	count   int
+	bytes   int
 }
 
 // callerRecords indexes the records of one caller.
@@ -74,8 +72,6 @@ func (t *Table) Len() int { return t.count }
 // Bytes returns the approximate memory of the records.
 func (t *Table) Bytes() int { return t.bytes }
 
-func (t *Table) at(place uint64) **Record { return &t.queue[place-t.first] }
-
 // Find returns the record of a caller's key, nil if there is none at now.
 func (t *Table) Find(caller token.Hash, k Key, now token.Instant) *Record {
 	s := t.findCaller(caller)
@@ -86,7 +82,7 @@ func (t *Table) Find(caller token.Hash, k Key, now token.Instant) *Record {
 	if !ok {
 		return nil
 	}
-	if r := *t.at(place); !r.Expired(now) {
+	if r := t.queue.at(place); !r.Expired(now) {
 		return r
 	}
 	return nil
@@ -123,8 +119,7 @@ func (t *Table) Add(r Record) {
 	} else if place, ok := s.places[r.Key]; ok {
 		t.removeRecord(s, place)
 	}
-	s.places[r.Key] = t.first + uint64(len(t.queue))
-	t.queue = append(t.queue, &r)
+	s.places[r.Key] = t.queue.push(&r)
 	t.addSize(s, 1, r.size())
 	if r.AfterDeath != nil {
 		t.deadCallers[r.Accessor] = r.Caller
@@ -135,7 +130,7 @@ func (t *Table) Add(r Record) {
 // indexRevocable adds a dead caller to revocable, if a revocation affects its records.
 func (t *Table) indexRevocable(s *callerRecords, r *Record) {
 	if r.mayBeRevoked() {
-		s.path = r.AfterDeath.Path + "/" + string(r.Caller[:])
+		s.path = r.revocableKey()
 		t.revocable = t.revocable.Put(s.path, s, s.bytes)
 	}
 }
@@ -158,8 +153,8 @@ func (t *Table) addSize(s *callerRecords, count, bytes int) {
 
 // removeRecord deletes one record from the queue and from the index of its caller.
 func (t *Table) removeRecord(s *callerRecords, place uint64) {
-	r := *t.at(place)
-	*t.at(place) = nil
+	r := t.queue.at(place)
+	t.queue.set(place, nil)
 	delete(s.places, r.Key)
 	t.addSize(s, -1, -r.size())
 	t.trim()
@@ -168,21 +163,14 @@ func (t *Table) removeRecord(s *callerRecords, place uint64) {
 // trim drops the gaps at the front of the queue, and compacts the queue if gaps are the majority.
 // Short-lived callers would otherwise leave gaps for a whole day.
 func (t *Table) trim() {
-	n := 0
-	for n < len(t.queue) && t.queue[n] == nil {
-		n++
-	}
-	t.queue, t.first = t.queue[n:], t.first+uint64(n)
-	if len(t.queue) <= 2*t.count+minGaps {
+	t.queue.dropLeadingGaps()
+	if t.queue.len() <= 2*t.count+minGaps {
 		return
 	}
 	old := t.queue
-	t.queue = make([]*Record, 0, t.count+minGaps)
-	for _, r := range old {
-		if r != nil {
-			t.callers[r.Caller].places[r.Key] = t.first + uint64(len(t.queue))
-			t.queue = append(t.queue, r)
-		}
+	t.queue = queue{}
+	for _, r := range old.all {
+		t.callers[r.Caller].places[r.Key] = t.queue.push(r)
 	}
 }
 
@@ -192,7 +180,7 @@ const minGaps = 1024
 // anyRecord returns an arbitrary record of a caller.
 func (t *Table) anyRecord(s *callerRecords) *Record {
 	for _, place := range s.places { // order: only fields that all records share are used
-		return *t.at(place)
+		return t.queue.at(place)
 	}
 	return nil
 }
@@ -211,7 +199,7 @@ func (t *Table) Drop(caller token.Hash) {
 	delete(t.callers, caller)
 	delete(t.deadCallers, t.anyRecord(s).Accessor)
 	for _, place := range s.places { // order: deletes only
-		*t.at(place) = nil
+		t.queue.set(place, nil)
 	}
 	t.addSize(s, -len(s.places), -s.bytes)
 	s.places = nil
@@ -233,10 +221,10 @@ func (t *Table) KeepAfterDeath(caller token.Hash, m AfterDeath) {
 	}
 	t.unindexRevocable(s)
 	for _, place := range s.places { // order: each is replaced in its place
-		r := **t.at(place)
+		r := *t.queue.at(place)
 		old := r.size()
 		r.AfterDeath = &m
-		*t.at(place) = &r
+		t.queue.set(place, &r)
 		t.addSize(s, 0, r.size()-old)
 		t.deadCallers[r.Accessor] = caller
 	}
@@ -287,13 +275,15 @@ func (t *Table) removeRevoked(limit int) {
 	}
 }
 
+func (r *Record) revocableKey() string { return r.AfterDeath.Path + "/" + string(r.Caller[:]) }
+
 func (r *Record) mayBeRevoked() bool { return r.AfterDeath != nil && !r.AfterDeath.Final }
 
 // DropExpired deletes at most limit expired records, and about limit revoked ones.
 func (t *Table) DropExpired(now token.Instant, limit int) {
 	t.removeRevoked(limit)
-	for ; limit > 0 && len(t.queue) > 0 && t.queue[0].Expired(now); limit-- {
-		r := t.queue[0]
+	for ; limit > 0 && t.queue.len() > 0 && t.queue.at(t.queue.first).Expired(now); limit-- {
+		r := t.queue.at(t.queue.first)
 		s := t.callers[r.Caller]
 		if t.isRevoked(s) {
 			limit++ // free of charge: a replica restored from a snapshot has no revoked records
@@ -301,25 +291,25 @@ func (t *Table) DropExpired(now token.Instant, limit int) {
 		} else if len(s.places) == 1 {
 			t.Drop(r.Caller)
 		} else {
-			t.removeRecord(s, t.first)
+			t.removeRecord(s, t.queue.first)
 		}
-	}
-	if len(t.queue) == 0 {
-		t.queue = nil
 	}
 }
 
-// Freeze returns the records in time order, with nil for gaps. They may be read while the table
-// changes.
-func (t *Table) Freeze() []*Record {
-	records := slices.Clone(t.queue)
-	for _, cut := range t.revoked {
-		cut.From("", func(_ string, s *callerRecords) bool {
-			for _, place := range s.places { // order: deletes only
-				records[place-t.first] = nil
-			}
-			return true
-		})
+// All yields the records that are not revoked, in time order.
+func (t *Table) All(yield func(*Record) bool) {
+	for _, r := range t.queue.all {
+		if r.mayBeRevoked() && t.revocable.At(r.revocableKey()) == nil {
+			continue
+		}
+		if !yield(r) {
+			return
+		}
 	}
-	return records
+}
+
+// Freeze returns the records of All. They may be read while the table changes. It copies only the
+// page table, and must run on the writer.
+func (t *Table) Freeze() iter.Seq[*Record] {
+	return (&Table{queue: t.queue.freeze(), revocable: t.revocable}).All
 }

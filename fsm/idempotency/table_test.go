@@ -70,10 +70,8 @@ func TestTableAgainstList(t *testing.T) {
 func compareTable(t *testing.T, step int, b *Table, want []Record) {
 	t.Helper()
 	var got []Record
-	for _, r := range b.Freeze() {
-		if r != nil {
-			got = append(got, *r)
-		}
+	for r := range b.Freeze() {
+		got = append(got, *r)
 	}
 	if len(got) != len(want) || (len(got) > 0 && !reflect.DeepEqual(got, want)) {
 		t.Fatalf("step %d: %d records, want %d, or others", step, len(got), len(want))
@@ -93,8 +91,8 @@ func TestGapsAreClosed(t *testing.T) {
 	if err := b.Check(2); err != nil {
 		t.Fatal(err)
 	}
-	if len(b.queue) > 2*minGaps {
-		t.Errorf("a queue of %d for one record", len(b.queue))
+	if b.queue.len() > 2*minGaps {
+		t.Errorf("a queue of %d for one record", b.queue.len())
 	}
 	if b.Find(token.Hash{1}, Key{}, 2) == nil {
 		t.Error("the old record is gone")

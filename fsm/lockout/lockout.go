@@ -6,8 +6,10 @@ package lockout
 
 import (
 	"container/list"
+	"encoding/binary"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -38,8 +40,11 @@ type Rule struct {
 
 // Table holds the failed logins of all users.
 type Table struct {
-	users map[User]*list.Element
-	order list.List // of *entry; the last failure is at the end
+	users map[User]*entry
+	// order holds the failures by the number of the last one. It is persistent, for Freeze.
+	order  ordered.Map[Failures]
+	next   uint64        // number of the next failure
+	latest token.Instant // time of the last failure
 	// ranks groups the same entries by failure count, each list in the same order. The last rank
 	// includes all higher counts.
 	ranks [8]list.List
@@ -49,6 +54,7 @@ type Table struct {
 type entry struct {
 	Failures
 	place *list.Element // in its rank
+	key   string        // in Table.order
 }
 
 func (t *Table) rank(e *entry) *list.List {
@@ -70,7 +76,7 @@ func (t *Table) MakeRoom() {
 }
 
 // New returns an empty Table.
-func New() *Table { return &Table{users: map[User]*list.Element{}} }
+func New() *Table { return &Table{users: map[User]*entry{}} }
 
 // Len returns how many users have failures.
 func (t *Table) Len() int { return len(t.users) }
@@ -90,42 +96,36 @@ func (t *Table) find(u User) (*Failures, bool) {
 	if !ok {
 		return nil, false
 	}
-	return &e.Value.(*entry).Failures, true
+	return &e.Failures, true
 }
 
 // Fail counts a failed login and reports whether it did. Failures of a locked-out user do not
 // count: they reveal nothing to an attacker and must not extend the lockout.
 func (t *Table) Fail(u User, r Rule, at token.Instant) bool {
-	e, ok := t.users[u]
-	if !ok {
-		if len(t.users) >= MaxUsers {
-			t.Clear(t.order.Front().Value.(*entry).User)
+	f := Failures{User: u, Count: 1, Last: at}
+	switch old, ok := t.find(u); {
+	case !ok && len(t.users) >= MaxUsers:
+		for _, oldest := range t.order.All {
+			t.Clear(oldest.User)
+			break
 		}
-		t.push(Failures{User: u, Count: 1, Last: at})
-		return true
-	}
-	f := e.Value.(*entry)
-	switch {
-	case f.locks(r, at):
+	case !ok:
+	case old.locks(r, at):
 		return false
-	case f.Count >= r.Threshold || at.Sub(f.Last) >= r.Reset:
-		t.rank(f).Remove(f.place)
-		f.Count = 1
-	default:
-		t.rank(f).Remove(f.place)
-		f.Count++
+	case old.Count < r.Threshold && at.Sub(old.Last) < r.Reset:
+		f.Count = old.Count + 1
 	}
-	f.Last = at
-	f.place = t.rank(f).PushBack(f)
-	t.order.MoveToBack(e)
+	t.Clear(u)
+	t.push(f)
 	return true
 }
 
 // push adds a user whose last failure is the latest of all.
 func (t *Table) push(f Failures) {
-	e := &entry{Failures: f}
+	e := &entry{Failures: f, key: string(binary.BigEndian.AppendUint64(nil, t.next))}
 	e.place = t.rank(e).PushBack(e)
-	t.users[f.User] = t.order.PushBack(e)
+	t.users[f.User], t.order = e, t.order.Put(e.key, f, 0)
+	t.next, t.latest = t.next+1, f.Last
 }
 
 // Has reports whether failures of u are remembered.
@@ -138,9 +138,8 @@ func (t *Table) Has(u User) bool {
 func (t *Table) Clear(u User) bool {
 	e, ok := t.users[u]
 	if ok {
-		f := e.Value.(*entry)
-		t.rank(f).Remove(f.place)
-		t.order.Remove(e)
+		t.rank(e).Remove(e.place)
+		t.order = t.order.Delete(e.key)
 		delete(t.users, u)
 	}
 	return ok
@@ -148,29 +147,24 @@ func (t *Table) Clear(u User) bool {
 
 // ClearMount forgets all failures at a mount.
 func (t *Table) ClearMount(uuid string) {
-	for e := t.order.Front(); e != nil; {
-		next := e.Next()
-		if u := e.Value.(*entry).User; u.Mount == uuid {
-			t.Clear(u)
+	for _, f := range t.order.All {
+		if f.User.Mount == uuid {
+			t.Clear(f.User)
 		}
-		e = next
 	}
 }
 
 // All returns all failures, the oldest first.
-func (t *Table) All() []Failures {
-	all := make([]Failures, 0, len(t.users))
-	for e := t.order.Front(); e != nil; e = e.Next() {
-		all = append(all, e.Value.(*entry).Failures)
-	}
-	return all
-}
+func (t *Table) All() []Failures { return t.order.Values() }
+
+// Freeze returns an immutable copy in constant time. Its values are those of All.
+func (t *Table) Freeze() ordered.Map[Failures] { return t.order }
 
 // LockedAt returns the locked-out aliases of a mount, in the order of their last failures.
 func (t *Table) LockedAt(uuid string, r Rule, at token.Instant) []string {
 	var names []string
-	for e := t.order.Front(); e != nil; e = e.Next() {
-		if f := e.Value.(*entry); f.User.Mount == uuid && f.locks(r, at) {
+	for _, f := range t.order.All {
+		if f.User.Mount == uuid && f.locks(r, at) {
 			names = append(names, f.User.Alias)
 		}
 	}
@@ -182,7 +176,7 @@ func (t *Table) Restore(f Failures) bool {
 	if _, ok := t.users[f.User]; ok || f.Count == 0 || len(t.users) >= MaxUsers {
 		return false
 	}
-	if last := t.order.Back(); last != nil && last.Value.(*entry).Last > f.Last {
+	if t.latest > f.Last {
 		return false
 	}
 	t.push(f)

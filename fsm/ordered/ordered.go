@@ -42,6 +42,32 @@ func (m Map[V]) Get(key string) (v V, ok bool) {
 	return v, false
 }
 
+// At returns the value at key, or the zero value.
+func (m Map[V]) At(key string) V {
+	v, _ := m.Get(key)
+	return v
+}
+
+// All yields all entries in order.
+func (m Map[V]) All(yield func(key string, v V) bool) { m.root.from("", yield) }
+
+// Keys returns the keys in order.
+func (m Map[V]) Keys() (keys []string) {
+	for key := range m.All {
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// Values returns the values in the order of their keys.
+func (m Map[V]) Values() []V {
+	values := make([]V, 0, m.Len())
+	for _, v := range m.All {
+		values = append(values, v)
+	}
+	return values
+}
+
 // Put returns a Map with a value at key.
 func (m Map[V]) Put(key string, v V, weight int) Map[V] {
 	return Map[V]{m.root.put(&node[V]{key: key, value: v, weight: weight})}

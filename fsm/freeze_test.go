@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/lockout"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// fillTables writes the rows from first to end in each table that clients can fill.
+func fillTables(b *fixture, first, end int, value string) {
+	for i := first; i < end; i++ {
+		name := fmt.Sprint("n", i)
+		(&PutPolicy{Policy: policy.Policy{Name: name, Text: value}}).apply(b.m, nil)
+		(&PutRole{Role: role.Role{Name: name, PathSuffix: value}}).apply(b.m, nil)
+		b.m.mounts.byPath = b.m.mounts.byPath.Put(name, mount.Mount{Path: name, UUID: value}, 0)
+		b.m.mounts.setStorage(name, storage.Store{}.Put("key", storage.Entry{Value: []byte(value), Version: 1}))
+		b.m.mounts.lockouts.failures.Fail(lockout.User{Mount: name, Alias: "amy"}, lockout.Rule{Threshold: 5, Reset: time.Hour}, b.at)
+		b.m.dedup.answers.Add(idempotency.Record{Caller: nthHash(i), Accessor: token.Accessor(value), At: b.at})
+	}
+}
+
+func TestFreezeDoesNotCopyTables(t *testing.T) {
+	b := newFixture(t)
+	allocated := func() uint64 {
+		least := ^uint64(0) // other goroutines may allocate, too
+		for range 10 {
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			runtime.KeepAlive(b.m.Freeze())
+			runtime.ReadMemStats(&after)
+			least = min(least, after.TotalAlloc-before.TotalAlloc)
+		}
+		return least
+	}
+	fillTables(b, 0, 1, "a")
+	few := allocated()
+	fillTables(b, 1, 1000, "a")
+	if many := allocated(); many > few+256 {
+		t.Errorf("Freeze allocates %d bytes with 1,000 rows in each table and %d with one, want about the same", many, few)
+	}
+}
+
+func TestFrozenTablesDoNotChange(t *testing.T) {
+	b := newFixture(t)
+	fillTables(b, 0, 600, "a")
+	frozen := b.m.Freeze()
+	encode := func() (rows []byte) {
+		if err := frozen.Encoded(func(_ RowKind, body []byte) error { rows = append(rows, body...); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		return rows
+	}
+	want := encode()
+	fillTables(b, 0, 700, "b")
+	if !bytes.Equal(encode(), want) {
+		t.Error("later writes have changed the rows of a frozen copy")
+	}
+}
