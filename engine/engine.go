@@ -109,7 +109,7 @@ type Restore struct {
 // Client describes the sender of a request.
 type Client struct {
 	Address string // with port
-	// DisplayName is the token's display name, such as "token-ci". It is empty for a login.
+	// DisplayName is the name for which Grove vouches, such as "token-ci". It is empty for a login.
 	DisplayName string
 	TLS         *tls.ConnectionState
 	Header      func(name string) string

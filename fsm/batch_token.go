@@ -38,6 +38,9 @@ type BatchToken struct {
 	// Issued is the version of the state when the token was issued.
 	Issued revokedpath.Version `cbor:"10,keyasint"`
 	Login  token.Login         `cbor:"11,keyasint,omitzero"`
+	// Settled and Inherited are as in token.Record, from InheritanceVersion on.
+	Settled   bool             `cbor:"12,keyasint,omitempty"`
+	Inherited *token.Inherited `cbor:"13,keyasint,omitempty"`
 }
 
 // EncodeBatchToken returns the bytes to seal.
@@ -94,6 +97,7 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 	rec := token.Record{
 		Hash: h, Type: token.Batch, DisplayName: b.DisplayName, Meta: b.Meta, Policies: b.Policies, Path: b.Path, Role: b.Role,
 		BoundCIDRs: b.BoundCIDRs, Created: b.Created, TTL: b.TTL, Deadline: b.deadline(), Login: b.Login,
+		Settled: b.Settled, Inherited: b.Inherited,
 	}
 	if b.Parent != "" {
 		rec.Parent = token.Hash{1}

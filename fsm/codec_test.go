@@ -30,7 +30,9 @@ func fill(v reflect.Value, n *int) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(v.Field(i), n)
+			if !slices.Contains(laterFields[v.Type()], v.Type().Field(i).Name) {
+				fill(v.Field(i), n)
+			}
 		}
 	case reflect.String:
 		v.SetString(fmt.Sprintf("s%d", *n))
@@ -61,6 +63,13 @@ func fill(v reflect.Value, n *int) {
 	default:
 		panic("fill: " + v.Kind().String())
 	}
+}
+
+// laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec and
+// TestInheritanceBytes cover them.
+var laterFields = map[reflect.Type][]string{
+	reflect.TypeFor[token.Record](): {"Settled", "Inherited"},
+	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited"},
 }
 
 // firstKindWith maps types that were added to records to the first command kind that carries them.

@@ -220,6 +220,8 @@ const (
 	KindChargeToken Kind = 160
 
 	KindPutSetting Kind = 165
+
+	KindSettleTokens Kind = 190
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -304,4 +306,6 @@ var commandTypes = map[Kind]func() Command{
 	KindChargeToken: func() Command { return new(ChargeToken) },
 
 	KindPutSetting: func() Command { return new(PutSetting) },
+
+	KindSettleTokens: func() Command { return new(SettleTokens) },
 }

@@ -145,6 +145,10 @@ var workCases = []workCase{
 	}},
 	{KindRecordNotices, func(*largeState) Command { return &RecordNotices{Name: "n", Sent: []Expiry{{"a", 1}}} }},
 	{KindDeleteNotice, func(c *largeState) Command { return &DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
+	{KindSettleTokens, func(c *largeState) Command {
+		rec, _ := c.m.Lookup(nthHash(2), c.at)
+		return &SettleTokens{Tokens: []token.Accessor{rec.Accessor}, Inherited: token.Inherited{DisplayName: "token-creator"}}
+	}},
 	{KindPutSetting, func(c *largeState) Command {
 		return &PutSetting{Caller: c.as(c.root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
 	}},

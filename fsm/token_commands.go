@@ -57,6 +57,9 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	if r, ok := checkRecord(&rec); !ok {
 		return r
 	}
+	if r, ok := m.tokens.checkInheritance(&rec); !ok {
+		return r
+	}
 	if r, ok := m.tokens.checkPrivileges(c, x); !ok {
 		return r
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine/notifier"
 	"github.com/tokengrove/grove/engine/webhook"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/snapshot"
 	"github.com/tokengrove/grove/test/poll"
 )
@@ -34,7 +35,8 @@ func (r *auditedServer) runNotifierUntil(done func(n *fsm.NoticeState) bool) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	running.Go(func() {
-		notifier.Run(ctx, notifier.Config{Store: r.store, Sealer: r.keys, Audit: r.trail, Log: func(string, ...any) {}, Now: r.store.now, Interval: time.Millisecond})
+		notifier.Run(ctx, notifier.Config{Store: r.store, Sealer: r.keys, Audit: r.trail, Log: func(string, ...any) {}, Now: r.store.now, Interval: time.Millisecond,
+			Vouched: (&request.Node{Store: r.store}).Vouched})
 	})
 	poll.Until(r.T, "the notice reaches its state", func() bool {
 		var n fsm.NoticeState
@@ -115,6 +117,18 @@ func TestNoticeIsSentOncePerDeadline(t *testing.T) {
 	defer rc.mu.Unlock()
 	if want := []string{"token-soon", "token-new", "token-soon", "token-later"}; !slices.Equal(rc.accepted, want) || len(rc.ids) != 4 {
 		t.Errorf("got notices for %q with %d IDs, want %q", rc.accepted, len(rc.ids), want)
+	}
+}
+
+func TestNoticeNamesAChildLikeItsCreator(t *testing.T) {
+	s, rc := newNoticeServer(t)
+	s.put(rootID, "sys/policies/acl/prod", obj{"policy": `path "auth/token/create" { capabilities = ["update"] }`}).want(204)
+	s.childOf(s.prodToken("acme", "3h"), obj{"display_name": "initech", "ttl": "30m"})
+	s.runNotifierUntil(noticesSent(1))
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	if want := []string{"token-acme"}; !slices.Equal(rc.accepted, want) {
+		t.Errorf("got notices for %q, want %q", rc.accepted, want)
 	}
 }
 

@@ -29,6 +29,7 @@ type delivery struct {
 
 	expiry fsm.Expiry
 	record token.Record
+	parent token.Accessor
 	err    error
 }
 
@@ -45,10 +46,13 @@ func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
 			id := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", w.notice.Name, e.Accessor, e.Deadline))
 			ds = append(ds, &delivery{
 				ID: hex.EncodeToString(id[:16]), Event: "token.expiring", Notice: w.notice.Name,
-				Token: event.NewToken(&rec, parent.Accessor), Attempt: w.failures[e] + 1, expiry: e, record: rec,
+				Attempt: w.failures[e] + 1, expiry: e, record: rec, parent: parent.Accessor,
 			})
 		}
 	})
+	for _, d := range ds {
+		d.Token = event.NewToken(new(w.cfg.Vouched(&d.record)), d.parent)
+	}
 	return ds
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/webhook"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Store gives access to the replicated state. Its methods have their own timeouts.
@@ -39,6 +40,9 @@ type Config struct {
 	Audit  *audit.Broker
 	Log    func(text string, args ...any)
 	Now    func() time.Time
+	// Vouched returns a token with the display name and the metadata that a receiver may trust. It
+	// is not called inside Store.View.
+	Vouched func(*token.Record) token.Record
 	// Interval is the shortest time between two searches for due expiries. The default is 5 s.
 	Interval time.Duration
 }

@@ -34,6 +34,10 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 	if !rec.Login.IsZero() {
 		w.login(21, &rec.Login)
 	}
+	w.Bool(22, rec.Settled)
+	if rec.Inherited != nil {
+		w.inherited(23, rec.Inherited)
+	}
 	w.EndMap(outer)
 }
 
@@ -83,6 +87,10 @@ func (r *Reader) Record(rec *token.Record) {
 			rec.LeaseTTL = r.Duration()
 		case 21:
 			r.login(&rec.Login)
+		case 22:
+			rec.Settled = r.Bool()
+		case 23:
+			rec.Inherited = r.inherited()
 		default:
 			r.ok = false
 		}
@@ -110,4 +118,26 @@ func (r *Reader) login(l *token.Login) {
 			r.ok = false
 		}
 	}
+}
+
+func (w *Writer) inherited(k byte, in *token.Inherited) {
+	outer := w.BeginMap(k)
+	w.Text(1, in.DisplayName)
+	w.Pairs(2, in.Meta)
+	w.EndMap(outer)
+}
+
+func (r *Reader) inherited() *token.Inherited {
+	in := new(token.Inherited)
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			in.DisplayName = r.Text()
+		case 2:
+			in.Meta = r.Pairs()
+		default:
+			r.ok = false
+		}
+	}
+	return in
 }

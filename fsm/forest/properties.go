@@ -12,17 +12,24 @@ import (
 
 // properties are the encoded immutable fields of a token. Tokens with equal fields share them:
 //
-//	renewable byte | type byte | long accessor | policies | display name | role | meta |
-//	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | login
+//	flags byte | type byte | long accessor | policies | display name | role | meta |
+//	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | inherited | login
 //
-// The login is optional and consists of mount, entity and data. Texts and lists start with their
-// length as a uvarint. meta is a list of keys and values, sorted by key. The encoding is never on
-// disk.
+// inherited is present if its flag is set, and consists of a display name and meta. The login is
+// optional and consists of mount, entity and data. Texts and lists start with their length as a
+// uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
 type properties struct {
 	text   string
 	tokens uint32 // reference count
 	labels bloomFilter
 }
+
+// The bits of the flags byte.
+const (
+	flagRenewable = 1 << 0
+	flagSettled   = 1 << 1
+	flagInherited = 1 << 2
+)
 
 // LargeProperties is the size in bytes above which the properties of a token count as large.
 // Typical tokens are much smaller.
@@ -86,11 +93,8 @@ func excess(size int) int { return max(0, size-LargeProperties) }
 func (f *Forest) ExcessBytes() int { return f.properties.excess }
 
 func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
-	var renewable byte
-	if rec.Renewable {
-		renewable = 1
-	}
-	b = append(b, renewable, byte(rec.Type))
+	flags := bit(rec.Renewable)*flagRenewable | bit(rec.Settled)*flagSettled | bit(rec.Inherited != nil)*flagInherited
+	b = append(b, byte(flags), byte(rec.Type))
 	long := ""
 	if len(rec.Accessor) > token.AccessorLength {
 		long = string(rec.Accessor)
@@ -99,17 +103,15 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	b = appendTexts(b, rec.Policies)
 	b = appendText(b, rec.DisplayName)
 	b = appendText(b, rec.Role)
-	b = binary.AppendUvarint(b, uint64(len(rec.Meta)))
-	if len(rec.Meta) > 0 {
-		for _, k := range slices.Sorted(maps.Keys(rec.Meta)) {
-			b = appendText(appendText(b, k), rec.Meta[k])
-		}
-	}
+	b = appendPairs(b, rec.Meta)
 	b = appendTexts(b, rec.BoundCIDRs)
 	b = binary.AppendVarint(b, int64(ttl))
 	b = binary.AppendVarint(b, int64(rec.ExplicitMax))
 	b = binary.AppendVarint(b, int64(rec.Period))
 	b = binary.AppendUvarint(b, uint64(rec.NumUses))
+	if rec.Inherited != nil {
+		b = appendPairs(appendText(b, rec.Inherited.DisplayName), rec.Inherited.Meta)
+	}
 	if rec.Login.IsZero() {
 		return b
 	}
@@ -128,11 +130,22 @@ func appendTexts(b []byte, list []string) []byte {
 	return b
 }
 
+func appendPairs(b []byte, pairs map[string]string) []byte {
+	b = binary.AppendUvarint(b, uint64(len(pairs)))
+	if len(pairs) > 0 {
+		for _, k := range slices.Sorted(maps.Keys(pairs)) {
+			b = appendText(appendText(b, k), pairs[k])
+		}
+	}
+	return b
+}
+
 // copyTo decodes the properties into rec; the strings share the memory of the encoding,
 // which never changes.
 func (p *properties) copyTo(rec *token.Record) {
 	d := decoder{data: p.text}
-	rec.Renewable = d.byte() == 1
+	flags := d.byte()
+	rec.Renewable, rec.Settled = flags&flagRenewable != 0, flags&flagSettled != 0
 	rec.Type = token.Type(d.byte())
 	if long := d.text(); long != "" {
 		rec.Accessor = token.Accessor(long)
@@ -140,18 +153,15 @@ func (p *properties) copyTo(rec *token.Record) {
 	rec.Policies = d.texts()
 	rec.DisplayName = d.text()
 	rec.Role = d.text()
-	if n := d.uvarint(); n > 0 {
-		rec.Meta = make(map[string]string, n)
-		for range n {
-			k := d.text()
-			rec.Meta[k] = d.text()
-		}
-	}
+	rec.Meta = d.pairs()
 	rec.BoundCIDRs = d.texts()
 	rec.TTL = time.Duration(d.varint())
 	rec.ExplicitMax = time.Duration(d.varint())
 	rec.Period = time.Duration(d.varint())
 	rec.NumUses = uint32(d.uvarint())
+	if flags&flagInherited != 0 {
+		rec.Inherited = &token.Inherited{DisplayName: d.text(), Meta: d.pairs()}
+	}
 	if !d.done() {
 		rec.Login = token.Login{Mount: d.text(), Entity: d.text(), Data: d.text()}
 	}
@@ -161,6 +171,14 @@ func (p *properties) copyTo(rec *token.Record) {
 func (p *properties) longAccessor() string {
 	d := decoder{p.text, flagBytes}
 	return d.text()
+}
+
+func (p *properties) settled() bool { return p.text[0]&flagSettled != 0 }
+
+func (p *properties) hasRole() bool {
+	policies, offset := uvarintAt(p.text, skipTexts(p.text, flagBytes, 1))
+	role, _ := textAt(p.text, skipTexts(p.text, offset, policies+1)) // display name
+	return role != ""
 }
 
 // hasPolicy reports whether name is one of the policies.
@@ -255,6 +273,19 @@ func (d *decoder) texts() []string {
 		list[i] = d.text()
 	}
 	return list
+}
+
+func (d *decoder) pairs() map[string]string {
+	n := d.uvarint()
+	if n == 0 {
+		return nil
+	}
+	pairs := make(map[string]string, n)
+	for range n {
+		k := d.text()
+		pairs[k] = d.text()
+	}
+	return pairs
 }
 
 // uvarintAt returns the number at an offset, and the offset behind it. Scans use uvarintAt and

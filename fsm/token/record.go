@@ -3,7 +3,7 @@ package token
 import "time"
 
 // Record holds all fields of a token. Only UsesLeft, Deadline, Renewed, LeaseTTL and, through
-// revoke-orphan, Parent change after the creation.
+// revoke-orphan, Parent, Settled and Inherited change after the creation.
 //
 // A Record is a value: a reader's copy shares no mutable memory with the state. The CBOR keys are
 // on disk and on the wire: never renumber or reuse one.
@@ -29,6 +29,9 @@ type Record struct {
 	Renewed     Instant           `cbor:"19,keyasint,omitempty"` // last renewal, 0: never
 	LeaseTTL    time.Duration     `cbor:"20,keyasint,omitempty"` // last granted; default increment
 	Login       Login             `cbor:"21,keyasint,omitzero"`  // zero unless created by a login
+	// Settled marks a child whose Inherited is complete, even if it is nil.
+	Settled   bool       `cbor:"22,keyasint,omitempty"`
+	Inherited *Inherited `cbor:"23,keyasint,omitempty"`
 }
 
 // Login describes the login that created a token.
@@ -65,7 +68,7 @@ func (r *Record) Size() int {
 	for _, c := range r.BoundCIDRs {
 		n += len(c)
 	}
-	return n
+	return n + r.Inherited.Size()
 }
 
 // HasPolicy reports whether name is one of the token's policies.

@@ -43,7 +43,8 @@ func (c *Check) Response() *wire.Response {
 		return &wire.Response{RenderedBody: []byte{}}
 	}
 	d := &decision{Allowed: c.rq.Auth.Decision.Allowed}
-	if rec := &c.rq.Caller; c.rq.Op == acl.Update {
+	if c.rq.Op == acl.Update {
+		rec := c.rq.Vouched(&c.rq.Caller, c.rq.Input.Token)
 		d.Results, d.Index, d.Token = c.questions, c.index, &tokenData{
 			Accessor: rec.Accessor, DisplayName: rec.DisplayName, Policies: wire.OrEmpty(rec.Policies), Meta: rec.Meta,
 			Type: rec.Type.String(), Limited: rec.Limited(), UsesLeft: rec.UsesLeft, BoundCIDRs: wire.OrEmpty(rec.BoundCIDRs),
@@ -64,8 +65,9 @@ func (c *Check) SetHeaders(h http.Header, err error) {
 		if c.gateway != nil {
 			headers = c.gateway.headers
 		}
+		rec := c.rq.Vouched(&c.rq.Caller, c.rq.Input.Token)
 		for _, header := range headers {
-			h[header.name] = []string{header.value(&c.rq.Caller)}
+			h[header.name] = []string{header.value(&rec)}
 		}
 	case err == errMissingToken:
 		h.Set("WWW-Authenticate", `Bearer realm="grove"`)

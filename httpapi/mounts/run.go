@@ -33,8 +33,7 @@ func engineRequest(rq *request.Context) *engine.Request {
 		}
 	}
 	s.Request.Op, s.Request.Values, s.Request.Now = engineOperations[rq.Op], rq.Fields, rq.State.Now
-	s.Request.Client.DisplayName = rq.Caller.DisplayName // empty before authorization
-	if s.Request.Values == nil {                         // before the fields are decoded
+	if s.Request.Values == nil { // before the fields are decoded
 		s.Request.Values = engine.Values{}
 		for name, v := range s.Vars {
 			s.Request.Values[name] = v
@@ -52,6 +51,7 @@ func runEngine(rq *request.Context, h engine.Handler) (*wire.Response, error) {
 	ctx, cancel := context.WithTimeout(rq.Ctx, EngineTimeout)
 	defer cancel()
 	call := engineRequest(rq)
+	call.Client.DisplayName = rq.Identity(&rq.Caller, rq.Input.Token).DisplayName
 	rs, err := h(ctx, call)
 	if err != nil {
 		return nil, engineError(err)

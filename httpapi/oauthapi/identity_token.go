@@ -38,7 +38,7 @@ func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
 	if deadline := earliestDeadline(rq, &rq.Caller); deadline != 0 {
 		expiry = min(expiry, deadline)
 	}
-	claims, err := role.Claims(&rq.Caller, base+issuerPath, now, expiry)
+	claims, err := role.Claims(new(rq.Vouched(&rq.Caller, rq.Input.Token)), base+issuerPath, now, expiry)
 	if err != nil {
 		return nil, err
 	}

@@ -54,6 +54,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	}}
 	for _, step := range []func() error{
 		d.checkKind, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.parseTTLs, d.chooseTTL,
+		d.inherit,
 	} {
 		if err := step(); err != nil {
 			return nil, err

@@ -61,6 +61,9 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 	if err := refuseLiveBatchToken(rq, id); err != nil {
 		return nil, err
 	}
+	if err := settleChildren(rq, rq.Hash(id)); err != nil {
+		return nil, err
+	}
 	r, err := rq.Propose(&fsm.RevokeOrphan{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}})
 	return showRevokedOrphan(rq, &r, err)
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
+const createPath = "auth/token/create"
+
 // roleNameVar matches the role names that Vault accepts.
 const roleNameVar = `{role_name:\w(?:[\w.-]*\w)?}`
 
@@ -16,7 +18,7 @@ func Routes() []request.Route {
 			acl.Read:   request.QueryCaller(tokenField, lookupSelf),
 			acl.Update: request.QueryCaller(tokenField, lookupSelf),
 		}},
-		{Path: "auth/token/create", Ops: request.Ops{acl.Update: request.WriteWithReplay(createFields, createToken, showCreated)}},
+		{Path: createPath, Ops: request.Ops{acl.Update: request.WriteWithReplay(createFields, createToken, showCreated)}},
 		{Path: "auth/token/renew-self", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewSelf, showRenewed)}},
 		{Path: "auth/token/revoke", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(tokenField, revokeToken, showRevoked).WithDryRun(tokenScope),

@@ -139,6 +139,8 @@ func (g *generator) plain() fsm.Command {
 		}
 	case n < 81:
 		return &fsm.RevokeToken{Caller: g.caller(), Target: g.targetRef()}
+	case n < 82:
+		return g.settleTokens()
 	case n < 86:
 		return &fsm.RevokeOrphan{Caller: g.caller(), Target: g.targetRef()}
 	case n < 88:
@@ -197,6 +199,7 @@ func (g *generator) create() fsm.Command {
 		c.Caller = fsm.Caller{} // a login
 	}
 	g.addOptionalFields(&c.Token)
+	g.addInheritance(&c.Token)
 	return c
 }
 

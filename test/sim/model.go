@@ -147,6 +147,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 				return n.rec.Hash == c.Target.Token || (c.Target.Token.IsZero() && n.rec.Accessor == c.Target.Accessor)
 			})
 		}
+	case *fsm.SettleTokens:
+		return m.settle(c), nil
 	case *fsm.RevokeOrphan:
 		return m.revokeOrphan(c), nil
 	case *fsm.RevokePrefix:

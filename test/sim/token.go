@@ -50,6 +50,9 @@ func (m *model) create(c *fsm.CreateToken, caller *modelToken) (fsm.Code, *token
 	if caller == nil && (!c.Token.Orphan() || c.Token.HasPolicy("root") && !(m.stage == raised && c.Elevated && c.Token.TTL > 0)) {
 		return fsm.Invalid, nil
 	}
+	if m.stage != raised && (c.Token.Settled || c.Token.Inherited != nil) {
+		return fsm.Invalid, nil
+	}
 	if caller != nil && !mayCreateChild(caller, c) {
 		return fsm.Invalid, nil
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/tokengrove/grove/engine/revoker"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/ui"
 )
 
@@ -136,7 +137,8 @@ func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config, bro
 		var tasks sync.WaitGroup
 		tasks.Go(func() { revocations.Run(ctx, n) })
 		tasks.Go(func() {
-			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now})
+			vouched := (&request.Node{Store: n}).Vouched
+			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now, Vouched: vouched})
 		})
 		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now}
 		tasks.Go(func() { rotator.Run(ctx) })

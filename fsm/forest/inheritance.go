@@ -1,0 +1,68 @@
+package forest
+
+import "github.com/tokengrove/grove/fsm/token"
+
+// Bounds of Token.Lineage.
+const (
+	maxLineageSteps  = 4096
+	maxLineageTokens = 256
+	maxLineageBytes  = 256 << 10
+)
+
+// dependsOnParent is token.Record.DependsOnParent without decoding the record.
+func (t Token) dependsOnParent() bool {
+	p := t.forest.properties.at(t.forest.nodes.get(t.ref).properties)
+	return !p.settled() && !p.hasRole() && t.forest.Parent(t.ref) != 0
+}
+
+// Lineage returns the token and its ancestors, up to the first one that does not depend on its
+// parent. The list ends earlier if it exceeds its bounds. It has only the first and the last token
+// of a chain of equal ones, because the others pass on what they receive.
+func (t Token) Lineage() (line []TokenCopy) {
+	size, repeats := 0, 0
+	var previous *node
+	for range maxLineageSteps {
+		n := t.forest.nodes.get(t.ref)
+		if repeats++; previous == nil || n.properties != previous.properties || n.path != previous.path {
+			repeats = 0
+		}
+		if c := t.Copy(); repeats > 1 {
+			line[len(line)-1] = c
+		} else {
+			line, size = append(line, c), size+c.Size()
+		}
+		if !t.dependsOnParent() || len(line) == maxLineageTokens || size > maxLineageBytes {
+			break
+		}
+		previous, t = n, t.forest.Token(n.parent)
+	}
+	return line
+}
+
+// UnsettledChildren calls visit for the children that depend on the token, newest first. It starts
+// behind the child after, or at the newest one if after is no child. It stops when visit returns
+// false or after limit children, and returns the last child that it has seen, or 0 at the end.
+func (t Token) UnsettledChildren(after Ref, limit int, visit func(Token) bool) (last Ref) {
+	nodes := &t.forest.nodes
+	r := nodes.detail(t.ref).links.child
+	if after != 0 && nodes.get(after).parent == t.ref {
+		r = nodes.detail(after).links.older
+	}
+	for ; r != 0; r = nodes.detail(r).links.older {
+		child := t.forest.Token(r)
+		if limit--; child.dependsOnParent() && !child.RevokedWithin(0) && !visit(child) || limit == 0 {
+			return r
+		}
+	}
+	return 0
+}
+
+// Settle stores what the token r inherits, so that it no longer depends on its parent.
+func (f *Forest) Settle(r Ref, inherited *token.Inherited) {
+	rec := f.Record(r)
+	rec.Settled, rec.Inherited = true, inherited
+	n := f.nodes.mutable(r)
+	former := n.properties
+	n.properties, n.flags.ttlOmitted = f.properties.acquire(&rec)
+	f.properties.release(former)
+}

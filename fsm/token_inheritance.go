@@ -1,0 +1,90 @@
+package fsm
+
+import (
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// InheritanceVersion is the cluster version from which a token can store what it inherits from its
+// creator (token.Record.Settled and Inherited), and from which SettleTokens is accepted.
+const InheritanceVersion = 4
+
+// Bounds of one SettleTokens, and of the search for its tokens.
+const (
+	maxSettledTokens  = 256
+	maxSettledBytes   = 1 << 20
+	maxChildrenVisits = 4096
+)
+
+// Lineage returns the stored token that t names and the ancestors on which it depends; see
+// forest.Token.Lineage. It returns nil if there is no such token.
+func (ts *Tokens) Lineage(t Target) []forest.TokenCopy {
+	ref := ts.forest.Find(t.Token)
+	if t.Token.IsZero() {
+		ref = ts.forest.FindAccessor(t.Accessor)
+	}
+	if ref == 0 {
+		return nil
+	}
+	return ts.forest.Token(ref).Lineage()
+}
+
+// UnsettledChildren returns as many children that depend on parent as one SettleTokens accepts.
+// after is zero for the first call, and then the result next, which is zero at the end.
+func (ts *Tokens) UnsettledChildren(parent, after token.Hash, inherited *token.Inherited) (children []forest.TokenCopy, next token.Hash) {
+	ref := ts.findLive(Target{Token: parent})
+	if ref == 0 {
+		return nil, next
+	}
+	size, added := 0, inherited.Size()
+	last := ts.forest.Token(ref).UnsettledChildren(ts.forest.Find(after), maxChildrenVisits, func(t forest.Token) bool {
+		c := t.Copy()
+		children, size = append(children, c), size+c.Size()+added
+		return len(children) < maxSettledTokens && size < maxSettledBytes
+	})
+	if last != 0 {
+		next = ts.forest.Token(last).Hash()
+	}
+	return children, next
+}
+
+// SettleTokens stores what tokens inherit from their parent. It precedes a RevokeOrphan, which
+// removes the parent on which the tokens of earlier releases depend.
+type SettleTokens struct {
+	Tokens    []token.Accessor `cbor:"1,keyasint"`
+	Inherited token.Inherited  `cbor:"2,keyasint"`
+}
+
+func (*SettleTokens) Kind() Kind { return KindSettleTokens }
+
+// apply skips dead and settled tokens. A refusal keeps the tokens before it settled, which changes
+// nothing that clients see.
+func (c *SettleTokens) apply(m *Machine, _ *applyContext) Result {
+	if m.meta.version < InheritanceVersion || len(c.Tokens) > maxSettledTokens {
+		return refuse(Invalid, "a command settles at most %d tokens, from cluster version %d on", maxSettledTokens, InheritanceVersion)
+	}
+	for _, accessor := range c.Tokens {
+		ref := m.tokens.findLive(Target{Accessor: accessor})
+		if ref == 0 {
+			continue
+		}
+		rec := m.tokens.forest.Record(ref)
+		if !rec.DependsOnParent() {
+			continue
+		}
+		rec.Inherited = &c.Inherited
+		if r, ok := m.tokens.checkRoom(&rec); !ok {
+			return r
+		}
+		m.tokens.forest.Settle(ref, rec.Inherited)
+	}
+	return Result{}
+}
+
+// checkInheritance returns a refusal and false if the cluster cannot store what rec inherits.
+func (ts *Tokens) checkInheritance(rec *token.Record) (r Result, ok bool) {
+	if ts.meta.version < InheritanceVersion && (rec.Settled || rec.Inherited != nil) {
+		return refuse(Invalid, "inherited metadata needs cluster version %d", InheritanceVersion), false
+	}
+	return r, true
+}
