@@ -92,7 +92,7 @@ var libraries = map[string][]string{
 	// Quantiles in bounded memory.
 	"github.com/HdrHistogram": {"cmd"},
 	// -format=yaml, label selectors.
-	"gopkg.in/yaml.v3": {"cmd", "engine/kubernetes"},
+	"go.yaml.in/yaml/v3": {"cmd", "engine/kubernetes"},
 	// Bcrypt, OCSP; XChaCha20-Poly1305 for random nonces.
 	"golang.org/x/crypto": {"engine", "cluster/seal"},
 	// Discovery and userinfo.
@@ -133,8 +133,8 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/vault/api": {"tests"},
 	// Checks histories for linearizability.
 	"github.com/anishathalye/porcupine": {"tests"},
-	// SVG and PNG without a browser; costs the binary 7 MB.
-	"gonum.org/v1/plot": {"cmd"},
+	// Lines and a bitmap font for PNG files. None of its decoders is imported.
+	"golang.org/x/image": {"cmd"},
 }
 
 // layer returns the layer that a folder of the module belongs to.

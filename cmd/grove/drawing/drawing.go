@@ -1,56 +1,75 @@
-// Package drawing writes pictures to .svg and .png files.
+// Package drawing writes pictures of rectangles, lines and text to .svg and .png files.
+//
+// Coordinates are pixels from the top left corner. Text has one monospaced font, so that a caller
+// can lay it out alike for both formats.
 package drawing
 
 import (
 	"fmt"
+	"image/color"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"gonum.org/v1/plot/vg"
-	"gonum.org/v1/plot/vg/draw"
-	"gonum.org/v1/plot/vg/vgimg"
-	"gonum.org/v1/plot/vg/vgsvg"
+	"github.com/rivo/uniseg"
 )
+
+// The size of a character.
+const (
+	CharWidth  = 8
+	CharHeight = 16
+)
+
+// Point is a position in a picture.
+type Point struct{ X, Y float64 }
+
+// Canvas is a white drawing surface.
+type Canvas interface {
+	// Rect fills the rectangle between its top left and bottom right corners.
+	Rect(from, to Point, c color.RGBA)
+	// Line connects the points with a line of the given width.
+	Line(points []Point, width float64, c color.RGBA)
+	// Text writes black text, starting at the left end of its baseline.
+	Text(at Point, text string)
+}
+
+// TextWidth returns the room that text needs.
+func TextWidth(text string) float64 { return float64(CharWidth * uniseg.StringWidth(text)) }
+
+// picture is a Canvas in a file format.
+type picture interface {
+	Canvas
+	encode(w io.Writer) error
+}
 
 // File is a picture that is drawn when it is saved.
 type File struct {
-	name   string
-	canvas func(w, h vg.Length) canvas
-}
-
-// canvas is a drawing surface that can encode itself.
-type canvas interface {
-	vg.CanvasSizer
-	io.WriterTo
+	name       string
+	newPicture func(width, height int) picture
 }
 
 // New checks that the name ends with .svg or .png. The file is not created before Save.
 func New(file string) (*File, error) {
-	f := &File{name: file}
 	switch strings.ToLower(filepath.Ext(file)) {
 	case ".svg":
-		f.canvas = func(w, h vg.Length) canvas { return vgsvg.New(w, h) }
+		return &File{file, newSVG}, nil
 	case ".png":
-		f.canvas = func(w, h vg.Length) canvas { return vgimg.PngCanvas{Canvas: vgimg.New(w, h)} }
-	default:
-		return nil, fmt.Errorf("-plot=%s: want a name that ends with .svg or .png", file)
+		return &File{file, newPNG}, nil
 	}
-	return f, nil
+	return nil, fmt.Errorf("-plot=%s: want a name that ends with .svg or .png", file)
 }
 
 // Save calls paint with a canvas of the given size and writes the file.
-func (f *File) Save(w, h vg.Length, paint func(draw.Canvas) error) error {
-	img := f.canvas(w, h)
-	if err := paint(draw.New(img)); err != nil {
-		return fmt.Errorf("drawing the chart: %w", err)
-	}
+func (f *File) Save(width, height int, paint func(Canvas)) error {
+	p := f.newPicture(width, height)
+	p.Rect(Point{}, Point{float64(width), float64(height)}, color.RGBA{0xff, 0xff, 0xff, 0xff})
+	paint(p)
 	file, err := os.Create(f.name)
 	if err != nil {
 		return fmt.Errorf("chart: %w", err)
 	}
-	_, err = img.WriteTo(file)
+	err = p.encode(file)
 	if closed := file.Close(); err == nil {
 		err = closed
 	}

@@ -10,7 +10,7 @@ import (
 	"sort"
 	"strings"
 
-	"gopkg.in/yaml.v3"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/process"
