@@ -23,11 +23,16 @@ func isCheckPath(path string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
+// isGatewayPath reports whether a URL path is that of a gateway's check.
+func isGatewayPath(path string) bool { return strings.HasPrefix(path, "/v1/"+gatewayapi.Path+"/") }
+
 // checkHandler returns the handler that serves and times authorization checks.
 func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 	timer, gateways := metrics.RouteTimer(gatewayapi.Path), new(gatewayapi.Cache)
 	return func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
+		// Gateways pass the headers of a denial to browsers, under the domain of the application.
+		delete(w.Header(), "Strict-Transport-Security")
 		rq := newContext(ro.node, w, r)
 		check := gatewayapi.NewCheck(rq, gateways)
 		p := pipeline{router: ro, rq: rq, audit: auditTrail{rq: rq, check: check}}

@@ -91,7 +91,7 @@ func TestCheckRefusesInvalidTokensOnALaggingReplica(t *testing.T) {
 	wrapping := s.call("GET", rootID, "auth/token/lookup-self", nil, wrapHeader, "1h").text("wrap_info.token")
 	ids := []string{revoked, expired, wrapping, s.shopToken(), s.shopToken(obj{"type": "batch"}), "unknown", "hvb.unknown"}
 	s.clock = s.clock.Add(time.Minute)
-	s.lockTeam().want(200)
+	s.lockTeam(obj{"reason": ""}).want(200)
 	s.store.lagging = true
 	s.post(rootID, "auth/token/revoke", obj{"token": revoked}).want(204)
 	for _, id := range ids {

@@ -165,8 +165,8 @@ func tokenFromHeader(r *http.Request) token.ID {
 		return token.ID(t)
 	}
 	for _, v := range r.Header["Authorization"] {
-		if t, ok := strings.CutPrefix(v, "Bearer "); ok {
-			return token.ID(strings.TrimSpace(t))
+		if t, ok := request.BearerToken(v); ok {
+			return token.ID(t)
 		}
 	}
 	return ""

@@ -10,7 +10,12 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/gatewayapi"
 )
+
+const forwardedFor = "X-Forwarded-For"
+
+var errNotForwarded = apierror.New(http.StatusBadRequest, "missing x-forwarded-for header and configured to reject when not present")
 
 // Proxies lists the proxies whose X-Forwarded-For header is trusted. The zero value trusts none, so
 // the client is the peer of the connection.
@@ -40,12 +45,23 @@ func (p *Proxies) Include(remote string) bool {
 }
 
 // Handler replaces the remote address of each request with the client's before calling next.
+//
+// It never refuses the check of a gateway, which may pass on any header of its own client, and
+// whose trusted_addresses apply instead. Nor does it refuse a health check without the header.
 func (p *Proxies) Handler(next http.Handler) http.Handler {
 	if len(p.Addresses) == 0 {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fromGateway := isGatewayPath(r.URL.Path)
+		if fromGateway {
+			r = gatewayapi.WithPeer(r)
+		}
 		f := p.identify(r)
+		if f != nil && (fromGateway || f == errNotForwarded && r.URL.Path == "/v1/sys/health") {
+			r.Header.Del(forwardedFor)
+			f = nil
+		}
 		if f == nil {
 			next.ServeHTTP(w, r)
 			return
@@ -60,17 +76,16 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 
 // identify sets r.RemoteAddr to the client's address, or returns the reason to refuse r.
 func (p *Proxies) identify(r *http.Request) *apierror.Error {
-	const header = "X-Forwarded-For"
-	names := strings.Join(r.Header.Values(header), ",")
+	names := strings.Join(r.Header.Values(forwardedFor), ",")
 	switch {
 	case names == "" && p.RejectNotPresent:
-		return apierror.New(http.StatusBadRequest, "missing x-forwarded-for header and configured to reject when not present")
+		return errNotForwarded
 	case names == "":
 		return nil
 	case !p.Include(r.RemoteAddr) && p.RejectNotAuthorized:
 		return apierror.New(http.StatusBadRequest, "client address not authorized for x-forwarded-for and configured to reject connection")
 	case !p.Include(r.RemoteAddr):
-		r.Header.Del(header) // keep the untrusted value out of the audit log
+		r.Header.Del(forwardedFor) // keep the untrusted value out of the audit log
 		return nil
 	}
 	hops := strings.Split(names, ",")

@@ -12,8 +12,9 @@ const ExternalPrefix = "app/"
 // Grants reports whether the rules grant c on path for a request that Grove does not see. A rule
 // with conditions on parameters or wrapping grants nothing, because they cannot be checked.
 //
-// Many servers ignore a trailing slash. If one glob covers an external path both with and without
-// the slash, a narrower rule for the other spelling must therefore grant c as well.
+// Many servers ignore a trailing slash. An explicit deny of the other spelling of an external path
+// therefore always wins. If one glob covers both spellings, a narrower rule for the other one must
+// grant c as well.
 func (a *ACL) Grants(c policy.Capability, path string) bool {
 	if a.root {
 		return true
@@ -25,17 +26,33 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 	if !p.grantsAlways(c) {
 		return false
 	}
-	segments := globSegments(p.pattern)
-	if segments == 0 || !strings.HasPrefix(path, ExternalPrefix) {
+	if !strings.HasPrefix(path, ExternalPrefix) {
 		return true
 	}
 	other, hasSlash := strings.CutSuffix(path, "/")
 	if !hasSlash {
 		other += "/"
-	} else if segments > strings.Count(path, "/") {
-		return true // the slash is part of the pattern
 	}
-	return a.permissionFor(other, false).grantsAlways(c)
+	otherRule := a.permissionFor(other, false)
+	if otherRule.deniesExplicitly(other) {
+		return false
+	}
+	segments := globSegments(p.pattern)
+	if segments == 0 || hasSlash && segments > strings.Count(path, "/") {
+		return true // the pattern matches only this spelling
+	}
+	return otherRule.grantsAlways(c)
+}
+
+// deniesExplicitly reports whether p, which matches path, is a deny that names it. A glob names
+// only the path for which its "*" stands for nothing: narrower rules make exceptions to the rest.
+func (p *permission) deniesExplicitly(path string) bool {
+	if p == nil || p.bits&policy.Deny == 0 {
+		return false
+	}
+	literal, glob := strings.CutSuffix(p.pattern, "*")
+	lastSegment := func(s string) string { return s[strings.LastIndexByte(s, '/')+1:] }
+	return !glob || strings.Count(literal, "/") == strings.Count(path, "/") && lastSegment(literal) == lastSegment(path)
 }
 
 // HasUpperCase reports whether the path of a rule has an upper-case letter.

@@ -1,9 +1,9 @@
 // Package extauthz serves Envoy's external authorization protocol, version 3, over gRPC.
 //
 // Contract: the package decides nothing. It translates each message into an in-process request to
-// sys/grove/authorize/NAME, so limits, audit records and metrics are those of the HTTP API. No
-// other route is reachable. A failure is a denial with its HTTP status and not a gRPC error, which
-// Envoy's failure_mode_allow would admit.
+// sys/grove/authorize/NAME, so limits, audit records and metrics are those of the HTTP API. The
+// gRPC health service asks sys/health, and no other route is reachable. A failure is a denial with
+// its HTTP status and not a gRPC error, which Envoy's failure_mode_allow would admit.
 package extauthz
 
 import (
@@ -21,22 +21,21 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 )
 
-// maxMessageBytes is well above Envoy's default limit of 60 KiB for the headers of a request.
-const maxMessageBytes = 256 << 10
-
 // NewHandler returns the service as a handler for an HTTP/2 server. api is the handler of the HTTP
 // API. gateway names the configuration for messages without the context extension "gateway".
 func NewHandler(api http.Handler, gateway string) http.Handler {
-	server := grpc.NewServer(grpc.MaxRecvMsgSize(maxMessageBytes))
+	server := grpc.NewServer(grpc.MaxRecvMsgSize(maxMessageBytes), grpc.ForceServerCodecV2(newLenientCodec()))
 	authv3.RegisterAuthorizationServer(server, &service{api: api, gateway: gateway})
+	healthv1.RegisterHealthServer(server, &healthService{api: api})
 	// As an http.Handler, the server buffers the body without flow control.
-	return http.MaxBytesHandler(server, 2*maxMessageBytes)
+	return http.MaxBytesHandler(replaceUnreadableMessages(server), 2*maxMessageBytes)
 }
 
 type service struct {
@@ -70,6 +69,10 @@ func (s *service) Check(ctx context.Context, message *authv3.CheckRequest) (*aut
 // requestHeaders returns the client's headers, and the attributes that Envoy has determined.
 func requestHeaders(attributes *authv3.AttributeContext) http.Header {
 	original, h := attributes.GetRequest().GetHttp(), http.Header{}
+	if original == nil {
+		h.Set(gatewayapi.EnvoyRefusal, unreadableMessage)
+		return h
+	}
 	for name, value := range original.GetHeaders() {
 		h.Add(name, value)
 	}
@@ -101,19 +104,14 @@ func (w *response) Write(b []byte) (int, error) { return w.body.Write(b) }
 
 // approval sets the configured X-Grove-* headers, and removes all others that the client has sent.
 func (w *response) approval(sent http.Header) *authv3.CheckResponse {
-	ok := &authv3.OkHttpResponse{Headers: w.headerOptions(isGroveHeader)}
+	ok := &authv3.OkHttpResponse{Headers: w.headerOptions(gatewayapi.IsGroveHeader)}
 	for name := range sent {
-		if isGroveHeader(name) && w.header[name] == nil {
+		if gatewayapi.IsGroveHeader(name) && w.header[name] == nil {
 			ok.HeadersToRemove = append(ok.HeadersToRemove, strings.ToLower(name))
 		}
 	}
 	slices.Sort(ok.HeadersToRemove)
 	return &authv3.CheckResponse{Status: status.New(codes.OK, "").Proto(), HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: ok}}
-}
-
-// isGroveHeader also matches underscores, which CGI does not distinguish from hyphens.
-func isGroveHeader(name string) bool {
-	return strings.HasPrefix(http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-")), gatewayapi.HeaderPrefix)
 }
 
 // denialHeaders are the headers of a denial that reach the client.

@@ -25,7 +25,7 @@ import (
 // Path is the route of checks. A gateway appends a slash and its name.
 const Path = "sys/grove/authorize"
 
-// Gateways may show these errors to their clients, so the reason of a lock is not included.
+// Gateways may show these errors to their clients.
 var (
 	errMissingToken = apierror.New(http.StatusUnauthorized, "missing token")
 	errInvalidToken = apierror.New(http.StatusUnauthorized, "invalid token")
@@ -47,6 +47,7 @@ type Check struct {
 	client      netip.Addr // as reported by the peer; zero if unknown
 	requestID   string
 	charge      bool
+	preflight   bool // a CORS preflight that needs no token
 
 	paid  bool   // the request is a repeat of one that was charged
 	index uint64 // the decision has seen all writes up to this index
@@ -75,7 +76,12 @@ func (c *Check) Decide() error {
 		rq.State.Epoch, rq.State.AuditTable, c.index = m.Epoch(), m.Audit(), m.Index()
 	})
 	if err := c.applyGateway(); err != nil {
+		c.identifyRefusedCaller()
 		return err
+	}
+	if c.preflight {
+		rq.Auth.Decision.Allowed = true
+		return nil
 	}
 	if err := c.authenticate(); err != nil {
 		return err
@@ -90,6 +96,18 @@ func (c *Check) Decide() error {
 		return errDenied
 	}
 	return nil
+}
+
+// identifyRefusedCaller sets the caller for the audit record of a request that is refused whatever
+// its token is. The token does not count as used.
+func (c *Check) identifyRefusedCaller() {
+	rq := c.rq
+	if rq.Input.Token == "" {
+		return
+	}
+	if t, err := rq.InspectToken(rq.Input.Token, ""); err == nil && t != nil {
+		rq.Caller, rq.Auth.Status = t.Record, t.Status
+	}
 }
 
 // authenticate sets the caller if the token is valid.
@@ -113,7 +131,7 @@ func (c *Check) authenticate() error {
 		return errWrongAddress
 	}
 	if rq.Admit(&rq.Caller, &rq.Auth.Status) != nil {
-		return errLockedToken
+		return lockError(&rq.Auth.Status)
 	}
 	return nil
 }
@@ -133,8 +151,8 @@ func (c *Check) findUsedUp() (t *request.InspectedToken) {
 }
 
 // addressAllowed checks the bound CIDRs. Any holder of the token can forge a client address, so the
-// peer's own address must match too, unless the peer is trusted. A gateway is never the client
-// itself.
+// remote address must match too, unless it is a trusted address of the gateway. A gateway is never
+// the client itself.
 func (c *Check) addressAllowed(cidrs []string) bool {
 	if len(cidrs) == 0 {
 		return true
@@ -143,7 +161,8 @@ func (c *Check) addressAllowed(cidrs []string) bool {
 	if !c.client.IsValid() {
 		return peerAllowed && c.gateway == nil
 	}
-	peerTrusted := c.gateway != nil && len(c.gateway.TrustedAddresses) > 0 // see applyGateway
+	peerTrusted := c.gateway != nil && len(c.gateway.TrustedAddresses) > 0 &&
+		engine.AddressAllowed(c.gateway.TrustedAddresses, c.rq.Input.HTTP.RemoteAddr)
 	return (peerAllowed || peerTrusted) && engine.AddressAllowed(cidrs, netip.AddrPortFrom(c.client, 0).String())
 }
 
@@ -195,7 +214,13 @@ func (c *Check) AuditData() (data map[string]any, plain []string) {
 	if c.client.IsValid() {
 		data["client_address"] = c.client.String()
 	}
-	return data, []string{"questions", "gateway", "request_id", "client_address"}
+	if c.preflight {
+		data["preflight"] = true
+	}
+	if c.FromGateway() && c.gateway != nil && len(c.questions) == 0 {
+		data["original_request"] = c.gateway.describeRequest(c.rq.Input.HTTP.Header)
+	}
+	return data, []string{"questions", "gateway", "request_id", "client_address", "original_request"}
 }
 
 // GrantsAny reports whether the policies of rec allow one of the questions.

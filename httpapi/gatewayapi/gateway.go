@@ -20,8 +20,21 @@ import (
 const (
 	settingPrefix = "gateway/"
 	hostVariable  = "{host}"
-	presetEnvoy   = "envoy"
 )
+
+// The presets that have rules of their own.
+const (
+	presetNginx        = "nginx"
+	presetIngressNginx = "ingress-nginx"
+	presetEnvoy        = "envoy"
+)
+
+const presetNames = "nginx, ingress-nginx, haproxy, traefik, caddy or envoy"
+
+// optionsVersion is the cluster version from which a gateway may have the preset ingress-nginx,
+// allow_preflight, allow_encoded_slash and extra_methods. Older members would ignore these options,
+// and drop them when they change the gateway.
+const optionsVersion = 4
 
 // Bounds of a configuration.
 const (
@@ -51,18 +64,24 @@ type gateway struct {
 	ResponseHeaders     []string `json:"response_headers"`
 	Charge              bool     `json:"charge"`
 
+	// These keys are absent unless they are set: see optionsVersion.
+	AllowPreflight    bool     `json:"allow_preflight,omitempty"`
+	AllowEncodedSlash bool     `json:"allow_encoded_slash,omitempty"`
+	ExtraMethods      []string `json:"extra_methods,omitempty"`
+
 	headers []responseHeader // of ResponseHeaders
 }
 
 // presets holds default header names in the order of headerFields. The HTTP presets have none for
 // the request ID and the client's address: unless the gateway overwrites these, a client sets them.
 var presets = map[string][5]string{
-	"":          {},
-	"nginx":     {"X-Original-Method", "X-Original-Host", "X-Original-URI"},
-	"haproxy":   {"X-Original-Method", "X-Original-Host", "X-Original-URI"},
-	"traefik":   {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
-	"caddy":     {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
-	presetEnvoy: {EnvoyMethod, EnvoyHost, EnvoyURI, EnvoyRequestID, EnvoySource},
+	"":                 {},
+	presetIngressNginx: {"X-Original-Method", "", urlHeader},
+	presetNginx:        {"X-Original-Method", "X-Original-Host", "X-Original-URI"},
+	"haproxy":          {"X-Original-Method", "X-Original-Host", "X-Original-URI"},
+	"traefik":          {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
+	"caddy":            {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
+	presetEnvoy:        {EnvoyMethod, EnvoyHost, EnvoyURI, EnvoyRequestID, EnvoySource},
 }
 
 var headerFields = [5]string{"method_header", "host_header", "uri_header", "request_id_header", "client_address_header"}
@@ -104,11 +123,12 @@ func (g *gateway) validate() error {
 	}
 	_, known := presets[g.Preset]
 	prefix := strings.ReplaceAll(g.PathPrefix, hostVariable, "host") + "/"
+	needsHostHeader := g.HostHeader == "" && strings.Contains(g.PathPrefix, hostVariable) && !strings.EqualFold(g.URIHeader, urlHeader)
 	switch {
 	case !known:
-		return fmt.Errorf("preset %.64q: want nginx, haproxy, traefik, caddy or envoy", g.Preset)
-	case g.Preset == "" && (g.MethodHeader == "" || g.URIHeader == "" || g.HostHeader == "" && strings.Contains(g.PathPrefix, hostVariable)):
-		return errors.New("set preset (nginx, haproxy, traefik, caddy or envoy), or method_header, uri_header and, for {host}, host_header")
+		return fmt.Errorf("preset %.64q: want %s", g.Preset, presetNames)
+	case g.Preset == "" && (g.MethodHeader == "" || g.URIHeader == "" || needsHostHeader):
+		return errors.New("set preset (" + presetNames + "), or method_header, uri_header and, for {host}, host_header")
 	case g.Preset == presetEnvoy && g.MethodHeader+g.HostHeader+g.URIHeader != "":
 		return errors.New("the preset envoy takes no method_header, host_header or uri_header: Envoy's message has these values")
 	case !strings.HasPrefix(prefix, acl.ExternalPrefix) || len(prefix) > maxText || checkPath(prefix) != nil || strings.ContainsAny(prefix, "{}*+"):
@@ -120,7 +140,7 @@ func (g *gateway) validate() error {
 }
 
 func (g *gateway) validateLists() error {
-	if len(g.TokenFrom) == 0 || max(len(g.TokenFrom), len(g.ResponseHeaders), len(g.TrustedAddresses)) > maxEntries {
+	if len(g.TokenFrom) == 0 || max(len(g.TokenFrom), len(g.ResponseHeaders), len(g.TrustedAddresses), len(g.ExtraMethods)) > maxEntries {
 		return fmt.Errorf("token_from needs an entry, and no list may have more than %d", maxEntries)
 	}
 	if _, err := engine.ParseCIDRs(g.TrustedAddresses); err != nil {
@@ -142,7 +162,12 @@ func (g *gateway) validateLists() error {
 		}
 		names = append(names, name)
 	}
-	return nil
+	return validateExtraMethods(g.ExtraMethods)
+}
+
+// needsOptionsVersion reports whether g has an option that needs optionsVersion.
+func (g *gateway) needsOptionsVersion() bool {
+	return g.Preset == presetIngressNginx || g.AllowPreflight || g.AllowEncodedSlash || len(g.ExtraMethods) > 0
 }
 
 // maxCached is the number of decoded configurations after which a Cache is emptied.

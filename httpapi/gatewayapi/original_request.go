@@ -1,18 +1,16 @@
 package gatewayapi
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"strings"
-	"unicode"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // The ext_authz listener passes the attributes of Envoy's message in these headers. An HTTP client
@@ -23,16 +21,9 @@ const (
 	EnvoyURI       = ":path"
 	EnvoyRequestID = ":id"
 	EnvoySource    = ":source"
+	// EnvoyRefusal has the reason why the listener could not read the message.
+	EnvoyRefusal = ":refusal"
 )
-
-var methodCapabilities = map[string]string{
-	"GET": "read", "HEAD": "read", "OPTIONS": "read", "POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete",
-}
-
-// methodOverrides are the headers with which web frameworks let a client replace the method.
-var methodOverrides = []string{"X-Http-Method-Override", "X-Http-Method", "X-Method-Override"}
-
-var hostPattern = regexp.MustCompile(`^([\w-]+(?:\.[\w-]+)*|\[[[:xdigit:]:]+\])\.?(?::\d+)?$`)
 
 // forbidden returns a 403. Gateways treat any other status than 200, 401 and 403 as an outage.
 func forbidden(format string, args ...any) error {
@@ -48,42 +39,39 @@ func (c *Check) applyGateway() (err error) {
 	switch c.gateway, err = c.gateways.get(c.rq.Node, c.gatewayName); {
 	case err != nil:
 		return err
+	case r.Header[EnvoyRefusal] != nil:
+		return forbidden("%s", r.Header.Get(EnvoyRefusal))
 	case c.gateway == nil:
 		return forbidden("gateway %.64q is not configured at sys/grove/gateways", c.gatewayName)
-	case !engine.AddressAllowed(c.gateway.TrustedAddresses, r.RemoteAddr):
+	}
+	if c.FromGateway() {
+		err = c.readHeaders(r)
+	}
+	switch {
+	case !c.gateway.trusts(r):
+		c.client = netip.Addr{} // anybody could have forged it
 		return forbidden("the check does not come from the gateway's trusted_addresses")
-	case !c.FromGateway():
-		return nil
-	case (c.gateway.Preset == presetEnvoy) != (r.Header[EnvoyMethod] != nil):
+	case c.FromGateway() && (c.gateway.Preset == presetEnvoy) != (r.Header[EnvoyMethod] != nil):
 		// Envoy passes on the client's headers, which another preset would trust.
+		c.client = netip.Addr{}
 		return forbidden("the preset envoy and the ext_authz listener work only with each other")
 	}
-	return c.readHeaders(r)
+	return err
 }
 
-// readHeaders takes the question, the options and the token from the configured headers.
+// readHeaders takes the questions, the options and the token from the configured headers. It goes
+// on after an error, so that the audit record of a refusal names the token and the client.
 func (c *Check) readHeaders(r *http.Request) error {
-	g := c.gateway
-	q, query, err := g.question(r.Header)
-	if err != nil {
-		return err
-	}
-	c.questions, c.charge, c.requestID, c.client = []question{q}, g.Charge, "", netip.Addr{}
-	if g.RequestIDHeader != "" {
-		if c.requestID, err = singleHeader(r.Header, g.RequestIDHeader, maxRequestID); err != nil {
-			return err
-		}
-	}
-	if g.ClientAddressHeader != "" {
-		list, err := singleHeader(r.Header, g.ClientAddressHeader, maxPath)
-		if err != nil {
-			return err
-		}
-		// The gateway appends its peer. Earlier entries come from the client.
-		c.client = parseAddress(strings.TrimSpace(list[strings.LastIndexByte(list, ',')+1:]))
-	}
-	c.rq.Input.Token, err = g.findToken(r, query)
-	return err
+	g, h := c.gateway, r.Header
+	var questionErr, idErr, clientErr, tokenErr error
+	_, query, _ := strings.Cut(h.Get(g.URIHeader), "?")
+	c.questions, questionErr = g.questions(h)
+	c.requestID, idErr = g.requestID(h)
+	c.client, clientErr = g.clientAddress(h)
+	c.rq.Input.Token, tokenErr = g.findToken(r, query)
+	c.preflight = g.AllowPreflight && len(c.questions) == 1 && isPreflight(h.Get(g.MethodHeader), h)
+	c.charge = g.Charge && !c.preflight
+	return cmp.Or(questionErr, checkGroveHeaders(r), idErr, clientErr, tokenErr)
 }
 
 func singleHeader(h http.Header, name string, maxBytes int) (string, error) {
@@ -93,77 +81,51 @@ func singleHeader(h http.Header, name string, maxBytes int) (string, error) {
 	return "", forbidden("the gateway must send the header %s exactly once, with at most %d bytes", name, maxBytes)
 }
 
-// question maps the original request to a capability and a policy path, and returns its query.
-func (g *gateway) question(h http.Header) (q question, query string, err error) {
-	if q.Capability, err = g.capability(h); err != nil {
-		return q, "", err
-	}
-	prefix, err := g.prefix(h)
-	if err != nil {
-		return q, "", err
-	}
-	uri, err := singleHeader(h, g.URIHeader, maxPath)
-	if err != nil {
-		return q, "", err
-	}
-	escaped, query, _ := strings.Cut(uri, "?")
-	if q.Path, err = policyPath(prefix, escaped); err != nil {
-		return q, "", forbidden("the path %v", err)
-	}
-	return q, query, nil
-}
-
-func (g *gateway) capability(h http.Header) (string, error) {
+// questions maps the original request to capabilities on policy paths.
+func (g *gateway) questions(h http.Header) (all []question, err error) {
 	method, err := singleHeader(h, g.MethodHeader, maxName)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	for _, name := range methodOverrides {
-		if h[name] != nil && name != g.MethodHeader {
-			return "", forbidden("the header %s is not allowed", name)
-		}
-	}
-	if capability, ok := methodCapabilities[method]; ok {
-		return capability, nil
-	}
-	return "", forbidden("the method must be GET, HEAD, OPTIONS, POST, PUT, PATCH or DELETE")
-}
-
-// prefix returns the path prefix, with the host in lower case and without its port.
-func (g *gateway) prefix(h http.Header) (string, error) {
-	if !strings.Contains(g.PathPrefix, hostVariable) {
-		return g.PathPrefix, nil
-	}
-	host, err := singleHeader(h, g.HostHeader, maxText)
+	t, err := g.readTarget(h)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	match := hostPattern.FindStringSubmatch(host)
-	if match == nil {
-		return "", forbidden("the host must be a DNS name or an IP address")
+	for _, method := range methodsOf(method, t.query) {
+		questions, err := g.methodQuestions(method, t, h)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, questions...)
 	}
-	return strings.ReplaceAll(g.PathPrefix, hostVariable, strings.ToLower(match[1])), nil
+	if err := g.checkOverrides(h, t); err != nil {
+		return nil, err
+	}
+	return all, nil
 }
 
-// policyPath decodes the path of a URI and appends it to prefix. Servers differ in how they
-// normalize a path, so an ambiguous one is refused and not normalized.
-func policyPath(prefix, escaped string) (string, error) {
-	path, err := url.PathUnescape(escaped)
-	switch {
-	case err != nil || !strings.HasPrefix(escaped, "/") || strings.Contains(escaped, " "):
-		return "", errors.New("must start with a slash and be percent-encoded")
-	case strings.Count(path, "/") != strings.Count(escaped, "/"):
-		return "", errors.New("has an encoded slash")
-	case strings.ContainsAny(path, `;\%?#`):
-		return "", errors.New(`has one of the characters ; \ % ? #`)
+func (g *gateway) requestID(h http.Header) (string, error) {
+	if g.RequestIDHeader == "" {
+		return "", nil
 	}
-	for segment := range strings.SplitSeq(path, "/") {
-		if strings.HasSuffix(segment, ".") || strings.TrimFunc(segment, unicode.IsSpace) != segment {
-			return "", errors.New("has a segment that ends with a dot, or starts or ends with a space")
-		}
+	return singleHeader(h, g.RequestIDHeader, maxRequestID)
+}
+
+// clientAddress returns the address of the gateway's client, or the zero value if it is unknown.
+func (g *gateway) clientAddress(h http.Header) (netip.Addr, error) {
+	if g.ClientAddressHeader == "" {
+		return netip.Addr{}, nil
 	}
-	path = prefix + path
-	return path, checkPath(path)
+	list, err := singleHeader(h, g.ClientAddressHeader, maxPath)
+	// The gateway appends its peer. Earlier entries come from the client.
+	return parseAddress(strings.TrimSpace(list[strings.LastIndexByte(list, ',')+1:])), err
+}
+
+// describeRequest returns the method and the undecoded path of the original request, which may be
+// invalid. It omits the query, which may contain a token.
+func (g *gateway) describeRequest(h http.Header) string {
+	path, _, _ := strings.Cut(h.Get(g.URIHeader), "?")
+	return strings.ToValidUTF8(fmt.Sprintf("%.*s %.*s", maxName, h.Get(g.MethodHeader), maxAuditedPath, path), "\uFFFD")
 }
 
 // findToken returns the token of the original request, "" if there is none. It refuses different
@@ -196,8 +158,8 @@ func tokensAt(source string, r *http.Request, query string) (values []string) {
 		}
 	case "bearer":
 		for _, header := range r.Header["Authorization"] {
-			if scheme, value, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {
-				values = append(values, strings.TrimSpace(value))
+			if value, ok := request.BearerToken(header); ok {
+				values = append(values, value)
 			}
 		}
 	}

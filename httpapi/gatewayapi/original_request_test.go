@@ -5,8 +5,10 @@ import (
 	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"unicode"
 )
 
 var pathParameters = regexp.MustCompile(`;[^/]*`)
@@ -21,17 +23,17 @@ func lenientPath(uri string) string {
 	}
 	segments := strings.Split(path.Clean(pathParameters.ReplaceAllString(strings.ReplaceAll(uri, `\`, "/"), "")), "/")
 	for i := range segments {
-		segments[i] = strings.TrimRight(strings.TrimSpace(segments[i]), ".")
+		segments[i] = strings.TrimRightFunc(segments[i], func(r rune) bool { return r == '.' || unicode.IsSpace(r) })
 	}
 	return strings.Join(segments, "/")
 }
 
-// FuzzOriginalRequest: an accepted request names the same resource for Grove and for any server.
+// FuzzOriginalRequest: Grove checks the resource that any server takes an accepted request for.
 func FuzzOriginalRequest(f *testing.F) {
-	for _, uri := range []string{"/", "/a/b/?key=t", "/a%20b", "/a/../b", "/%252e%252e/", "/a;b/c", `/a\b`, "/a%2Fb", "//a", "/a.#"} {
+	for _, uri := range []string{"/", "/a/b/?key=t", "/a%20b", "/a/../b", "/%252e%252e/", "/a;b/c", `/a\b`, "/a%2Fb", "//a", "/a.#", "/a./b%3F%23", "/5%25%20a.", "/a%2F%2Fb", "/a?_method=put", "https://a/b", "https://a?/b"} {
 		f.Add("GET", "Shop.example:443", uri, "sid=t")
 	}
-	g, err := decodeGateway([]byte(`{"preset":"nginx","path_prefix":"app/{host}/v1","token_from":["bearer","cookie:sid","query:key"]}`))
+	g, err := decodeGateway([]byte(`{"preset":"nginx","uri_header":"X-Original-URL","allow_encoded_slash":true,"path_prefix":"app/{host}/v1","token_from":["bearer","cookie:sid","query:key"]}`))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -41,12 +43,18 @@ func FuzzOriginalRequest(f *testing.F) {
 			t.Errorf("%q is encoded as %q", text, encoded)
 		}
 		h := http.Header{g.MethodHeader: {method}, g.HostHeader: {host}, g.URIHeader: {uri}, "Cookie": {text}, "Authorization": {text}}
-		q, query, err := g.question(h)
+		questions, err := g.questions(h)
 		if err != nil {
 			return
 		}
+		if !strings.HasPrefix(uri, "/") {
+			uri = "/" + strings.SplitN(uri, "/", 4)[3]
+		}
+		q := questions[0]
+		_, query, _ := strings.Cut(uri, "?")
 		want := path.Join("app", strings.Split(q.Path, "/")[1], "v1", lenientPath(uri))
-		if strings.TrimSuffix(q.Path, "/") != want || capabilities[q.Capability] == 0 {
+		checked := append(q.aliases, q.Path)
+		if !slices.Contains(checked, want) && !slices.Contains(checked, want+"/") || capabilities[q.Capability] == 0 {
 			t.Errorf("%q %q %q: got %+v, want the path %q", method, host, uri, q, want)
 		}
 		if id, err := g.findToken(&http.Request{Header: h}, query); err != nil && id != "" {

@@ -24,6 +24,8 @@ const (
 	maxQuestions = 100
 	maxPath      = 8 << 10
 	maxRequestID = 255
+	// maxAuditedPath is the number of characters that an audit record keeps of an invalid path.
+	maxAuditedPath = 1 << 10
 )
 
 var capabilities = map[string]policy.Capability{
@@ -41,6 +43,8 @@ type question struct {
 	Path       string `json:"path"`
 	Capability string `json:"capability"`
 	Allowed    bool   `json:"allowed"`
+
+	aliases []string // the other paths that a server may take Path for
 }
 
 // Grants returns the answer of sys/grove/authorize for a valid token with the policies of rec.
@@ -60,24 +64,34 @@ func CheckQuestion(capability, path string) error {
 	return nil
 }
 
-// grantedTo evaluates the policies of rec. The server of an external resource may ignore case, so
-// the rules must also allow its path if case is ignored.
+// grantedTo evaluates the policies of rec for the path and its aliases.
 func (q *question) grantedTo(rq *request.Context, rec *token.Record) bool {
 	capability := capabilities[q.Capability]
-	if !strings.HasPrefix(q.Path, acl.ExternalPrefix) {
-		path, anyCase := sysapi.PolicyPath(rq, q.Path)
+	for _, alias := range q.aliases {
+		if !grantsPath(rq, rec, capability, alias) {
+			return false
+		}
+	}
+	return grantsPath(rq, rec, capability, q.Path)
+}
+
+// grantsPath evaluates the policies of rec. The server of an external resource may ignore case, so
+// the rules must also allow its path if case is ignored.
+func grantsPath(rq *request.Context, rec *token.Record, capability policy.Capability, path string) bool {
+	if !strings.HasPrefix(path, acl.ExternalPrefix) {
+		path, anyCase := sysapi.PolicyPath(rq, path)
 		return rq.Node.TokenACL(rec, anyCase).Grants(capability, path)
 	}
 	rules := rq.Node.TokenACL(rec, 0)
-	if !rules.Grants(capability, q.Path) {
+	if !rules.Grants(capability, path) {
 		return false
 	}
-	folded := strings.Map(foldCase, q.Path)
-	if folded == q.Path && !rules.HasUpperCase() {
+	folded := strings.Map(foldCase, path)
+	if folded == path && !rules.HasUpperCase() {
 		return true
 	}
 	rules = rq.Node.TokenACL(rec, 1)
-	return rules.Grants(capability, folded) && rules.Grants(capability, strings.ToLower(q.Path))
+	return rules.Grants(capability, folded) && rules.Grants(capability, strings.ToLower(path))
 }
 
 // foldCase returns r in lower case. It also maps the dotless i and the long s to ASCII, as a server

@@ -69,15 +69,16 @@ func (c *Check) SetHeaders(h http.Header, err error) {
 		for _, header := range headers {
 			h[header.name] = []string{header.value(&rec)}
 		}
-	case err == errMissingToken:
-		h.Set("WWW-Authenticate", `Bearer realm="grove"`)
+		boundHeaders(h, headers)
 	case err != nil && apierror.From(err).Status == http.StatusUnauthorized:
-		h.Set("WWW-Authenticate", `Bearer realm="grove", error="invalid_token"`)
+		setChallenge(h, err)
 	}
 }
 
 // responseHeader is an entry of response_headers with the name of its header.
 type responseHeader struct{ field, name string }
+
+const policiesField = "policies"
 
 var defaultHeaders = []responseHeader{newResponseHeader("display_name"), newResponseHeader("accessor")}
 
@@ -91,7 +92,7 @@ func (h responseHeader) value(rec *token.Record) string {
 		return percentEncode(rec.DisplayName)
 	case "accessor":
 		return percentEncode(string(rec.Accessor))
-	case "policies":
+	case policiesField:
 		names := make([]string, len(rec.Policies))
 		for i, name := range rec.Policies {
 			names[i] = percentEncode(name)

@@ -19,6 +19,15 @@ var gatewayFields = engine.Fields{
 	"method_header": engine.Text, "host_header": engine.Text, "uri_header": engine.Text,
 	"request_id_header": engine.Text, "client_address_header": engine.Text,
 	"trusted_addresses": engine.Strings, "token_from": engine.Strings, "response_headers": engine.Strings,
+	"allow_preflight": engine.Boolean, "allow_encoded_slash": engine.Boolean, "extra_methods": engine.Strings,
+}
+
+// gatewayData is a configuration as a read shows it, with the keys that the stored form omits.
+type gatewayData struct {
+	*gateway
+	AllowPreflight    bool     `json:"allow_preflight"`
+	AllowEncodedSlash bool     `json:"allow_encoded_slash"`
+	ExtraMethods      []string `json:"extra_methods"`
 }
 
 // Routes returns the routes that configure gateways.
@@ -44,7 +53,8 @@ func readGateway(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: g, MountType: "system"}, nil
+	data := &gatewayData{g, g.AllowPreflight, g.AllowEncodedSlash, wire.OrEmpty(g.ExtraMethods)}
+	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 
 // writeGateway creates a gateway or changes the given fields.
@@ -63,11 +73,28 @@ func writeGateway(rq *request.Context) (*wire.Response, error) {
 	if err := cmp.Or(refuseUnknownFields(rq), CheckName(name), g.validate()); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
+	if g.needsOptionsVersion() && !rq.Node.SupportsVersion(optionsVersion) {
+		return nil, apierror.BadRequest("the preset ingress-nginx, allow_preflight, allow_encoded_slash and extra_methods need cluster version %d: finish the upgrade of all servers first", optionsVersion)
+	}
+	g.warnOfClientValues(rq)
 	value, err := json.Marshal(&g)
 	if err != nil {
 		return nil, err
 	}
 	return nil, rq.PutSetting(settingPrefix+name, value, settings.Read(settingPrefix+name))
+}
+
+// warnOfClientValues warns of options that rely on values which ingress-nginx takes from the client.
+func (g *gateway) warnOfClientValues(rq *request.Context) {
+	if g.Preset != presetIngressNginx {
+		return
+	}
+	if strings.EqualFold(g.RequestIDHeader, "X-Request-ID") {
+		rq.Warn("ingress-nginx keeps the X-Request-ID of a client, which can then repeat a request without a charge: unset request_id_header")
+	}
+	if strings.Contains(g.PathPrefix, hostVariable) {
+		rq.Warn("ingress-nginx reports the client's Host header, which can differ from the host that it routes to: use one gateway for each Ingress instead of {host}")
+	}
 }
 
 // refuseUnknownFields keeps a misspelled restriction from being stored as no restriction.
@@ -85,6 +112,9 @@ func (g *gateway) update(fields engine.Values) {
 	engine.Set(fields, "trusted_addresses", &g.TrustedAddresses)
 	engine.Set(fields, "token_from", &g.TokenFrom)
 	engine.Set(fields, "response_headers", &g.ResponseHeaders)
+	engine.Set(fields, "allow_preflight", &g.AllowPreflight)
+	engine.Set(fields, "allow_encoded_slash", &g.AllowEncodedSlash)
+	engine.Set(fields, "extra_methods", &g.ExtraMethods)
 	g.PathPrefix = strings.TrimSuffix(g.PathPrefix, "/")
 	for i, name := range g.headerNames() {
 		engine.Set(fields, headerFields[i], name)

@@ -70,7 +70,7 @@ func (read collector) Collect(to chan<- prometheus.Metric) {
 // countedCodes are the HTTP statuses with a series of their own, the most frequent first. All
 // others share the series "other", because a client can choose the status of sys/health and could
 // otherwise create series without limit.
-var countedCodes = [...]int{200, 204, 403, 400, 404, 503, 429, 500, 405, 413, 422, 501}
+var countedCodes = [...]int{200, 204, 403, 401, 400, 404, 503, 429, 500, 202, 405, 409, 410, 413, 415, 422, 501}
 
 // RouteTimer measures the requests of the routes that share its name.
 type RouteTimer struct {

@@ -125,7 +125,7 @@ var libraries = map[string][]string{
 	"github.com/zitadel/oidc": {"tests"},
 	// A real gateway, in a module of its own.
 	"github.com/caddyserver/caddy": {"tests"},
-	// Validates the configuration of Envoy.
+	// Validates the configuration of Envoy, and builds malformed messages.
 	"google.golang.org/protobuf": {"tests"},
 	// Logins and pages in a browser.
 	"github.com/chromedp": {"tests"},

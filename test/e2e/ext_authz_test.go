@@ -127,8 +127,8 @@ func TestExtAuthz(t *testing.T) {
 		raw.ContextExtensions = map[string]string{"gateway": name}
 		e.expect(403, raw)
 	}
-	if _, err := e.client.Check(t.Context(), &authv3.CheckRequest{Attributes: envoyMessage(id, strings.Repeat("/x", 1<<19))}); err == nil {
-		t.Error("got no error for an oversized message")
+	if r := e.expect(403, envoyMessage(id, strings.Repeat("/x", 1<<19))); !strings.Contains(r.GetDeniedResponse().GetBody(), "256 KiB") {
+		t.Errorf("got %v for an oversized message, want the bound", r)
 	}
 	for cidr, want := range map[string]int{"192.0.2.0/24": 200, "127.0.0.0/8": 401} {
 		post(204, "auth/token/roles/bound", map[string]any{"token_bound_cidrs": cidr})

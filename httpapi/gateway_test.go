@@ -1,0 +1,324 @@
+package httpapi
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/setting"
+)
+
+func TestGatewayFileNames(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop()
+	id := s.shopToken()
+	for _, uri := range []string{
+		"/files/20%25%20off.pdf", "/files/100%25", "/files/invoice%2342.pdf", "/files/invoice%20%2342.pdf", "/files/%23notes%23",
+		"/files/why%3F.txt", "/files/Acme%20Inc.", "/files/Acme%20Inc./why%3F%23%25...", "/admin/docs/a%3F",
+	} {
+		s.throughGateway(id, "GET", uri).want(200)
+	}
+	for _, uri := range []string{
+		"/Secret.", "/secret%20.", "/Secret%23x", "/Secret.%3Fx", "/secret%20%23x", "/a/private./", "/a/private%3F/x", "/admin../x", "/admin%3F",
+		"/admin/docs./x", "/admin/help%23", "/admin/docs/..%3F", "/admin/docs/..%20%23", "/files/...", "/files/.%20./x",
+		"/files/%252e%252e/admin/x", "/files/%25u002e", "/files/%25%32%65", "/files/a#b", "/files/a%2Fb",
+	} {
+		s.throughGateway(id, "GET", uri).want(403)
+	}
+}
+
+func TestGatewayEncodedSlash(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop(obj{"allow_encoded_slash": true})
+	id := s.shopToken()
+	for uri, want := range map[string]int{
+		"/projects/team%2Fapp": 200, "/projects/team%2fapp/issues": 200, "/queues/%2F/mail": 200,
+		"/admin%2Fx": 403, "/%2Fadmin/x": 403, "/admin.%2Fx": 403, "/a%2Fb/private": 403, "/admin/docs%2Fx": 403,
+		"/a/..%2Fadmin/x": 403, "/a%2F..%2Fadmin/x": 403, "/a%252Fb": 403, "/a//b": 403,
+	} {
+		s.throughGateway(id, "GET", uri).want(want)
+	}
+}
+
+func TestGatewayDenyHoldsForTheOtherSpelling(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop()
+	id := s.shopToken()
+	for _, c := range []struct {
+		read, deny, uri string
+		want            int
+	}{
+		{"orders/*", "orders", "/orders/", 403},
+		{"orders/*", "orders", "/orders/7", 200},
+		{"orders/*", "Orders", "/orders/", 403},
+		{"orders/*", "orders*", "/orders/", 403},
+		{"orders/*", "+", "/orders/", 403},
+		{"orders/+", "orders", "/orders/", 403},
+		{"orders/", "orders", "/orders/", 403},
+		{"orders", "orders/", "/orders", 403},
+		{"orders", "orders/*", "/orders", 403},
+		{"+/+", "admin", "/admin/", 403},
+		{"+", "admin/*", "/admin", 403},
+		{"+/+", "+/admin/*", "/a/admin", 403},
+		// Exceptions to a wider deny stay.
+		{"orders", "*", "/orders", 200},
+		{"orders/*", "*", "/orders/", 200},
+		{"orders/*", "ord*", "/orders/", 200},
+		{"admin/help", "admin/*", "/admin/help", 200},
+	} {
+		text := fmt.Sprintf("path \"app/shop/%s\" { capabilities = [\"read\"] }\npath \"app/shop/%s\" { capabilities = [\"deny\"] }", c.read, c.deny)
+		s.put(rootID, "sys/policies/acl/shop", obj{"policy": text})
+		gateway, service := s.throughGateway(id, "GET", c.uri), s.get(id, authorizePath+"?capability=read&path=app/shop"+c.uri)
+		if gateway.status != c.want || service.status != c.want {
+			t.Errorf("%+v: got %d for a gateway and %d for a service", c, gateway.status, service.status)
+		}
+	}
+}
+
+func TestGatewayRefusesOverrides(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop()
+	id := s.shopToken()
+	for _, name := range []string{"X_HTTP_Method_Override", "x-http_method-override", "X.HTTP.Method.Override", "X_HTTP_METHOD", "x_method_override"} {
+		s.throughGateway(id, "POST", "/x", name, "DELETE").refused(403, "not allowed")
+	}
+	for query, want := range map[string]int{
+		"_method=DELETE": 403, "a=1;_method=put": 403, "%5Fmethod=DELETE": 403, ".method=DELETE": 403, "_method=GET&_method=DELETE": 403,
+		"_method=%44ELETE": 403, "X-HTTP-Method-Override=DELETE": 403, "_method=get": 200, "_method=": 200, "method=DELETE": 200, "pay_method=card": 200,
+	} {
+		s.throughGateway(id, "POST", "/x?"+query).want(want)
+	}
+	for _, name := range []string{"X-Original-URL", "X-Rewrite-URL", "X_Original_URL"} {
+		for _, other := range []string{"/admin/x", "https://shop.example/admin/x", "https://shop?/a%20b", "/a%20b?_method=DELETE", ""} {
+			s.throughGateway(id, "GET", "/a%20b", name, other).refused(403, "another resource")
+		}
+		s.throughGateway(id, "GET", "/a%20b?c", name, "https://shop.example/%61%20b?c").want(200)
+	}
+	for host, want := range map[string]int{"shop.example:8080": 200, "": 200, "shop/admin/x?": 403, "shop?": 403, "shop#": 403} {
+		s.throughGateway(id, "GET", "/x", "X-Original-Host", host).want(want)
+	}
+}
+
+func TestGatewayRefusesGroveHeadersOnRequest(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop()
+	for name, want := range map[string]int{"X-Grove-Meta-Role": 403, "x_grove_policies": 403, "X~Grove~Accessor": 403, "X-Groves": 200} {
+		headers := []string{"X-Original-Method", "GET", "X-Original-URI", "/", name, "forged"}
+		s.call("GET", rootID, authorizePath+"/shop?refuse_grove_headers", nil, headers...).want(want)
+		s.call("GET", rootID, authorizePath+"/shop", nil, headers...).want(200)
+	}
+}
+
+func TestGatewayIngressNginx(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop()
+	id := s.shopToken()
+	ask := func(target string, headers ...string) *answer {
+		return s.call("GET", id, authorizePath+"/shop", nil, append(headers, "X-Original-Method", "GET", "X-Original-URL", target)...)
+	}
+	ask("https://shop.example/orders/7").refused(403, "preset ingress-nginx")
+	ask("https://shop.example/admin/x", "X-Original-URI", "/orders/7").want(403)
+
+	s.post(rootID, shopGateway, obj{"preset": "ingress-nginx"}).want(204)
+	ask("https://shop.example/admin/x", "X-Original-URI", "/orders/7").want(403)
+	for target, want := range map[string]int{
+		"https://shop.example/orders/7?a=/b": 200, "http://[::1]:8080/": 200, "https://shop.example/admin/x": 403,
+		"https://shop?/admin/x": 403, "https://shop#/admin/x": 403, "https://a@shop/x": 403, "https:///x": 403, "https://shop.example": 403,
+		"https://shop.example/a/../admin/x": 403, "https://shop.example//x": 403, "ftp://shop.example/x": 403, "": 403,
+	} {
+		ask(target).want(want)
+	}
+
+	a := s.post(rootID, shopGateway, obj{"path_prefix": "app/{host}", "request_id_header": "x-request-id"}).want(200)
+	if warnings, _ := a.at("warnings").(arr); len(warnings) != 2 {
+		t.Errorf("got the warnings %q, want one for the host and one for the request ID", warnings)
+	}
+	ask("https://SHOP.example.com:8443/x", "X-Request-Id", "1").want(200)
+	ask("https://other/x", "X-Request-Id", "1", "X-Original-Host", "shop.example.com").want(403)
+}
+
+func TestGatewayExtraMethods(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop(obj{"extra_methods": "PROPFIND:read,MKCOL:create,COPY:read,MOVE:delete", "path_prefix": "app/{host}"})
+	s.put(rootID, "sys/policies/acl/shop", obj{"policy": `
+path "app/shop/*"      { capabilities = ["read"] }
+path "app/shop/own/*"  { capabilities = ["read", "create", "update", "delete"] }
+path "app/shop/drop/*" { capabilities = ["delete"] }`}).want(204)
+	id := s.shopToken()
+	for _, c := range []struct {
+		method, uri, destination string
+		want                     int
+	}{
+		{"PROPFIND", "/a", "", 200}, {"MKCOL", "/own/a/", "", 200}, {"MKCOL", "/a/", "", 403}, {"LOCK", "/own/a", "", 403},
+		{"COPY", "/a", "/own/a", 200}, {"MOVE", "/own/a", "https://SHOP:443/own/b", 200},
+		{"MOVE", "/a", "/own/a", 403}, {"MOVE", "/drop/a", "/own/a", 403}, {"COPY", "/own/a", "/a", 403}, {"COPY", "/own/a", "/own/../a", 403},
+		{"COPY", "/a", "https://other/own/a", 403}, {"COPY", "/a", "//other/own/a", 403}, {"COPY", "/a", "own/a", 403}, {"COPY", "/a", "", 403},
+	} {
+		s.throughGateway(id, c.method, c.uri, "X-Original-Host", "shop", "Destination", c.destination).want(c.want)
+	}
+	s.throughGateway(id, "COPY", "/a", "X-Original-Host", "shop").refused(403, "Destination")
+	for entries, want := range map[string]string{
+		"propfind:read": "upper case", "PURGE": "PROPFIND:read", "PURGE:sudo": "PROPFIND:read", "DELETE:read": "always needs delete",
+		"CONNECT:read": "tunnel", "LOCK:read,LOCK:update": "two entries",
+	} {
+		s.post(rootID, shopGateway, obj{"extra_methods": entries}).refused(400, want)
+	}
+}
+
+func TestGatewayPreflight(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop(obj{"charge": true})
+	preflight := []string{"Origin", "https://app.example", "Access-Control-Request-Method", "PUT"}
+	s.throughGateway("", "OPTIONS", "/x", preflight...).want(401)
+
+	s.post(rootID, shopGateway, obj{"allow_preflight": true}).want(204)
+	id := s.shopToken(obj{"num_uses": 1})
+	for _, token := range []string{"", id} {
+		s.throughGateway(token, "OPTIONS", "/x", preflight...).want(200).hasHeader("X-Grove-Accessor", "").hasHeader("X-Grove-Display-Name", "")
+	}
+	s.wantUses(id, 1)
+	s.throughGateway("", "OPTIONS", "/x", preflight[:2]...).want(401)
+	s.throughGateway("", "OPTIONS", "/x", preflight[2:]...).want(401)
+	s.throughGateway("", "GET", "/x", preflight...).want(401)
+	s.throughGateway("", "OPTIONS", "/x?_method=GET", preflight...).want(401)
+	s.throughGateway("", "OPTIONS", "/../x", preflight...).want(403)
+	s.throughGateway("", "OPTIONS", "/x", append(preflight, "X-HTTP-Method-Override", "GET")...).want(403)
+}
+
+func TestGatewayOptionsWaitForTheClusterVersion(t *testing.T) {
+	t.Parallel()
+	s := newServer(t)
+	s.apply(&fsm.SetClusterVersion{Version: 3})
+	s.post(rootID, shopGateway, obj{"preset": "nginx"}).want(204)
+	s.post(rootID, shopGateway, s.get(rootID, shopGateway).is("data.allow_preflight", false).is("data.extra_methods", arr{}).at("data")).want(204)
+	var settings setting.Table
+	s.store.View(func(m *fsm.Machine) { settings = m.Rules().Settings() })
+	if stored, _ := settings.Get("gateway/shop"); !bytes.HasSuffix(stored, []byte(`"charge":false}`)) {
+		t.Errorf("stored %s, want no key that version 3 lacks", stored)
+	}
+	options := []obj{{"preset": "ingress-nginx"}, {"allow_preflight": true}, {"allow_encoded_slash": true}, {"extra_methods": "LOCK:update"}}
+	for _, option := range options {
+		s.post(rootID, shopGateway, option).refused(400, "cluster version 4")
+	}
+	s.raiseClusterVersion()
+	for _, option := range options {
+		s.post(rootID, shopGateway, option).want(204)
+	}
+	s.get(rootID, shopGateway).is("data.allow_preflight", true).is("data.allow_encoded_slash", true).is("data.extra_methods", arr{"LOCK:update"})
+}
+
+func TestGatewayHeadersAreBounded(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop(obj{"response_headers": "policies,meta.customer,meta.a,meta.b"})
+	digest := func(encoded string) string { return fmt.Sprintf("!sha256:%x", sha256.Sum256([]byte(encoded))) }
+	ask := func(fields obj) *answer { return s.throughGateway(s.shopToken(fields), "GET", "/").want(200) }
+	a, b := strings.Repeat("a", 1500), strings.Repeat("é", 300)
+
+	ask(obj{"meta": obj{"a": a + a}}).hasHeader("X-Grove-Meta-A", a+a)
+	ask(obj{"meta": obj{"customer": "acme", "a": a, "b": b}}).
+		hasHeader("X-Grove-Meta-Customer", "acme").hasHeader("X-Grove-Meta-A", a).hasHeader("X-Grove-Meta-B", digest(url.QueryEscape(b)))
+	ask(obj{"meta": obj{"customer": digest(a)}}).hasHeader("X-Grove-Meta-Customer", digest(url.QueryEscape(digest(a))))
+
+	policies := []string{}
+	for i := range 250 {
+		policies = append(policies, fmt.Sprintf("department-research-group-%03d", i))
+	}
+	policies = append(policies, "shop")
+	ask(obj{"policies": policies[100:]}).hasHeader("X-Grove-Policies", strings.Join(policies[100:], ","))
+	ask(obj{"policies": policies}).hasHeader("X-Grove-Policies", digest(strings.Join(policies, ",")))
+}
+
+func TestGatewayDenialHeaders(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop()
+	id := s.shopToken()
+	for _, a := range []*answer{s.throughGateway("", "GET", "/"), s.throughGateway(id, "GET", "/admin/x"), s.throughGateway(id, "GET", "/.."), s.get("", readOrder)} {
+		a.hasHeader("Strict-Transport-Security").hasHeader("Cache-Control", "no-store")
+	}
+	s.lockTeam(obj{"reason": ""}).want(200)
+	s.throughGateway(id, "GET", "/").refused(401, "the token is locked").hasHeader("WWW-Authenticate", `Bearer realm="grove", error="invalid_token"`)
+	s.lockTeam(obj{"reason": `5 € "unpaid" \ 10%`}).want(200)
+	for _, a := range []*answer{s.throughGateway(id, "GET", "/"), s.get(id, readOrder)} {
+		a.refused(401, `the token is locked: 5 € "unpaid" \ 10%`).hasHeader("WWW-Authenticate",
+			`Bearer realm="grove", error="invalid_token", error_description="the token is locked: 5 %E2%82%AC %22unpaid%22 %5C 10%25"`)
+	}
+	if got := s.get(rootID, "sys/metrics?format=prometheus").raw; !strings.Contains(got, `_count{code="401",route="sys/grove/authorize"} 5`) {
+		t.Errorf("got the metrics %s, want five times 401", got)
+	}
+}
+
+func TestGatewayRefusalsAreAudited(t *testing.T) {
+	t.Parallel()
+	s := newAuditedServer(t)
+	s.openShop(obj{"token_from": "query:key", "client_address_header": "X-Real-IP", "trusted_addresses": "192.0.2.1"})
+	s.enable("f", s.file)
+	id := s.shopToken(obj{"display_name": "amy"})
+	for _, c := range []struct{ remote, method, path, header, want string }{
+		{"192.0.2.1:1", "GET", "/orders/../admin", "Accept", "GET /orders/../admin"},
+		{"192.0.2.1:1", "PURGE", "/orders/7", "Accept", "PURGE /orders/7"},
+		{"192.0.2.1:1", "POST", "/orders/7", "X-Method-Override", "POST /orders/7"},
+		{"192.0.2.1:1", "GET", strings.Repeat("/a", 10_000), "Accept", "GET " + strings.Repeat("/a", 512)},
+		{"192.0.2.2:1", "GET", "/..", "Accept", "GET /.."},
+	} {
+		s.remote = c.remote
+		s.throughGateway("", c.method, c.path+"?key="+id, "X-Real-IP", "198.51.100.7", c.header, "x").want(403)
+		record, _ := s.last()
+		hasClient := record["request.data.client_address"] == "198.51.100.7"
+		if record["request.data.original_request"] != c.want || record["auth.display_name"] != "token-amy" || hasClient != (c.remote == "192.0.2.1:1") ||
+			record["auth.policy_results.allowed"] != false || strings.Contains(fmt.Sprint(record), id) {
+			t.Errorf("got %v, want %.40q, the token's name without its ID, and the client of a trusted gateway", record, c.want)
+		}
+	}
+}
+
+func TestGatewayAtAListenerWithProxies(t *testing.T) {
+	t.Parallel()
+	const gateway, balancer, stranger = "192.0.2.1", "192.0.2.2", "192.0.2.3"
+	s := newServer(t).openShop(obj{"client_address_header": "X-Real-IP", "trusted_addresses": gateway})
+	s.post(rootID, "auth/token/roles/office", obj{"token_bound_cidrs": "10.0.0.0/8"}).want(204)
+	bound := s.post(rootID, "auth/token/create/office", obj{"policies": arr{"shop"}}).text("auth.client_token")
+	free, api := s.shopToken(), s.handler
+	for _, c := range []struct {
+		name, proxy, peer, forwardedFor, id string
+		want                                int
+	}{
+		{"the proxy, without the header", gateway, gateway, "", bound, 200},
+		{"the proxy, with its client", gateway, gateway, "10.0.0.7", bound, 200},
+		{"the proxy, with a header of its client", gateway, gateway, "unknown", free, 200},
+		{"the proxy, passing on a stranger's check", gateway, gateway, stranger, bound, 401},
+		{"no proxy, without the header", balancer, gateway, "", bound, 200},
+		{"no proxy, with the header", balancer, gateway, stranger, bound, 200},
+		{"behind the proxy", balancer, balancer, "10.0.0.7, " + gateway, bound, 200},
+		{"a stranger behind the proxy", balancer, balancer, gateway + ", " + stranger, free, 403},
+		{"a stranger who names the gateway", balancer, stranger, gateway, free, 403},
+	} {
+		proxies := Proxies{Addresses: []string{c.proxy}, RejectNotPresent: true, RejectNotAuthorized: true}
+		s.handler, s.remote = proxies.Handler(api), c.peer+":1"
+		if got := s.throughGateway(c.id, "GET", "/", "X-Real-IP", "10.0.0.7", "X-Forwarded-For", c.forwardedFor); got.status != c.want {
+			t.Errorf("%s: got %d %s, want %d", c.name, got.status, got.raw, c.want)
+		}
+		s.get("", "sys/health").want(200)
+		s.get(free, readOrder).refused(400, "missing x-forwarded-for")
+	}
+}
+
+func TestBearerSchemeIgnoresCase(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).openShop()
+	for scheme, want := range map[string]bool{"Bearer ": true, "bearer ": true, "BEARER   ": true, "Bearer": false, "Bearers ": false} {
+		for _, a := range []*answer{
+			s.call("GET", "", "auth/token/lookup-self", nil, "Authorization", scheme+rootID),
+			s.call("GET", "", readOrder, nil, "Authorization", scheme+rootID),
+			s.call("POST", "", "sys/grove/oauth2/introspect", obj{"token": "x"}, "Authorization", scheme+rootID),
+			s.throughGateway("", "GET", "/", "Authorization", scheme+rootID),
+		} {
+			if (a.status == 200) != want {
+				t.Errorf("%s with %q: got %d, want success: %t", a.what, scheme, a.status, want)
+			}
+		}
+	}
+}
