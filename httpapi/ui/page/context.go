@@ -4,9 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
-	"path"
-	"strings"
 	"time"
 )
 
@@ -51,28 +48,6 @@ func (c *Context) Query(name string) string { return c.Request.URL.Query().Get(n
 
 // Form returns a field of the posted form.
 func (c *Context) Form(name string) string { return c.Request.PostForm.Get(name) }
-
-// Redirect sends the browser to a page of the interface. Any other target leads to Home.
-func (c *Context) Redirect(target string) error {
-	http.Redirect(c.writer, c.Request, LocalURL(target), http.StatusSeeOther)
-	return nil
-}
-
-// RedirectWithFlash redirects to a page, which shows the message once.
-func (c *Context) RedirectWithFlash(target, message string) error {
-	c.Cookies.setFlash("ok", message)
-	return c.Redirect(target)
-}
-
-// LocalURL returns target if it is an address within the interface, and otherwise Home.
-func LocalURL(target string) string {
-	u, err := url.Parse(target)
-	targetPath, _, _ := strings.Cut(target, "?") // browsers read its backslashes as slashes
-	if err != nil || !strings.HasPrefix(target, Home) || strings.Contains(targetPath, `\`) || !strings.HasPrefix(path.Clean(u.Path)+"/", Home) {
-		return Home
-	}
-	return target
-}
 
 // JSON answers a script.
 func (c *Context) JSON(v any) error { return c.sendJSON(http.StatusOK, v) }

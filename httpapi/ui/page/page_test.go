@@ -3,21 +3,43 @@ package page
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"strings"
 	"testing"
 	"time"
 )
 
 func TestLocalURLStaysWithinTheInterface(t *testing.T) {
-	for _, target := range []string{"", "//other.example/ui/", "https://other.example/ui/", "/ui/../v1/sys/health", "/ui/%2e%2e/v1", `/ui/..\..\x`, "/ui/\n", "/uix"} {
+	for _, target := range []string{
+		"", "//other.example/ui/", "https://other.example/ui/", "/ui/../v1/sys/health", "/ui/%2e%2e/v1", `/ui/..\..\x`, "/ui/\n", "/uix",
+		"/ui/#/../../\t/other.example/", `/ui/#/../../\other.example`, "/ui/#/../../v1/sys/health", "/ui/.. ", "/ui/a%2Fb/../..", "/ui/.%2E/v1", "/ui/%zz",
+	} {
 		if got := LocalURL(target); got != Home {
 			t.Errorf("LocalURL(%q) = %q, want %q", target, got, Home)
 		}
 	}
-	for _, target := range []string{Home, "/ui/tokens?filter=a%20..%2F", `/ui/tokens?filter=\d`} {
+	for _, target := range []string{Home, "/ui/tokens?filter=a%20..%2F", `/ui/tokens?filter=\d`, "/ui/policies/edit?name=../a#L3"} {
 		if got := LocalURL(target); got != target {
 			t.Errorf("LocalURL(%q) = %q, want it unchanged", target, got)
 		}
 	}
+}
+
+func FuzzRedirectStaysWithinTheInterface(f *testing.F) {
+	for _, target := range []string{"/ui/#/../../\t/other.example/", "/ui/a/.#b", "/ui//a?b#c", "/ui/%2e./"} {
+		f.Add(target)
+	}
+	asBrowser := strings.NewReplacer("\t", "", "\n", "", "\r", "", `\`, "/", "%2e", ".", "%2E", ".")
+	f.Fuzz(func(t *testing.T, target string) {
+		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "http://grove.example"+SignIn, nil)
+		(&Context{Request: r, writer: w}).Redirect(target)
+		location := w.Header().Get("Location")
+		path, _, _ := strings.Cut(strings.Replace(location, "#", "?", 1), "?")
+		reference, err := url.Parse(asBrowser.Replace(strings.TrimSpace(path)))
+		if err != nil || !strings.HasPrefix(r.URL.ResolveReference(reference).String(), "http://grove.example"+Home) {
+			t.Errorf("the target %q leads to %q (%v), want a page below %s", target, location, err, Home)
+		}
+	})
 }
 
 func TestNamesCannotChangeTheRoute(t *testing.T) {
