@@ -24,7 +24,8 @@
 //     revocation need nothing else. Each path with a Schema gets a form in the web interface.
 //  3. For the token parameters of a role or user, embed TokenParams in the stored type, add
 //     TokenGroup to the Schema of the path, call Update in the write and Show in the read.
-//     DeprecatedParams has the old spellings.
+//     DeprecatedParams has the old spellings. Implement PolicyAssigner, so that operators are
+//     warned of missing policies.
 //  4. A login returns Response.Login. Policies, TTLs, ID and accessor are filled in by httpapi.
 //     Login.Alias identifies the user; Login.Data reaches Renew in the record of the token.
 //  5. Call Request.Locked before any work, and return ErrForbidden if it is true. For wrong

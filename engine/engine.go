@@ -21,6 +21,13 @@ type Method interface {
 	Renew(ctx context.Context, rq *Request, rec *token.Record) (RenewalTTLs, error)
 }
 
+// Recognizer is implemented by a login method that can check a generated secret at little cost.
+type Recognizer interface {
+	// Recognize returns the role whose correct, generated secret a login has, or "". It runs before
+	// the rate limit and writes nothing. rq has only Storage, Now and the undecoded Values.
+	Recognize(rq *Request) string
+}
+
 // Operation is the action that a request performs on a path.
 type Operation uint8
 
@@ -160,6 +167,9 @@ type Login struct {
 	Alias string
 	// CountedAs is the lockout key, as in Denied.Alias. It defaults to Alias.
 	CountedAs string
+	// Unguessable exempts the login from the lockout. Its secret was generated, so a lockout would
+	// protect nothing, and only let strangers stop its holder.
+	Unguessable bool
 	// DisplayName is appended to the mount path to form the token's display name.
 	DisplayName string
 	Metadata    map[string]string

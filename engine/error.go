@@ -27,6 +27,13 @@ var ErrNotFound error = fsm.Errorf(fsm.NotFound, "")
 // Missing returns a 404 error with a message.
 func Missing(format string, args ...any) error { return fsm.Errorf(fsm.NotFound, format, args...) }
 
+// InData wraps an error whose message Vault's clients expect in data.error. The response has it
+// there and in errors.
+type InData struct{ Err error }
+
+func (e *InData) Error() string { return e.Err.Error() }
+func (e *InData) Unwrap() error { return e.Err }
+
 // Unreachable returns a 503 error for an external service that did not respond in time. The message
 // reaches the client and must not contain secrets.
 func Unreachable(format string, args ...any) error {

@@ -36,6 +36,9 @@ func (r *Rules) Role(name string) (role.Role, bool) { return r.roles.Get(name) }
 // RoleNames returns the names of all token roles, sorted.
 func (r *Rules) RoleNames() []string { return r.roles.Keys() }
 
+// Roles yields the token roles, sorted by name.
+func (f *Frozen) Roles(yield func(name string, r role.Role) bool) { f.rules.roles.All(yield) }
+
 // frozenRules is an immutable copy of Rules.
 type frozenRules struct {
 	policies ordered.Map[policy.Policy]

@@ -381,6 +381,11 @@ func (t *MountTable) freeze() frozenMounts {
 	return frozenMounts{t.byPath, t.stores, t.lockouts.failures.Freeze()}
 }
 
+// Mounts yields the mounts with their storage, sorted by path.
+func (f *Frozen) Mounts(yield func(mount.Mount, storage.Store) bool) {
+	f.mounts.mounts.All(func(_ string, mt mount.Mount) bool { return yield(mt, f.mounts.stores.At(mt.UUID)) })
+}
+
 // storageRows yields the storage entries of all mounts, sorted by UUID and key.
 func (f *frozenMounts) storageRows(yield func(RowKind, any) error) error {
 	for uuid, store := range f.stores.All {

@@ -49,7 +49,9 @@ func TestUseOnAReplicaThatLags(t *testing.T) {
 func TestLockoutHidesWrongGuess(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, allEngines)
-	roleID, secret := s.createAppRole(obj{})
+	roleID, _ := s.createAppRole(obj{})
+	const secret = "chosen"
+	s.post(rootID, "auth/m/role/r/custom-secret-id", obj{"secret_id": secret}).want(200)
 	s.post(rootID, "sys/auth/m/tune", obj{"user_lockout_config": obj{"lockout_threshold": "1"}}).want(204)
 	s.store.lagging = true
 	s.post("", "auth/m/login", obj{"role_id": roleID, "secret_id": "wrong"}).refused(400, "invalid role or secret ID")
@@ -98,4 +100,12 @@ func TestLoginAfterARestart(t *testing.T) {
 	s.store.restart()
 	s.store.barrier = func() error { return fsm.Errorf(fsm.Unavailable, "no leader") }
 	s.post("", "auth/m/login", obj{"role_id": roleID, "secret_id": secret}).refused(503, "no leader")
+}
+
+func TestUnknownSecretIDAccessorHasItsMessageInData(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, allEngines)
+	s.createAppRole(obj{})
+	const message = `failed to find accessor entry for secret_id_accessor: "x"`
+	s.post(rootID, "auth/m/role/r/secret-id-accessor/lookup", obj{"secret_id_accessor": "x"}).refused(404, message).is("data.error", message)
 }

@@ -65,7 +65,11 @@ func readData(rq *request.Context, rt *request.Route) (err error) {
 	switch {
 	case rt != nil && rt.Streamed && rq.Op == acl.Update: // the handler reads the body
 	case rq.Op == acl.Update, rq.Op == acl.Patch:
-		rq.Input.Data, err = field.ReadBody(rq.Input.Writer, rq.Input.HTTP)
+		var single []string
+		if rt != nil {
+			single = rt.SingleFields
+		}
+		rq.Input.Data, err = field.ReadBody(rq.Input.Writer, rq.Input.HTTP, single...)
 	case len(query) > 0:
 		rq.Input.Data, err = field.ReadQuery(query)
 	}

@@ -133,3 +133,35 @@ func TestIdentityRefusals(t *testing.T) {
 	s.post(rootID, "identity/oidc/role/new", obj{"key": "k"}).want(204)
 	s.delete(rootID, "identity/oidc/key/k").refused(400, "these roles: new")
 }
+
+func TestPublicDocumentsMayBeCached(t *testing.T) {
+	t.Parallel()
+	s := newIssuer(t)
+	wantCaching := func(path, want string) {
+		t.Helper()
+		if got := s.get("", path).want(200).header.Get("Cache-Control"); got != want {
+			t.Errorf("%s: Cache-Control is %q, want %q", path, got, want)
+		}
+	}
+	const keys = "identity/oidc/.well-known/keys"
+	wantCaching("identity/oidc/.well-known/openid-configuration", "max-age=3600")
+	wantCaching(".well-known/oauth-authorization-server", "max-age=3600")
+	wantCaching(keys, "max-age=300")
+	s.clock = s.clock.Add(24*time.Hour - 40*time.Second)
+	wantCaching(keys, "max-age=40")
+	s.delete(rootID, "identity/oidc/role/r").want(204)
+	s.delete(rootID, "identity/oidc/key/k").want(204)
+	wantCaching(keys, "no-store")
+}
+
+func TestTemplateOffsets(t *testing.T) {
+	t.Parallel()
+	s := newIssuer(t)
+	for offset, want := range map[string]int64{"plus.1d": 86400, "minus.2d": -172800, "plus.3600": 3600, "minus.60": -60, "plus.1.5h": 5400, "plus.0": 0} {
+		s.post(rootID, "identity/oidc/role/r", obj{"template": `{"t": {{time.now.` + offset + `}}}`}).want(204)
+		s.post(rootID, "sys/grove/oauth2/introspect", obj{"token": s.identityToken(rootID)}).is("t", s.clock.Unix()+want)
+	}
+	for _, offset := range []string{"plus.", "plus.d", "times.1h", "plus.99999999999999999999", "minus.999999d"} {
+		s.post(rootID, "identity/oidc/role/r", obj{"template": `{"t": {{time.now.` + offset + `}}}`}).refused(400, "unknown template parameter")
+	}
+}

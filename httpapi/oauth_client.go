@@ -30,7 +30,7 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 		return nil, err
 	}
 	if rq.Input.EphemeralLogin {
-		p.router.limits.loginRates.Refund(rq.Mount.Entry.Path, rq.Input.HTTP.RemoteAddr)
+		p.router.limits.loginRates.Refund(inner.loginRateKey, rq.Input.HTTP.RemoteAddr)
 	}
 	p.rq.Outcome.Index = rq.Outcome.Index
 	return rs.Auth, nil

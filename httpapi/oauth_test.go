@@ -174,3 +174,63 @@ func TestOAuthAudit(t *testing.T) {
 		t.Errorf("the records contain a secret: %s", all)
 	}
 }
+
+func TestStrangersCannotLockOutAGeneratedSecret(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).addOAuthClient(nil, func(c *Config) { c.Limits.LoginRate = 1 })
+	newSecret := func(body obj) string {
+		return s.post(rootID, "auth/approle/role/shop/secret-id", body).want(200).text("data.secret_id")
+	}
+	login := func(secret string) *answer {
+		return s.post("", "auth/approle/login", obj{"role_id": "shop", "secret_id": secret})
+	}
+	secret := newSecret(nil)
+	for _, status := range []int{400, 400, 400, 400, 400, 403, 403, 403, 403, 403, 429} { // from the client's own address
+		login("guess").want(status)
+	}
+	for range 20 {
+		s.oauth("introspect", "token=x", "Authorization", basicAuth("shop:"+secret)).want(200)
+	}
+	s.oauth("token", "grant_type=client_credentials", "Authorization", basicAuth("shop:"+secret)).want(200)
+	s.store.lagging = true
+	once := newSecret(obj{"num_uses": 1})
+	login(once).want(200)
+	s.store.catchUp()
+	login(once).want(429)
+	for range 8 {
+		login(secret).want(200)
+	}
+	login(secret).want(429) // the client's own limit
+
+	s.clock = s.clock.Add(time.Minute)
+	login("s3cret").want(403) // a chosen secret can be guessed, and stays locked out
+	login(once).want(403)
+}
+
+func TestOAuthIntrospectionChecksScopes(t *testing.T) {
+	t.Parallel()
+	s := newIssuer(t).addOAuthClient(nil)
+	s.post(rootID, "identity/oidc/role/r", obj{"template": `{"scope": {{token.policies}}}`}).want(204)
+	id, jwt := s.token(obj{"policies": arr{"read", "no admin"}}), s.identityToken(rootID)
+	for _, tc := range []struct {
+		token, scope string
+		active       bool
+	}{
+		{id, "", true}, {id, "read", true}, {id, "+read++default", true}, {id, "no%2520admin", true},
+		{id, "admin", false}, {id, "read+admin", false}, {id, "rea", false}, {id, "no+admin", false}, {id, "read,default", false},
+		{rootID, "admin", false}, {jwt, "root", true}, {jwt, "admin", false}, {"red,green", "", false},
+	} {
+		if got := s.oauth("introspect", "token="+tc.token+"&scope="+tc.scope).want(200).at("active"); got != tc.active {
+			t.Errorf("%+v: active is %v", tc, got)
+		}
+	}
+	s.oauth("introspect", "token="+id+"&scope=read&scope=admin").want(400).is("error", "invalid_request")
+	s.oauth("revoke", "token=red,green").want(200)
+}
+
+func TestOAuthOmitsAnEmptyScope(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).addOAuthClient(obj{"token_policies": "", "token_no_default_policy": true})
+	id := s.oauth("token", "grant_type=client_credentials").want(200).is("scope", nil).text("access_token")
+	s.post(rootID, "sys/grove/oauth2/introspect", obj{"token": id}).is("active", true).is("scope", nil)
+}

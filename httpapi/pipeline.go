@@ -29,7 +29,7 @@ type pipeline struct {
 	audit  auditTrail
 
 	holdsListSlot bool
-	loginCounted  bool // the login has been counted against the client's rate limit
+	loginRateKey  string // under which the login was counted against its rate limit; "" before
 }
 
 // serve runs a request's stages: decode, limit, authorize and handle, charge, audit.
@@ -194,10 +194,9 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	if rt == nil || !rt.Login {
 		return nil, apierror.ErrMissingToken
 	}
-	if !p.loginCounted && !p.router.limits.loginRates.Allow(rq.Mount.Entry.Path, rq.Input.HTTP.RemoteAddr, rq.Node.Now()) {
-		return nil, errTooManyLogins
+	if err := p.countLogin(); err != nil {
+		return nil, err
 	}
-	p.loginCounted = true
 	op, err := rt.Resolve(rq)
 	if err != nil {
 		return nil, err
@@ -210,4 +209,21 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 		return nil, err
 	}
 	return rq.WrapIfRequested(op.Run(rq))
+}
+
+// countLogin counts a login once against its rate limit.
+func (p *pipeline) countLogin() error {
+	if p.loginRateKey != "" {
+		return nil
+	}
+	rq := p.rq
+	key, recognized := mounts.RateKey(rq)
+	switch {
+	case p.router.limits.loginRates.Allow(key, rq.Input.HTTP.RemoteAddr, rq.Node.Now()):
+		p.loginRateKey = key
+		return nil
+	case !recognized && !rq.State.BarrierPassed && mounts.MayRecognize(rq):
+		return apierror.ErrStale // the replica may lack a new secret
+	}
+	return errTooManyLogins
 }

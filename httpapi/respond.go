@@ -41,6 +41,9 @@ func writeHeaders(w http.ResponseWriter, rq *request.Context) {
 		h := w.Header()
 		h["X-Vault-Index"], h["X-Grove-Index"] = i, i
 	}
+	if len(rq.Outcome.Advice) > 0 {
+		w.Header()[wire.WarningHeader] = rq.Outcome.Advice
+	}
 	if rq.Outcome.RevokedTokens > 0 {
 		w.Header().Set("X-Grove-Revoked", strconv.FormatUint(rq.Outcome.RevokedTokens, 10))
 	}

@@ -118,7 +118,10 @@ func TestRenewBounds(t *testing.T) {
 	periodic := s.token(obj{"policies": arr{"default"}, "period": "5m"})
 	s.get(periodic, "auth/token/lookup-self").want(200).is("data.period", 300).is("data.explicit_max_ttl", 0)
 	for _, increment := range (arr{nil, "1h", 10}) {
-		s.post(periodic, "auth/token/renew-self", obj{"increment": increment}).want(200).is("auth.lease_duration", 300).warns()
+		a := s.post(periodic, "auth/token/renew-self", obj{"increment": increment}).want(200).is("auth.lease_duration", 300)
+		if increment != 10 { // see TestRenewalWarnsThatAPeriodIsNotShortened
+			a.warns()
+		}
 	}
 	long := s.token(obj{"policies": arr{"default"}, "period": "800h"})
 	s.post(long, "auth/token/renew-self", nil).want(200).is("auth.lease_duration", 2764800).

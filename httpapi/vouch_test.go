@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -177,4 +179,26 @@ func TestInheritedMetadataIsBounded(t *testing.T) {
 		id = a.text("auth.client_token")
 	}
 	t.Error("100 generations have added 1,000 bytes each, want a refusal")
+}
+
+// nameEngine returns the display name from which the database engine makes user names.
+type nameEngine struct{ engine.LeaseEngine }
+
+func (nameEngine) Paths() []engine.Path {
+	read := func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+		return &engine.Response{Data: obj{"name": rq.Client.DisplayName}}, nil
+	}
+	return []engine.Path{{Pattern: "name", Ops: map[engine.Operation]engine.Handler{engine.Read: read}}}
+}
+
+func TestEnginesGetTheNameOfTheCreator(t *testing.T) {
+	t.Parallel()
+	s, acme := newVouchingServer(t, 3)
+	s.configure(func(c *Config) { c.Engines.Secrets = map[string]engine.LeaseEngine{"names": nameEngine{}} })
+	s.post(rootID, "sys/mounts/db", obj{"type": "names"}).want(204)
+	s.put(rootID, "sys/policies/acl/default", obj{"policy": `path "db/name" { capabilities = ["read"] }`}).want(204)
+	for range 2 { // before and after an upgrade
+		s.get(s.childOf(acme, forgery), "db/name").want(200).is("data.name", "token-acme")
+		s.raiseClusterVersion()
+	}
 }

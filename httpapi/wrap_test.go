@@ -355,3 +355,15 @@ func TestWrapTTLIsCapped(t *testing.T) {
 	first := s.call("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}, wrapHeader, "876000h").want(200).is("wrap_info.ttl", 48*3600).text("wrap_info.token")
 	s.post(rootID, "sys/wrapping/rewrap", obj{"token": first}).want(200).is("wrap_info.ttl", 48*3600)
 }
+
+func TestWrappingTokenIsCheckedBeforeAMissingCaller(t *testing.T) {
+	t.Parallel()
+	s := newServer(t)
+	s.store.lagging = true
+	valid := s.call("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}, wrapHeader, "60").text("wrap_info.token")
+	for _, path := range []string{"sys/wrapping/unwrap", "sys/wrapping/rewrap"} {
+		s.post("", path, obj{"token": valid}).refused(403, "permission denied")
+		s.post("", path, obj{"token": "hvs.unknown"}).refused(400, "wrapping token is not valid")
+	}
+	s.post(valid, "sys/wrapping/unwrap", nil).want(200)
+}

@@ -33,7 +33,12 @@ func TestLogin(t *testing.T) {
 	}
 	w.Refused(fsm.Invalid, "missing role_id", engine.Write, "login", values{"secret_id": id})
 	w.Locked["rid"] = true
-	w.Refused(fsm.Forbidden, "permission denied", engine.Write, "login", values{"role_id": "rid", "secret_id": id})
+	for _, wrong := range []string{"no", "01234567-89ab-4cde-8f01-23456789abcd"} {
+		w.Refused(fsm.Forbidden, "permission denied", engine.Write, "login", values{"role_id": "rid", "secret_id": wrong})
+	}
+	if !w.login("rid", id).Unguessable {
+		t.Error("the login with a generated secret ID is subject to the lockout")
+	}
 }
 
 // A client that keeps sending a used-up secret ID must not lock out the role's other clients.

@@ -19,15 +19,16 @@ const invalidCredentials = "invalid role or secret ID"
 var dummyRole = &role{name: "-", Key: make([]byte, 32)}
 
 // login checks a role ID and a secret ID, and consumes one use of the secret ID. An unknown role ID
-// gets the same response as a wrong secret ID, and counts toward lockout in the same way.
+// gets the same response as a wrong secret ID, and counts toward lockout in the same way. A lockout
+// never refuses a correct generated secret ID.
 func login(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	id := strings.TrimSpace(rq.Text("role_id"))
+	id, generated := strings.TrimSpace(rq.Text("role_id")), looksGenerated(rq.Text("secret_id"))
 	switch {
 	case id == "":
 		return nil, engine.Invalid("missing role_id")
 	case len(id) > lockout.MaxAlias, len(rq.Text("secret_id")) > maxSecretID:
 		return nil, &engine.Denied{Text: invalidCredentials} // too long to be valid
-	case rq.Locked(id):
+	case !generated && rq.Locked(id):
 		return nil, engine.ErrForbidden
 	}
 	r, err := findByRoleID(rq, id)
@@ -43,11 +44,27 @@ func login(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	if !engine.AddressAllowed(r.SecretCIDRs, rq.Client.Address) {
 		return nil, addressError(rq, "role")
 	}
-	return r.loginResponse(s)
+	return r.loginResponse(s, generated && !r.NoSecretID)
+}
+
+// Recognize implements engine.Recognizer.
+func (method) Recognize(rq *engine.Request) string {
+	id, secret := strings.TrimSpace(rq.Text("role_id")), rq.Text("secret_id")
+	if len(id) > lockout.MaxAlias || !looksGenerated(secret) {
+		return ""
+	}
+	r, err := findByRoleID(rq, id)
+	if err != nil {
+		return ""
+	}
+	if s, _ := r.loadSecret(rq, r.hashSecret(secret)); s == nil { // the login reports an error
+		return ""
+	}
+	return r.name
 }
 
 // loginResponse builds the login. Token CIDRs of the secret ID override those of the role.
-func (r *role) loginResponse(s *secretEntry) (*engine.Response, error) {
+func (r *role) loginResponse(s *secretEntry, generated bool) (*engine.Response, error) {
 	params := r.TokenParams
 	if len(s.TokenCIDRs) > 0 {
 		var err error
@@ -60,7 +77,7 @@ func (r *role) loginResponse(s *secretEntry) (*engine.Response, error) {
 		meta = map[string]string{}
 	}
 	meta["role_name"] = r.name
-	return &engine.Response{Login: &engine.Login{TokenParams: params, Alias: r.ID, Metadata: meta, Data: r.name}}, nil
+	return &engine.Response{Login: &engine.Login{TokenParams: params, Alias: r.ID, Unguessable: generated, Metadata: meta, Data: r.name}}, nil
 }
 
 // findByRoleID loads the role with the given role ID. It returns dummyRole if there is none.
@@ -87,6 +104,8 @@ func authenticate(rq *engine.Request, r *role, id string) (*secretEntry, error) 
 	switch {
 	case err != nil:
 		return nil, err
+	case s == nil && rq.Locked(id):
+		return nil, engine.ErrForbidden
 	case s == nil && looksGenerated(text):
 		return nil, &engine.Denied{Alias: id, Text: invalidCredentials, Uncounted: true}
 	case s == nil:
@@ -121,7 +140,7 @@ var generatedID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}
 // looksGenerated reports whether text has the format of a generated secret ID. Such IDs cannot be
 // guessed, so failed logins with them do not count toward lockout. They come from clients with a
 // used-up secret ID, which would otherwise lock out all other clients of the role.
-func looksGenerated(text string) bool { return generatedID.MatchString(text) }
+func looksGenerated(text string) bool { return generatedID.MatchString(strings.TrimSpace(text)) }
 
 // addressError reports that the client's address is outside the CIDRs of a role or secret ID. The
 // failed login consumes no use.

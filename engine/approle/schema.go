@@ -7,6 +7,9 @@ func (method) Description() string {
 	return "Machines log in with a role ID and a secret ID."
 }
 
+// PolicyEntries implements engine.PolicyAssigner.
+func (method) PolicyEntries() []string { return []string{"role/"} }
+
 var roleSchema = &engine.Schema{
 	Noun:     "role",
 	Help:     "A role describes the credentials of an application and the tokens that it gets.",

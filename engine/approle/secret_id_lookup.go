@@ -38,7 +38,7 @@ func findByAccessor(rq *engine.Request) (r *role, sum string, s *secretEntry, er
 		s, err = r.loadSecret(rq, sum)
 	}
 	if err == nil && s == nil {
-		err = engine.Missing("failed to find accessor entry for secret_id_accessor: %q", accessor)
+		err = &engine.InData{Err: engine.Missing("failed to find accessor entry for secret_id_accessor: %q", accessor)}
 	}
 	return r, sum, s, err
 }

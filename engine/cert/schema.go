@@ -7,6 +7,9 @@ func (method) Description() string {
 	return "Clients log in with a TLS certificate."
 }
 
+// PolicyEntries implements engine.PolicyAssigner.
+func (method) PolicyEntries() []string { return []string{"cert/"} }
+
 var configSchema = &engine.Schema{
 	Noun: "configuration",
 	Help: "Settings for all certificates of this mount.",

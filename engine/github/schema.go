@@ -7,6 +7,11 @@ func (*method) Description() string {
 	return "Members of a GitHub organization log in with a personal access token."
 }
 
+// PolicyEntries implements engine.PolicyAssigner.
+func (*method) PolicyEntries() []string {
+	return []string{configKey, string(teams) + "/", string(users) + "/"}
+}
+
 var configSchema = &engine.Schema{
 	Noun: "configuration",
 	Help: "The organization whose members can log in.",

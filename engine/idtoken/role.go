@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -128,10 +129,27 @@ func parameter(name string, rec *token.Record, now time.Time) (any, error) {
 		}
 	}
 	if offset, ok := strings.CutPrefix(name, "time.now."); ok {
-		if d, err := time.ParseDuration(strings.NewReplacer("plus.", "+", "minus.", "-").Replace(offset)); err == nil {
+		if d, err := parseOffset(offset); err == nil {
 			return now.Add(d).Unix(), nil
 		}
 	}
 	return nil, engine.Invalid("unknown template parameter %q: use token.accessor, token.display_name, token.path, token.role, "+
 		"token.policies, token.meta, token.meta.KEY, time.now, time.now.plus.DURATION or time.now.minus.DURATION", name)
+}
+
+// parseOffset parses "plus.DURATION" or "minus.DURATION". A duration is in Go's syntax, or in that of
+// filters, which has days and takes a bare number for seconds.
+func parseOffset(text string) (time.Duration, error) {
+	if amount, ok := strings.CutPrefix(text, "minus."); ok {
+		d, err := parseAmount(amount)
+		return -d, err
+	}
+	return parseAmount(strings.TrimPrefix(text, "plus."))
+}
+
+func parseAmount(text string) (time.Duration, error) {
+	if d, err := time.ParseDuration(text); err == nil || text == "" {
+		return d, err
+	}
+	return filter.ParseDuration(text)
 }

@@ -7,6 +7,9 @@ func (*method) Description() string {
 	return "People log in at an OpenID provider, and workloads with a signed JWT."
 }
 
+// PolicyEntries implements engine.PolicyAssigner.
+func (*method) PolicyEntries() []string { return []string{"role/"} }
+
 var configSchema = &engine.Schema{
 	Noun:     "configuration",
 	Help:     "The issuer of the tokens. Set either a discovery URL, a JWKS URL or public keys.",

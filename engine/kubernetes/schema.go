@@ -7,6 +7,9 @@ func (*method) Description() string {
 	return "Pods log in with the token of their service account."
 }
 
+// PolicyEntries implements engine.PolicyAssigner.
+func (*method) PolicyEntries() []string { return []string{"role/"} }
+
 var configSchema = &engine.Schema{
 	Noun:     "configuration",
 	Help:     "The Kubernetes API server that reviews the tokens of service accounts.",

@@ -7,6 +7,9 @@ func (*method) Description() string {
 	return "People log in with their password in OpenLDAP or Active Directory."
 }
 
+// PolicyEntries implements engine.PolicyAssigner.
+func (*method) PolicyEntries() []string { return []string{configKey, string(groups), string(users)} }
+
 var configSchema = &engine.Schema{
 	Noun: "configuration",
 	Help: "The directory that checks passwords and provides groups.",

@@ -7,6 +7,9 @@ func (*method) Description() string {
 	return "People log in with a name and a password that Grove checks."
 }
 
+// PolicyEntries implements engine.PolicyAssigner.
+func (*method) PolicyEntries() []string { return []string{"user/"} }
+
 var userSchema = &engine.Schema{
 	Noun:     "user",
 	Help:     "A user has a password and settings for the tokens of each login.",

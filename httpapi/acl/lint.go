@@ -3,8 +3,10 @@ package acl
 import (
 	"fmt"
 	"strings"
+	"unicode"
 
 	"github.com/hashicorp/hcl/hcl/ast"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/tokengrove/grove/fsm/policy"
 )
@@ -53,7 +55,7 @@ func reviewRule(r *policy.Rule) (warning string, err error) {
 	return "", nil
 }
 
-// unreachableReason returns the reason that no request can have this path, or "".
+// unreachableReason returns the reason that the intended requests do not have this path, or "".
 func unreachableReason(path string) string {
 	switch {
 	case strings.HasPrefix(path, "v1/"):
@@ -66,8 +68,18 @@ func unreachableReason(path string) string {
 		return "never matches: it has an empty segment"
 	case !strings.HasPrefix(path, "/") && strings.Contains(path, "://"):
 		return "never matches: it is the address of a server"
+	case !norm.NFC.IsNormalString(path):
+		return fmt.Sprintf("does not match the usual spelling %+q of the same text: it has a decomposed accent or a similar character (%+q). "+
+			"Paths are compared byte by byte: write it in the Unicode form NFC, or add a rule for each spelling", shorten(norm.NFC.String(path)), shorten(path))
+	case strings.ContainsFunc(path, isInvisible):
+		return fmt.Sprintf("matches only names with the same invisible character: %+q", shorten(path))
 	}
 	return ""
+}
+
+// isInvisible reports whether r has no shape, or looks like a plain space without being one.
+func isInvisible(r rune) bool {
+	return !unicode.IsPrint(r) || unicode.In(r, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)
 }
 
 // stanzas returns the path stanzas of a valid policy, in the order of its rules.

@@ -17,6 +17,7 @@ import (
 type Error struct {
 	Status   int
 	Messages []string
+	InData   bool // the messages are repeated in data.error
 }
 
 // Error joins the messages.
@@ -96,7 +97,7 @@ func From(err error) *Error {
 	case fsm.Forbidden:
 		return ErrInvalidToken
 	case fsm.NotFound:
-		return New(http.StatusNotFound, e.Message)
+		return &Error{Status: http.StatusNotFound, Messages: []string{e.Message}, InData: errors.As(err, new(*engine.InData))}
 	case fsm.Conflict:
 		return New(http.StatusConflict, e.Message)
 	case fsm.Unavailable:

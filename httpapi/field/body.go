@@ -23,8 +23,8 @@ const MaxBody = 32 << 20
 const formType = "application/x-www-form-urlencoded"
 
 // ReadBody decodes the body of a write: a JSON object, a form, null or nothing. Numbers are
-// returned as json.Number. All strings are valid UTF-8.
-func ReadBody(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
+// returned as json.Number. All strings are valid UTF-8. A form must not repeat the single fields.
+func ReadBody(w http.ResponseWriter, r *http.Request, single ...string) (map[string]any, error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
 	}
@@ -38,7 +38,7 @@ func ReadBody(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
 	case err != nil:
 		return nil, apierror.BadRequest("error reading data")
 	case isForm(b, r.Header.Get("Content-Type")):
-		return readForm(b)
+		return readForm(b, single)
 	}
 	if err := limit.ReserveDecoded(r.Body, b); err != nil {
 		return nil, err
@@ -60,13 +60,18 @@ func isForm(b []byte, contentType string) bool {
 }
 
 // readForm decodes a form. The values of a repeated field are joined with commas.
-func readForm(b []byte) (map[string]any, error) {
+func readForm(b []byte, single []string) (map[string]any, error) {
 	if bytes.Count(b, []byte("&")) >= maxElements {
 		return nil, apierror.BadRequest("form exceeds allowed entry count: at most %d fields are allowed", maxElements)
 	}
 	vs, err := url.ParseQuery(string(b))
 	if err != nil || !validValues(vs) {
 		return nil, apierror.BadRequest("error parsing form data")
+	}
+	for _, name := range single {
+		if len(vs[name]) > 1 {
+			return nil, apierror.BadRequest("the parameter %s is repeated: send one per request", name)
+		}
 	}
 	out := make(map[string]any, len(vs))
 	for k, v := range vs {

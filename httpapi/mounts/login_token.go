@@ -27,7 +27,7 @@ func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.CountedAs == "" {
+	if l.CountedAs == "" && !l.Unguessable {
 		l.CountedAs = l.Alias
 	}
 	if rq.Input.EphemeralLogin {

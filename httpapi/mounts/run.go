@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -82,7 +83,22 @@ func runEngine(rq *request.Context, h engine.Handler) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if written {
+		rq.AdviseOfMissingPolicies(assignedPolicies(rq))
+	}
 	return out, nil
+}
+
+// assignedPolicies returns the policies of the roles and users that a login method has written.
+func assignedPolicies(rq *request.Context) (names []string) {
+	for _, prefix := range engine.PolicyEntries(rq.Mount.Engine.Method) {
+		for _, w := range transaction(rq).Writes {
+			if w.Kind == fsm.WritePut && strings.HasPrefix(w.Key, prefix) {
+				names = append(names, engine.AssignedPolicies(w.Value)...)
+			}
+		}
+	}
+	return names
 }
 
 // transaction returns the command that holds the engine's reads and writes.

@@ -59,9 +59,9 @@ func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
 		rq.Input.HTTP.Header.Del("Idempotency-Key") // keys belong to a token, and this one is new
 		return nil, nil
 	}
-	return &wire.Response{PlainBody: map[string]any{
-		"access_token": auth.ClientToken, "token_type": "Bearer", "expires_in": auth.LeaseDuration, "scope": scope(auth.Policies),
-	}}, nil
+	body := map[string]any{"access_token": auth.ClientToken, "token_type": "Bearer", "expires_in": auth.LeaseDuration}
+	setScope(body, auth.Policies)
+	return &wire.Response{PlainBody: body}, nil
 }
 
 // checkRequest refuses a malformed request before its login consumes a use of the secret ID.

@@ -1,10 +1,19 @@
 package oauthapi
 
 import (
+	"time"
+
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// The times for which verifiers may cache the public documents. The time of the keys is short,
+// because a verifier trusts a withdrawn key for that long.
+const (
+	metadataMaxAge = time.Hour
+	keysMaxAge     = 5 * time.Minute
 )
 
 func (a *api) discoveryRoutes() []request.Route {
@@ -18,34 +27,39 @@ func (a *api) discoveryRoutes() []request.Route {
 	}
 }
 
-// document returns the JSON body of a public route.
-type document func(rq *request.Context) (any, error)
-
 // publicDocument returns a route that needs no token. Its read barrier keeps a lagging node from
 // missing a new key or publishing a withdrawn one.
-func publicDocument(pattern string, body document) request.Route {
+func publicDocument(pattern string, document request.Handler) request.Route {
 	read := func(rq *request.Context) (*wire.Response, error) {
 		if err := rq.Barrier(); err != nil {
 			return nil, err
 		}
 		rq.Node.Store.View(rq.ReadClock)
-		v, err := body(rq)
-		return &wire.Response{PlainBody: v}, err
+		return document(rq)
 	}
 	return request.Route{Path: pattern, Unauthenticated: true, Ops: request.Ops{acl.Read: request.Read(read)}}
 }
 
-func (a *api) publishedKeys(rq *request.Context) (any, error) {
+// publishedKeys may be cached until the next rotation at most. An empty set is never cached, so
+// that the first key is found at once.
+func (a *api) publishedKeys(rq *request.Context) (*wire.Response, error) {
 	keys, err := a.cache.Keys(rq.Node.Settings())
-	return keys.Published(rq.State.Now), err
+	rs := &wire.Response{PlainBody: keys.Published(rq.State.Now)}
+	if len(keys) > 0 {
+		rs.MaxAge = keysMaxAge
+	}
+	for _, k := range keys {
+		rs.MaxAge = min(rs.MaxAge, max(k.Rotated.Add(k.RotationPeriod).Sub(rq.State.Now), time.Second))
+	}
+	return rs, err
 }
 
 // metadata describes the issuer at a path, both for RFC 8414 and for OpenID Connect discovery.
-func metadata(pathOfIssuer string) document {
-	return func(rq *request.Context) (any, error) {
+func metadata(pathOfIssuer string) request.Handler {
+	return func(rq *request.Context) (*wire.Response, error) {
 		base, err := baseURL(rq)
 		endpoints, methods := base+"/v1/"+oauthPath, []string{"client_secret_basic", "client_secret_post"}
-		return map[string]any{
+		return &wire.Response{MaxAge: metadataMaxAge, PlainBody: map[string]any{
 			"issuer":                 base + pathOfIssuer,
 			"jwks_uri":               base + issuerPath + "/.well-known/keys",
 			"token_endpoint":         endpoints + "token",
@@ -60,6 +74,6 @@ func metadata(pathOfIssuer string) document {
 			"token_endpoint_auth_methods_supported":         methods,
 			"introspection_endpoint_auth_methods_supported": methods,
 			"revocation_endpoint_auth_methods_supported":    methods,
-		}, err
+		}}, err
 	}
 }

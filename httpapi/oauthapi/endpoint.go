@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -19,10 +18,10 @@ import (
 
 func (a *api) oauthRoutes() []request.Route {
 	fields := engine.Fields{"token": engine.Text, "token_type_hint": engine.Text}
-	introspection := request.Query(fields.With(engine.Fields{"client_address": engine.Text}), linearizable(a.introspect))
+	introspection := request.Query(fields.With(engine.Fields{"client_address": engine.Text, "scope": engine.Text}), linearizable(a.introspect))
 	return []request.Route{
-		{Path: oauthPath + "introspect", Login: true, Ops: request.Ops{acl.Update: introspection}},
-		{Path: oauthPath + "revoke", Login: true, Ops: request.Ops{acl.Update: request.Write(fields, revoke)}},
+		{Path: oauthPath + "introspect", Login: true, SingleFields: []string{"token", "scope"}, Ops: request.Ops{acl.Update: introspection}},
+		{Path: oauthPath + "revoke", Login: true, SingleFields: []string{"token"}, Ops: request.Ops{acl.Update: request.Write(fields, revoke)}},
 		{Path: TokenPath, Login: true, Ops: request.Ops{acl.Update: request.Read(refuseBearer)}},
 	}
 }
@@ -37,18 +36,15 @@ func inspectField(rq *request.Context) (*request.InspectedToken, error) {
 	if id == "" {
 		return nil, apierror.BadRequest("the body needs the parameter token")
 	}
-	t, err := rq.InspectToken(token.ID(id), "")
-	if t == nil && strings.Contains(id, ",") { // the decoder joins repeated parameters
-		return nil, apierror.BadRequest("send one token per request")
-	}
-	return t, err
+	return rq.InspectToken(token.ID(id), "")
 }
 
 func looksLikeJWT(text string) bool {
 	return strings.HasPrefix(text, "eyJ") && strings.Count(text, ".") == 2
 }
 
-// introspect implements RFC 7662. It does not tell why a token is inactive.
+// introspect implements RFC 7662. It does not tell why a token is inactive. A token that lacks a
+// scope of the field "scope" is inactive, because some gateways leave that check to the server.
 func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	address := rq.Fields.Text("client_address")
 	if _, err := netip.ParseAddr(address); err != nil && address != "" {
@@ -66,7 +62,7 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
-	if claims == nil {
+	if claims == nil || !hasScopes(claims, rq.Fields.Text("scope")) {
 		return &wire.Response{PlainBody: map[string]any{"active": false}}, nil
 	}
 	claims["active"] = true
@@ -83,7 +79,8 @@ func isActive(rq *request.Context, t *request.InspectedToken, address string) bo
 
 // describe returns the members of the introspection response for an active token.
 func describe(rq *request.Context, rec *token.Record) map[string]any {
-	claims := map[string]any{"token_type": "Bearer", "scope": scope(rec.Policies), "username": rec.DisplayName, "iat": rec.Created.Time().Unix()}
+	claims := map[string]any{"token_type": "Bearer", "username": rec.DisplayName, "iat": rec.Created.Time().Unix()}
+	setScope(claims, rec.Policies)
 	if rec.Accessor != "" {
 		claims["sub"] = rec.Accessor
 	}
@@ -97,15 +94,6 @@ func describe(rq *request.Context, rec *token.Record) map[string]any {
 		claims["num_uses"] = rec.UsesLeft
 	}
 	return claims
-}
-
-// scope lists policies as scopes. Percent-encoding keeps a name with a space from becoming two.
-func scope(policies []string) string {
-	scopes := make([]string, len(policies))
-	for i, name := range policies {
-		scopes[i] = strings.ReplaceAll(url.PathEscape(name), "%2F", "/")
-	}
-	return strings.Join(scopes, " ")
 }
 
 // revoke implements RFC 7009. An unknown token is no error.

@@ -89,6 +89,7 @@ type Outcome struct {
 	Index            uint64 // log index of the last command
 	RevokedTokens    uint64 // tokens revoked directly, without their descendants
 	Warnings         []string
+	Advice           []string // warnings for a header; see Context.Advise
 	IgnoredFields    []string // unknown to the operation
 	OverriddenFields []string // replaced by path variables
 

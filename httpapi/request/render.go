@@ -3,6 +3,7 @@ package request
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,6 +20,9 @@ func (rq *Context) WriteResponse(w http.ResponseWriter, rs *wire.Response) {
 			return
 		}
 		rs = &wire.Response{MountType: responseMountType(rq)}
+	}
+	if rs.MaxAge > 0 {
+		w.Header().Set("Cache-Control", fmt.Sprintf("max-age=%d", wire.Seconds(rs.MaxAge)))
 	}
 	out := wire.Writer{HTTP: w, Log: rq.Node.Log}
 	if rs.HasEnvelope() {

@@ -29,6 +29,8 @@ type Route struct {
 	Streamed           bool // the body of an update is a file that the handler reads
 	LargeList          bool // the response grows with the number of tokens
 
+	// SingleFields are the fields that a form must not repeat.
+	SingleFields []string
 	// Canonicalize normalizes the path variables before the ACL check. It may be nil.
 	Canonicalize Canonicalizer
 	// Exists distinguishes create from update. It is nil where Vault has no existence check.

@@ -121,6 +121,13 @@ func deletePolicy(rq *request.Context) (*wire.Response, error) {
 	if slices.Contains(request.UnassignablePolicies, name) {
 		return nil, apierror.BadRequest("cannot delete %q policy", name)
 	}
-	_, err := rq.Propose(&fsm.DeletePolicy{Caller: rq.CommandCaller(), Name: name})
+	existed := len(rq.MissingPolicies([]string{name})) == 0
+	if !existed && !rq.State.BarrierPassed {
+		return nil, apierror.ErrStale
+	}
+	r, err := rq.Propose(&fsm.DeletePolicy{Caller: rq.CommandCaller(), Name: name})
+	if err == nil && existed && rq.Node.Store.WaitIndex(rq.Ctx, r.Index) == nil {
+		adviseOfPolicyUsage(rq, name)
+	}
 	return nil, err
 }

@@ -72,8 +72,11 @@ func MissingTokenError(rq *request.Context, rt *request.Route) error {
 		if _, err := wrappingID(rq); err != nil {
 			return err
 		}
+		if err := rq.Barrier(); err != nil {
+			return err
+		}
 	}
-	return apierror.ErrMissingToken
+	return WrappingTokenError(rq, rt, apierror.ErrMissingToken)
 }
 
 // WrappingTokenError replaces the authorization error err if the route takes a wrapping token and

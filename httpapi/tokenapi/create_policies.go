@@ -109,13 +109,4 @@ func (d *tokenDraft) addPolicyWarnings(missing []string) {
 	}
 }
 
-func (d *tokenDraft) missingPolicies() (missing []string) {
-	d.rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, p := range d.rec.Policies {
-			if _, ok := m.Rules().Policy(p); !ok && p != policy.Root {
-				missing = append(missing, p)
-			}
-		}
-	})
-	return missing
-}
+func (d *tokenDraft) missingPolicies() []string { return d.rq.MissingPolicies(d.rec.Policies) }

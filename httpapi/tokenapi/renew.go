@@ -70,6 +70,7 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 		}
 		period = c.Period
 	}
+	warnOfIgnoredIncrement(rq, period, c.MaxTTL, c.ExplicitMax, rec.ExplicitMax)
 	return proposeRenewal(rq, c, id, periodAboveMax(period, c.MaxTTL, c.ExplicitMax, rec.ExplicitMax))
 }
 
@@ -79,7 +80,18 @@ func renewLogin(rq *request.Context, id token.ID, rec *token.Record) (*wire.Resp
 	if err != nil {
 		return nil, err
 	}
+	warnOfIgnoredIncrement(rq, c.Renew.Period, c.Renew.MaxTTL, c.Renew.ExplicitMax, rec.ExplicitMax)
 	return proposeRenewal(rq, c, id, periodAboveMax(c.Renew.Period, c.Renew.MaxTTL, c.Renew.ExplicitMax, rec.ExplicitMax))
+}
+
+// warnOfIgnoredIncrement warns if a renewal is meant to shorten the life of a periodic token, which
+// always gets its whole period.
+func warnOfIgnoredIncrement(rq *request.Context, period time.Duration, maxima ...time.Duration) {
+	increment := rq.Fields.Seconds("increment")
+	if period > 0 && increment > 0 && increment < request.MinNonZero(period, request.MinNonZero(maxima...)) {
+		rq.Warn("the increment of %s was ignored, because every renewal gives this token its period of %s: to end it earlier, revoke it",
+			wire.FormatDuration(increment), wire.FormatDuration(period))
+	}
 }
 
 func proposeRenewal(rq *request.Context, c fsm.Command, id token.ID, cappedPeriod time.Duration) (*wire.Response, error) {

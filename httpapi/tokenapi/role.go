@@ -3,6 +3,7 @@ package tokenapi
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -137,6 +138,10 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	_, err := rq.Propose(&fsm.PutRole{Caller: rq.CommandCaller(), Role: ro.Role})
+	if err == nil {
+		// A misspelled name among the disallowed policies leaves the intended one allowed.
+		rq.AdviseOfMissingPolicies(engine.ParsePolicies(slices.Concat(ro.AllowedPolicies, ro.DisallowedPolicies)))
+	}
 	return nil, err
 }
 

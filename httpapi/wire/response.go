@@ -11,6 +11,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
+// WarningHeader carries a warning that must not change the status or the body of a response.
+const WarningHeader = "X-Grove-Warning"
+
 // Response is the result of a handler. A nil Response without warnings is sent as 204.
 type Response struct {
 	Status    int // 0 means 200
@@ -23,6 +26,8 @@ type Response struct {
 	RepeatAtTopLevel bool
 	// Wrap is sent in place of a response that was wrapped.
 	Wrap *WrapInfo
+	// MaxAge is the time for which clients may cache the response; 0 forbids caching.
+	MaxAge time.Duration
 
 	// Each of these is a complete body that replaces the envelope.
 	RenderedBody []byte      // JSON that is already encoded

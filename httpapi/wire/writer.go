@@ -70,6 +70,10 @@ func (w Writer) WriteError(e *apierror.Error) {
 	if e.Status == http.StatusServiceUnavailable {
 		w.HTTP.Header().Set("Retry-After", "1")
 	}
+	if e.InData {
+		w.writeJSON(e.Status, map[string]any{"errors": e.Messages, "data": map[string]string{"error": e.Error()}})
+		return
+	}
 	w.writeJSON(e.Status, map[string][]string{"errors": OrEmpty(e.Messages)})
 }
 

@@ -86,11 +86,13 @@ func TestManyUsesOfASecretID(t *testing.T) {
 	u.post("auth/"+at+"/role/r/secret-id/lookup", obj{"secret_id": secret}).want(200).is("data.secret_id_num_uses", 1000-clients)
 }
 
-// TestApproleLockOut checks that wrong secret IDs lock a role out on every node. An unknown role ID
-// gets the same responses.
+// TestApproleLockOut checks that wrong secret IDs lock a role's chosen secret IDs out on every
+// node, but not its generated ones. An unknown role ID gets the same responses.
 func TestApproleLockOut(t *testing.T) {
 	u := root(t)
-	at, roleID, secret := u.newAppRole(obj{"token_policies": "x"})
+	at, roleID, generated := u.newAppRole(obj{"token_policies": "x"})
+	const secret = "chosen"
+	u.post("auth/"+at+"/role/r/custom-secret-id", obj{"secret_id": secret}).want(200)
 	u.post("sys/auth/"+at+"/tune", obj{"user_lockout_config": obj{"lockout_threshold": "3", "lockout_duration": "10m"}}).want(204)
 	for range 4 { // looks like a used-up secret ID, which causes no lockout
 		u.as("").post("auth/"+at+"/login", obj{"role_id": roleID, "secret_id": "01234567-89ab-4cde-8f01-23456789abcd"}).refused(400, "invalid role or secret ID")
@@ -104,6 +106,7 @@ func TestApproleLockOut(t *testing.T) {
 			u.as("").post("auth/"+at+"/login", obj{"role_id": id, "secret_id": secret}).refused(403, "permission denied")
 		}
 	}
+	u.as("").post("auth/"+at+"/login", obj{"role_id": roleID, "secret_id": generated}).want(200)
 	accessor := u.get("sys/auth/" + at).want(200).str("data.accessor")
 	u.post("sys/locked-users/"+accessor+"/unlock/"+roleID, nil).want(204)
 	u.as("").post("auth/"+at+"/login", obj{"role_id": roleID, "secret_id": secret}).want(200)

@@ -107,8 +107,8 @@ var libraries = map[string][]string{
 	"github.com/go-ldap/ldap": {"engine/ldap"},
 	// StartTLS before go-ldap has the connection.
 	"github.com/go-asn1-ber/asn1-ber": {"engine/ldap"},
-	// File encodings; names as directories fold them.
-	"golang.org/x/text": {"cmd", "engine/ldap"},
+	// File encodings; names as directories fold them; decomposed accents in policies.
+	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl"},
 	// The timer slack.
 	"golang.org/x/sys": {"cmd/grove/tuning"},
 	// A password that is typed is not shown.

@@ -105,3 +105,14 @@ func TestPolicyPagesFollowPermissions(t *testing.T) {
 	question := url.Values{"subject": {"token"}, "token": {token}, "path": {"sys/audit"}}
 	s.signIn(s.Root).post("/ui/policy-tester", question).want(200, "Denied", "No rule matches").wantNo(token)
 }
+
+func TestPagesShowWarningsAboutPolicies(t *testing.T) {
+	t.Parallel()
+	s := startServerWithUser(t)
+	u := s.signIn(s.Root)
+	u.submit(u.get(newUserURL), entries{"name": "bob", "password": typedSecret, "token_policies": "shop"}).want(200, "does not exist")
+	u.submit(u.get("/ui/token-roles/new"), entries{"name": "r", "allowed_policies": "shop"}).want(200, "does not exist")
+	u.submit(u.get("/ui/policies/new"), entries{"name": "shop", "policy": "path \"cafe\u0301\" { capabilities = [\"deny\"] }"}).
+		want(200, "Saved", "decomposed accent")
+	u.submit(u.get("/ui/policies/delete?name=shop"), nil).want(200, "Deleted policy", "was in use by the token role", "user/bob")
+}

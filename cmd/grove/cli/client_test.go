@@ -306,3 +306,15 @@ func TestTokenFiles(t *testing.T) {
 		t.Errorf("login did not warn of the variable: %+v", r)
 	}
 }
+
+func TestWarningsInAHeaderArePrinted(t *testing.T) {
+	f := newFakeServer(t, func(_ int, w http.ResponseWriter) {
+		w.Header().Set("X-Grove-Warning", "no such policy")
+		w.WriteHeader(http.StatusNoContent)
+	})
+	for _, args := range []string{"write a b=c", "write -format=json a b=c", "policy delete p"} {
+		if r := runAt(t, f.URL, strings.Fields(args)...); r.code != 0 || !strings.Contains(r.errOut, "* no such policy") {
+			t.Errorf("%s: %+v, want success and the warning on standard error", args, r)
+		}
+	}
+}

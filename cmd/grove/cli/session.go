@@ -77,7 +77,7 @@ func (s *session) do(r request) (*client.Response, error) {
 		return a, process.Exit(exit.Code, fmt.Errorf("error %s: %w", r.action, exit.Err))
 	}
 	if err == nil {
-		err = s.print.Warnings(a.Fields)
+		err = errors.Join(s.print.Warnings(a.Fields), s.print.Advice(a.Advice))
 	}
 	if err == nil && a.WrapInfo() != nil {
 		if err := s.print.Response(a); err != nil {

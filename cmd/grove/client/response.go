@@ -22,6 +22,8 @@ type Response struct {
 	// Revoked is the number of tokens that the request revoked directly, excluding descendants. It
 	// is "" if the server reports none.
 	Revoked string
+	// Advice holds the warnings that came in a header, and are not part of Body.
+	Advice []string
 }
 
 // APIError is an error response. Its message has the format of Vault's CLI.
@@ -99,6 +101,7 @@ func (a *Response) WrapInfo() map[string]any {
 func readResponse(resp *http.Response, method, target string) (*Response, error) {
 	defer resp.Body.Close()
 	a := &Response{status: resp.StatusCode, retryAfter: retryAfter(resp.Header), Revoked: resp.Header.Get("X-Grove-Revoked")}
+	a.Advice = resp.Header.Values("X-Grove-Warning")
 	var err error
 	if a.Body, err = io.ReadAll(io.LimitReader(resp.Body, MaxResponseBytes)); err != nil {
 		return nil, process.Exit(2, fmt.Errorf("reading the response: %w", err))

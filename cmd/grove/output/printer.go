@@ -111,12 +111,24 @@ func (p *Printer) List(keys any, head string) error {
 // them, unless a single field is printed.
 func (p *Printer) Warnings(raw map[string]any) error {
 	ws, _ := raw["warnings"].([]any)
-	if len(ws) == 0 || !p.IsTable() && p.Field == "" {
+	if !p.IsTable() && p.Field == "" {
+		return nil
+	}
+	var texts []string
+	for _, w := range ws {
+		texts = append(texts, Text(w))
+	}
+	return p.Advice(texts)
+}
+
+// Advice prints warnings to standard error, in every format.
+func (p *Printer) Advice(warnings []string) error {
+	if len(warnings) == 0 {
 		return nil
 	}
 	text := "WARNING! The following warnings were returned from the server:\n\n"
-	for _, w := range ws {
-		text += fmt.Sprintf("  * %s\n\n", EscapeControls(Text(w)))
+	for _, w := range warnings {
+		text += fmt.Sprintf("  * %s\n\n", EscapeControls(w))
 	}
 	_, err := io.WriteString(p.err, text)
 	return err

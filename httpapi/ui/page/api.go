@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Call is a request to the API.
@@ -39,6 +41,9 @@ func (rs *Response) Decode(out any) error {
 	d.UseNumber()
 	return d.Decode(out)
 }
+
+// Advice returns the warnings in the header of the response.
+func (rs *Response) Advice() []string { return rs.Header[wire.WarningHeader] }
 
 // Read stores the data at a path in out.
 func (c *Context) Read(path APIPath, query url.Values, out any) error {

@@ -6,6 +6,7 @@ package policies
 
 import (
 	"embed"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -113,8 +114,9 @@ func confirmDeletion(c *page.Context) error {
 
 func deletePolicy(c *page.Context) error {
 	name := canonicalName(c.Query("name"))
-	if err := c.Delete(listPath.JoinNested(name)); err != nil {
+	rs, err := c.Call(page.Call{Method: http.MethodDelete, Path: listPath.JoinNested(name)})
+	if err != nil {
 		return err
 	}
-	return c.RedirectWithFlash(listURL, "Deleted policy "+name+".")
+	return c.RedirectWithFlash(listURL, "Deleted policy "+name+".", rs.Advice()...)
 }

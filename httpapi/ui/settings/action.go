@@ -83,7 +83,8 @@ func (col *collection) showResult(c *page.Context, rs *page.Response, message, n
 		return err
 	}
 	if len(r.Data) == 0 && len(r.Warnings) == 0 {
-		return c.RedirectWithFlash(next, message+".")
+		return c.RedirectWithFlash(next, message+".", rs.Advice()...)
 	}
+	r.Warnings = append(r.Warnings, rs.Advice()...)
 	return col.render(c, page.View{Template: "result", Title: message, Data: r})
 }

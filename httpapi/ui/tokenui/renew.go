@@ -60,7 +60,7 @@ func (renewal) apply(c *page.Context, t target, expect *int) (err error) {
 	if err != nil {
 		return err
 	}
-	return c.RedirectWithFlash(t.URL(), "Renewed the token. "+strings.Join(e.Warnings, " "))
+	return c.RedirectWithFlash(t.URL(), "Renewed the token.", e.Warnings...)
 }
 
 func renewToken(c *page.Context, t *token, increment time.Duration) (*effect, error) {

@@ -1,0 +1,69 @@
+package request
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+)
+
+// maxListedNames keeps a header within the buffers of proxies.
+const maxListedNames = 5
+
+// Advise adds a warning to the header wire.WarningHeader. It is for requests that Vault answers
+// with 204: a warning in the body would turn that into a 200, which some clients take for an error.
+// Names must be formatted with QuoteName.
+func (rq *Context) Advise(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(rq.Outcome.Advice, text) {
+		rq.Outcome.Advice = append(rq.Outcome.Advice, text)
+	}
+}
+
+// QuoteName returns the start of a name, quoted in ASCII.
+func QuoteName(name string) string { return fmt.Sprintf("%+.64q", name) }
+
+// ListNames joins the first items, and counts the others.
+func ListNames(items []string) string {
+	var shown []string
+	for size := 0; len(shown) < min(len(items), maxListedNames) && size < 512; {
+		item := items[len(shown)]
+		shown, size = append(shown, item), size+len(item)
+	}
+	if more := len(items) - len(shown); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), more)
+	}
+	return strings.Join(shown, ", ")
+}
+
+// AdviseOfMissingPolicies warns of the policies that do not exist, after a write that assigns them.
+func (rq *Context) AdviseOfMissingPolicies(names []string) {
+	names = names[:min(len(names), MaxPolicyNames)]
+	// A lagging replica must not cause a false warning.
+	if len(rq.MissingPolicies(names)) == 0 || rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
+		return
+	}
+	missing := rq.MissingPolicies(names)
+	for i, name := range missing {
+		missing[i] = QuoteName(name)
+	}
+	switch {
+	case len(missing) == 1:
+		rq.Advise("Policy %s does not exist, so it grants and denies nothing until it is written", missing[0])
+	case len(missing) > 1:
+		rq.Advise("Policies %s do not exist, so they grant and deny nothing until they are written", ListNames(missing))
+	}
+}
+
+// MissingPolicies returns those of the names that are no policy on the local replica.
+func (rq *Context) MissingPolicies(names []string) (missing []string) {
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		for _, name := range names {
+			if _, ok := m.Rules().Policy(name); !ok && name != policy.Root {
+				missing = append(missing, name)
+			}
+		}
+	})
+	return missing
+}
