@@ -31,7 +31,8 @@ func TestOAuth(t *testing.T) {
 	p := c.openPage("docs/oauth.md")
 	for _, step := range []struct{ example, want string }{
 		{"issuer=", "introspection_endpoint"}, {"auth enable", ""},
-		{"RFC 7662", `"active":true`}, {"RFC 7009", "{}"}, {"RFC 7662", `"active":false`},
+		{"RFC 7662", `"active":true`}, {"scope=billing", `"active":false`}, {"RFC 7009", "{}"}, {"RFC 7662", `"active":false`},
+		{"grant_type=", `"access_token"`},
 		{"template=", ""}, {"/rotate", `"RS256"`}, {"token=$JWT", `"policies":["root"]`},
 	} {
 		if got := p.run(step.example); !strings.Contains(got, step.want) {
