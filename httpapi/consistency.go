@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -41,6 +42,30 @@ func waitForIndex(rq *request.Context) error {
 		}
 	}
 	return nil
+}
+
+// diagnosisTimeout is how long a route that works without a quorum waits for a read barrier.
+const diagnosisTimeout = 2 * time.Second
+
+// passBarrier passes a read barrier before the first attempt at a request, if it needs one. rt may
+// be nil.
+func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
+	switch {
+	case !rt.Reads(rq.Op):
+		// Apply checks the caller of a write. An engine may call another system before that, which
+		// a node with an old state must not do for a revoked token.
+		if rq.Mount == nil || ro.cluster.Status().StateAge <= defaultStaleAge {
+			return nil
+		}
+	case rt != nil && rt.WithoutQuorum:
+		if !request.LacksQuorum(ro.cluster.Status()) {
+			rq.TryBarrier(diagnosisTimeout)
+		}
+		return nil
+	case (rt == nil || !rt.Ops[rq.Op].IgnoresStale) && ro.allowsStaleRead(rq), chargedByCommand(rq, rt):
+		return nil
+	}
+	return rq.Barrier()
 }
 
 // allowsStaleRead reports whether the client accepts a stale read and the replica is recent enough.

@@ -110,10 +110,7 @@ func (p *pipeline) prepare() error {
 	if rq.Input.EphemeralLogin {
 		return nil // the login has passed the barrier
 	}
-	if !rt.Reads(rq.Op) || rt != nil && rt.WithoutQuorum || p.router.allowsStaleRead(rq) || chargedByCommand(rq, rt) {
-		return nil
-	}
-	return rq.Barrier()
+	return p.router.passBarrier(rq, rt)
 }
 
 // authorizeAndHandle makes one attempt at a request with a token.

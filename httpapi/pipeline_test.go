@@ -352,6 +352,35 @@ func TestStaleReadNeedsARecentState(t *testing.T) {
 	}
 }
 
+// TestRevokedTokenAtALaggingNode covers the requests with an effect that Apply does not check, and
+// the routes that also work without a quorum.
+func TestRevokedTokenAtALaggingNode(t *testing.T) {
+	t.Parallel()
+	for _, r := range [][2]string{
+		{"POST", "sys/step-down"}, {"POST", "sys/storage/raft/remove-peer"}, {"POST", "sys/storage/raft/snapshot"},
+		{"POST", "sys/grove/rotate-ca"}, {"GET", "sys/metrics"}, {"GET", "sys/ha-status"}, {"GET", "sys/pprof/heap"},
+		{"GET", "sys/storage/raft/configuration"},
+	} {
+		t.Run(r[1], func(t *testing.T) {
+			t.Parallel()
+			s := newServer(t)
+			id := s.token(obj{"policies": arr{"root"}})
+			s.store.lagging = true
+			s.post(rootID, "auth/token/revoke", obj{"token": id}).want(204)
+			s.call(r[0], id, r[1], nil, "X-Grove-Consistency", "stale").want(403)
+		})
+	}
+}
+
+func TestEngineWaitsForANodeWithAnOldState(t *testing.T) {
+	t.Parallel()
+	s := newServer(t)
+	s.post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).want(204)
+	s.store.barrier = func() error { return fsm.Errorf(fsm.Unavailable, "still catching up") }
+	s.cluster.status.StateAge = fsm.UnknownAge
+	s.post(rootID, "auth/userpass/users/amy", obj{"password": "secret"}).refused(503, "still catching up")
+}
+
 func TestStaleReads(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

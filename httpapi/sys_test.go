@@ -131,6 +131,38 @@ func TestInit(t *testing.T) {
 	s.list(rootID, "sys/policies/acl").want(200).is("data.keys", arr{"default", "root"})
 }
 
+func TestHealthOfANodeThatIsBehind(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		leader   string
+		age      time.Duration
+		catchUp  bool
+		wantCode int
+	}{
+		"current":                       {"n2", time.Second, false, 200},
+		"restarted, without a leader":   {"", fsm.UnknownAge, false, 474},
+		"restarted, with a heartbeat":   {"n2", fsm.UnknownAge, false, 474},
+		"restarted, catches up at once": {"n2", fsm.UnknownAge, true, 200},
+		"with heartbeats only":          {"n2", 6 * time.Second, false, 474},
+		"in an election":                {"", 6 * time.Second, false, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newServer(t)
+			st := &s.cluster.status
+			st.IsLeader, st.Leader.ID, st.LeaderSince, st.StateAge = false, tc.leader, time.Now().Add(time.Hour), tc.age
+			s.store.barrier = func() error {
+				if !tc.catchUp {
+					return fsm.Errorf(fsm.Unavailable, "behind")
+				}
+				st.StateAge = 0
+				return nil
+			}
+			s.get("", "sys/health").want(tc.wantCode)
+		})
+	}
+}
+
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)

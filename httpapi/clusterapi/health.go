@@ -14,9 +14,12 @@ import (
 )
 
 // health serves load balancers. Every node of an initialized cluster is active, because it accepts
-// reads and writes. The handler uses only local state, so it works without a quorum.
+// reads and writes. The handler also answers without a quorum.
 func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	st := a.Cluster.Status()
+	if st.Leader.ID != "" && st.StateAge > maxHealthyAge && rq.TryBarrier(catchUpTimeout) {
+		st = a.Cluster.Status()
+	}
 	code, err := healthCode(rq.Input.HTTP, healthCondition(st))
 	if err != nil {
 		return nil, err
@@ -40,9 +43,13 @@ var healthCodes = map[string]int{
 	"sealedcode": 0, "standbycode": 0, "performancestandbycode": 0, "drsecondarycode": 0,
 }
 
-// maxLeaderlessTime is how long a node may be without a leader before it is unhealthy. It is much
-// longer than an election.
-const maxLeaderlessTime = 5 * time.Second
+const (
+	// maxHealthyAge is how far the state of a node with a leader may be behind.
+	maxHealthyAge = 5 * time.Second
+	// catchUpTimeout is how long a health check waits for such a node. It covers a node that has
+	// just been initialized or has just got a new leader.
+	catchUpTimeout = 250 * time.Millisecond
+)
 
 // healthCondition returns the key in healthCodes for the state of this node. A node that cannot
 // serve is unhealthy, so that load balancers avoid it.
@@ -52,7 +59,7 @@ func healthCondition(st fsm.ClusterStatus) string {
 		return "uninitcode"
 	case isRemoved(st):
 		return "removedcode"
-	case st.Leader.ID == "" && time.Since(st.LeaderSince) > maxLeaderlessTime, st.Lagging:
+	case request.LacksQuorum(st), st.Lagging, st.StateAge == fsm.UnknownAge, st.Leader.ID != "" && st.StateAge > maxHealthyAge:
 		return "haunhealthycode"
 	}
 	return "activecode"

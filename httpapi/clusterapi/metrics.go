@@ -73,6 +73,9 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	if !st.LastContact.IsZero() {
 		gauge("raft_last_contact_seconds", "Time since the last contact with the leader.", max(0, time.Since(st.LastContact).Seconds()))
 	}
+	if st.StateAge != fsm.UnknownAge {
+		gauge("state_age_seconds", "Time since a majority last confirmed that this node's state is current.", st.StateAge.Seconds())
+	}
 	gauge("clock_skew_seconds", "How far this node's clock is from the median of the voters'.", float64(clockSkewMillis(st, st.NodeID))/1000)
 	if n.Audit != nil {
 		failures := n.Audit.Failures()

@@ -7,7 +7,15 @@ import (
 
 // Routes returns the routes of this package.
 func (a *API) Routes() []request.Route {
-	return append(a.nodeRoutes(), a.raftRoutes()...)
+	routes := append(a.nodeRoutes(), a.raftRoutes()...)
+	// Updates such as a restore act on the cluster directly, so Apply never checks their caller.
+	for _, rt := range routes {
+		if op, ok := rt.Ops[acl.Update]; ok {
+			op.IgnoresStale = true
+			rt.Ops[acl.Update] = op
+		}
+	}
+	return routes
 }
 
 func (a *API) nodeRoutes() []request.Route {

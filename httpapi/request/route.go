@@ -25,7 +25,7 @@ type Route struct {
 	Login              bool // is a login path or an OAuth2 endpoint, and requires no token
 	TakesWrappingToken bool // takes a wrapping token in the body or as the caller
 	NotAudited         bool // bypasses the audit devices, as in Vault
-	WithoutQuorum      bool // reads local state without a read barrier
+	WithoutQuorum      bool // reads local state if no read barrier can be passed
 	Streamed           bool // the body of an update is a file that the handler reads
 	LargeList          bool // the response grows with the number of tokens
 
@@ -69,6 +69,7 @@ type Operation struct {
 	DryRun func(rq *Context) (fsm.Scope, error)
 
 	Write          bool // Run proposes a command, which charges the caller
+	IgnoresStale   bool // Run proposes no command, but has an effect that a revoked token must not cause
 	CallerOnly     bool // Run reads no state but the caller's record
 	IgnoresLocks   bool // a locked token may request it
 	ChargeAfterRun bool // Run reads data that is deleted with the caller's last use

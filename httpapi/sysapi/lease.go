@@ -108,6 +108,9 @@ func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, erro
 	if !l.Renewable {
 		return nil, apierror.BadRequest("lease is not renewable")
 	}
+	if !rq.State.BarrierPassed {
+		return nil, apierror.ErrStale // the engine extends the credentials before Apply checks the caller
+	}
 	if err := rq.CheckWrapAfterEffect(); err != nil {
 		return nil, err
 	}
