@@ -42,6 +42,7 @@ func (a *adminServices) startLeaderLoops(ctx context.Context, tasks *task.Group,
 	tasks.Go(func() { a.members.RaiseClusterVersion(ctx, r) })
 	tasks.Go(func() { a.backup.RunSchedules(ctx) })
 	tasks.Go(func() { a.keys.rotateDataKeys(ctx) })
+	tasks.Go(func() { a.uses.WriteBatches(ctx) })
 }
 
 // SaveSnapshot exports a state that contains every write acknowledged before the call. See

@@ -71,7 +71,7 @@ func (rc *recovery) recoverCluster(c *raft.Config, store *raftlog.Store, snaps r
 	if err := raft.RecoverCluster(c, scratch, truncatedLog{store, last}, store, snaps, trans, to); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
-	if err := rc.advanceTerm(store, to); err != nil {
+	if err := errors.Join(rc.advanceTerm(store, to), clearConflict(rc.cfg.DataDir)); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
 	if err := errors.Join(os.Remove(file), disk.SyncDir(filepath.Dir(file))); err != nil {

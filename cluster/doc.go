@@ -11,6 +11,7 @@
 //     even if leaders, connections or this process fail.
 //   - Barrier returns when the local replica has everything that was acknowledged on any node
 //     before the call.
+//   - Status reports a StateAge: the replica has everything that was acknowledged before that.
 //   - Every wait has a deadline. The Node owns every goroutine, and Close waits for it.
 //   - Peer connections use mutual TLS and gossip is encrypted. No private key is in the log.
 //   - Only Raft decides about membership. Gossip and configuration are hints of where to ask.

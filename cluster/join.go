@@ -53,6 +53,9 @@ func (j *joiner) restartMember() error {
 	if err := j.checkDirectoryNotCopied(); err != nil {
 		return err
 	}
+	if err := checkNoConflict(j.cfg.DataDir); err != nil {
+		return err
+	}
 	store, err := j.runner.recovery.openLog()
 	if err != nil {
 		return err

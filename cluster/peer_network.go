@@ -65,6 +65,8 @@ func (n *Node) handlers(reporter *infoReporter) rpc.Handlers {
 		rpc.CallUses:      n.raft.RequireMember(n.admin.uses.ServeReport),
 		rpc.CallLeave:     n.raft.RequireMember(n.admin.members.ServeLeave),
 		rpc.CallPreselect: n.admin.preselect.Serve,
+
+		rpc.CallGatherUses: n.admin.uses.ServeGather,
 	}
 	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.admin.backup.ServeRestoreStream}
 }

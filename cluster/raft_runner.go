@@ -27,6 +27,7 @@ type raftRunner struct {
 	identity *identityStore
 	recovery *recovery
 	votes    *voteGuard
+	acks     *rafttransport.Acknowledgements
 
 	// onStart starts the loops that need a running Raft. notify is Raft's NotifyCh.
 	onStart   func(r *raft.Raft, notify <-chan bool)
@@ -34,7 +35,7 @@ type raftRunner struct {
 }
 
 // resume starts Raft on an existing log, and reports whether the node is still creating its
-// cluster. If it is not, Raft receives no requests until compareLogWithMembers has run.
+// cluster. If it is not, Raft receives no requests until it has asked the members about its log.
 func (rr *raftRunner) resume(store *raftlog.Store) (bootstrapping bool, err error) {
 	rr.identity.mu.Lock()
 	defer rr.identity.mu.Unlock()
@@ -97,6 +98,7 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 	trans := rafttransport.New(rr.peers.port.StreamLayer(), rafttransport.Config{
 		Logger: rr.cfg.Logger, Raft: rr.raft, Replica: rr.replica, DataDir: rr.cfg.DataDir,
 		FirstIndex: store.FirstIndex, CandidacyError: rr.votes.candidacyError, Compared: rr.votes.missing.compared,
+		CheckCandidate: rr.votes.checkCandidate, Acknowledgements: rr.acks, GetLog: store.GetLog, OnConflict: rr.stopOnConflict,
 	})
 	rr.replica.SetOnProgress(trans.OnProgress)
 	store.SetHooks(raftlog.Hooks{

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/rafttransport"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
@@ -72,6 +73,7 @@ type infoReporter struct {
 	members  *membership.Service
 	identity *identityStore
 	votes    *voteGuard
+	acks     *rafttransport.Acknowledgements
 }
 
 // serveInfo returns this node's Info and records addr as the caller's address.
@@ -109,7 +111,7 @@ func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
 	if r == nil {
 		return nodeinfo.LogProgress{MayNotVote: true}
 	}
-	p := nodeinfo.LogProgress{Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions()}
+	p := nodeinfo.LogProgress{Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions(), Stored: ir.acks.Committed()}
 	p.LastTerm = localraft.LastLogTerm(r)
 	if last := r.LastContact(); r.State() != raft.Leader && !last.IsZero() {
 		p.LastContact = time.Since(last)

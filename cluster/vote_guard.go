@@ -2,11 +2,8 @@ package cluster
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/leadership"
@@ -18,16 +15,18 @@ import (
 
 // voteGuard decides whether this node may vote and whether it may campaign.
 type voteGuard struct {
-	cfg      *Config
-	tasks    *task.Group
-	peers    *peerNetwork
-	raft     *localraft.Handle
-	leader   *leadership.Tracker
-	clocks   *clockskew.Monitor
-	identity *identityStore
+	cfg       *Config
+	tasks     *task.Group
+	peers     *peerNetwork
+	raft      *localraft.Handle
+	leader    *leadership.Tracker
+	clocks    *clockskew.Monitor
+	identity  *identityStore
+	freshness *freshness
 
 	joinIndex atomic.Uint64 // the leader's last index when it admitted this node
 	missing   missingEntries
+	members   memberLogs
 }
 
 const (
@@ -91,9 +90,8 @@ func (g *voteGuard) checkVote() error {
 // missingEntries tracks entries that this node has acknowledged and lost.
 type missingEntries struct {
 	until     atomic.Pointer[raftlog.Position] // the former end of the log, or nil
-	comparing atomic.Bool                      // true until compareLogWithMembers has finished
-	// compared is closed when compareLogWithMembers has finished. It is nil if no comparison is
-	// needed.
+	comparing atomic.Bool                      // true during the first round of compareLogWithMembers
+	// compared is closed after that round. It is nil if no comparison is needed.
 	compared chan struct{}
 }
 
@@ -102,8 +100,14 @@ func (g *voteGuard) setMissingEntries(until raftlog.Position) {
 	if until == (raftlog.Position{}) {
 		return
 	}
-	if known := g.missing.until.Load(); known == nil || known.Behind(until) {
-		g.missing.until.Store(&until)
+	for { // several members can report a loss at the same time
+		known := g.missing.until.Load()
+		if known != nil && !known.Behind(until) {
+			return
+		}
+		if g.missing.until.CompareAndSwap(known, &until) {
+			break
+		}
 	}
 	g.cfg.Logger.Warn("this node has lost log entries that it had acknowledged: it neither votes nor leads until it has them again", "until", until.Index)
 }
@@ -131,34 +135,4 @@ func (g *voteGuard) hasAcknowledgedEntries() bool {
 		g.cfg.Logger.Info("this node has the log entries again that it had lost, and votes", "until", until.Index)
 	}
 	return !g.missing.comparing.Load()
-}
-
-// compareLogWithMembers asks the other members how long this node's log was. This detects an old
-// copy of the data directory, which looks intact on disk. Until all members have answered or timed
-// out, the node does not vote. It also accepts no entries, because they would distort the
-// comparison.
-func (g *voteGuard) compareLogWithMembers(r *raft.Raft) {
-	defer close(g.missing.compared)
-	defer g.missing.comparing.Store(false)
-	var wait sync.WaitGroup
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if string(s.ID) == g.raft.ID() {
-			continue
-		}
-		wait.Go(func() {
-			in, err := g.peers.info.Fetch(g.tasks.Context(), string(s.ID), string(s.Address))
-			known, ok := in.KnownPositions[g.identity.incarnation()]
-			end := raftlog.Position{Term: localraft.LastLogTerm(r), Index: r.LastIndex()}
-			if err != nil || !ok || !end.Behind(known) {
-				return
-			}
-			// Log only if damage on disk does not already explain the gap.
-			if until := g.missing.until.Load(); until == nil || until.Index < known.Index {
-				g.cfg.Logger.Error("this data directory is an older copy: the node has acknowledged more than its log holds. Never put back a copy of it: empty it, and the node joins again",
-					"directory", g.cfg.DataDir, "last_entry", end.Index, "acknowledged", known.Index, "known_by", s.ID)
-			}
-			g.setMissingEntries(known)
-		})
-	}
-	wait.Wait()
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,6 +23,7 @@ import (
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/preselect"
 	"github.com/tokengrove/grove/cluster/propose"
+	"github.com/tokengrove/grove/cluster/rafttransport"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/seal"
@@ -178,7 +180,20 @@ func newUseCollector(n *Node) *lastuse.Collector {
 			_, err := n.leader.Call(ctx, rpc.CallUses, uses)
 			return err
 		},
+		Gather: n.gatherUses,
 	})
+}
+
+// gatherUses makes the other members report their uses. A failure needs no handling: members also
+// report without being asked.
+func (n *Node) gatherUses(ctx context.Context) {
+	var calls sync.WaitGroup
+	for _, s := range n.raft.Servers() {
+		if string(s.ID) != n.raft.ID() {
+			calls.Go(func() { n.peers.rpc.Call(ctx, string(s.Address), rpc.CallGatherUses, nil) })
+		}
+	}
+	calls.Wait()
 }
 
 func newBackupService(n *Node, proposer *propose.Proposer) *backup.Service {
@@ -193,12 +208,13 @@ func newBackupService(n *Node, proposer *propose.Proposer) *backup.Service {
 func (n *Node) wireLifecycle(id *identityStore, proposer *propose.Proposer) {
 	votes := &voteGuard{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
-		clocks: n.clocks, identity: id,
+		clocks: n.clocks, identity: id, freshness: &n.freshness,
 	}
+	acks := rafttransport.NewAcknowledgements(n.raft)
 	votes.joinIndex.Store(id.current.JoinIndex)
 	reporter := &infoReporter{
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft,
-		members: n.admin.members, identity: id, votes: votes,
+		members: n.admin.members, identity: id, votes: votes, acks: acks,
 	}
 	loop := &leaderLoop{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, leader: n.leader, clocks: n.clocks,
@@ -207,7 +223,7 @@ func (n *Node) wireLifecycle(id *identityStore, proposer *propose.Proposer) {
 	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: id, votes: votes}
 	n.runner = &raftRunner{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
-		identity: id, recovery: rc, votes: votes,
+		identity: id, recovery: rc, votes: votes, acks: acks,
 		onStart: func(r *raft.Raft, notify <-chan bool) { startRaftLoops(n, loop, r, notify) },
 	}
 	n.joiner = &joiner{

@@ -1,9 +1,9 @@
 // Package lastuse replicates the last use of tokens without a log entry per request.
 //
-// Contract: every node collects uses in memory and reports them to the leader, which writes at most
-// one batch per interval. A node keeps a use until its own replica shows it, so a change of the
-// leader loses nothing. A node that crashes loses the uses that it has not passed on. Without uses,
-// there is no message and no log entry.
+// Contract: every node collects uses in memory. Once per interval the leader gathers them and
+// writes one batch, so a crash of all nodes loses the uses of one interval. A node keeps a use until
+// its own replica shows it, so a change of the leader loses nothing. Without uses, there is no log
+// entry.
 package lastuse
 
 import (
@@ -27,6 +27,8 @@ const (
 	maxShard = fsm.MaxUses
 	// repeatSeconds is the period in which repeated uses of a token are collected once.
 	repeatSeconds = 16
+	// gatherTimeout is how long a batch waits for a member that does not answer.
+	gatherTimeout = 2 * time.Second
 )
 
 // Config holds the dependencies of a Collector. All fields are required.
@@ -38,6 +40,8 @@ type Config struct {
 	Propose  func(context.Context, fsm.Command) (fsm.Result, error)
 	// Report passes its argument to ServeReport on the leader.
 	Report func(context.Context, []byte) error
+	// Gather calls ServeGather on all other members, and waits for them.
+	Gather func(context.Context)
 }
 
 // Collector holds the uses that are not replicated yet. It is safe for concurrent use.
@@ -93,27 +97,50 @@ func (c *Collector) ServeReport(_ context.Context, body []byte) ([]byte, error) 
 	return nil, nil
 }
 
-// Run passes the uses on until ctx ends. A follower reports twice per interval.
+// ServeGather reports this node's uses at the request of the leader.
+func (c *Collector) ServeGather(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, c.send(ctx, c.report)
+}
+
+// Run reports a follower's uses twice per interval, until ctx ends. Leaders of earlier releases do
+// not gather them, and the reports halve what the crash of a follower loses.
 func (c *Collector) Run(ctx context.Context) {
-	for round := 1; ; round++ {
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(c.cfg.Interval / 2):
 		}
-		var err error
-		switch {
-		case !c.cfg.Leading():
-			err = c.send(ctx, c.report)
-		case round%2 == 0:
-			err = c.Flush(ctx)
-		}
-		if err != nil && ctx.Err() == nil {
-			c.cfg.Logger.Debug("failed to record the last use of tokens, will retry", "error", err)
+		if !c.cfg.Leading() {
+			c.logFailure(ctx, c.send(ctx, c.report))
 		}
 		if n := c.dropped.Swap(0); n > 0 {
 			c.cfg.Logger.Warn("too many tokens are in use: some last uses are not recorded", "uses", n)
 		}
+	}
+}
+
+// WriteBatches writes the uses of all members once per interval, until ctx ends with the
+// leadership. The first batch is written immediately, because the former leader's may be overdue.
+func (c *Collector) WriteBatches(ctx context.Context) {
+	tick := time.NewTicker(c.cfg.Interval)
+	defer tick.Stop()
+	for {
+		soon, cancel := context.WithTimeout(ctx, gatherTimeout)
+		c.cfg.Gather(soon)
+		cancel()
+		c.logFailure(ctx, c.Flush(ctx))
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+func (c *Collector) logFailure(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		c.cfg.Logger.Debug("failed to record the last use of tokens, will retry", "error", err)
 	}
 }
 

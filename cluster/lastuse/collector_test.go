@@ -22,6 +22,7 @@ type fakeCluster struct {
 	mu      sync.Mutex
 	machine *fsm.Machine
 	leader  *Collector
+	nodes   []*Collector
 	tokens  []token.Hash
 }
 
@@ -73,7 +74,15 @@ func (c *fakeCluster) newNode() (n *Collector) {
 			_, err := c.currentLeader().ServeReport(ctx, body)
 			return err
 		},
+		Gather: func(ctx context.Context) {
+			for _, other := range c.nodes {
+				if other != n {
+					other.ServeGather(ctx, nil)
+				}
+			}
+		},
 	})
+	c.nodes = append(c.nodes, n)
 	return n
 }
 
@@ -100,12 +109,44 @@ func TestOneBatchAMinuteIsAccurateToFiveMinutes(t *testing.T) {
 		for _, n := range nodes {
 			go n.Run(t.Context())
 		}
+		go c.leader.WriteBatches(t.Context())
+		synctest.Wait()
 		for second := 1; second < 1200; second++ {
 			<-time.After(time.Second)
 			nodes[second%3].Record(c.tokens[second%10], now())
 			if second > 120 {
 				c.wantState(start + uint64(second/60))
 			}
+		}
+	})
+}
+
+// TestUseIsInTheLogWithinAMinute uses a new token in every second at a follower, whose reports are
+// out of phase with the leader's batches. The leader changes just before a batch is due.
+func TestUseIsInTheLogWithinAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, 300)
+		first, next, follower := c.newNode(), c.newNode(), c.newNode()
+		c.leader = first
+		leadership, resign := context.WithCancel(t.Context())
+		defer resign()
+		go first.WriteBatches(leadership)
+		<-time.After(5500 * time.Millisecond)
+		go follower.Run(t.Context())
+		for second, h := range c.tokens {
+			follower.Record(h, now())
+			<-time.After(time.Second)
+			if second == 170 {
+				resign()
+				c.view(func(*fsm.Machine) { c.leader = next })
+				go next.WriteBatches(t.Context())
+			}
+			synctest.Wait()
+			c.view(func(m *fsm.Machine) {
+				if second >= 59 && m.Tokens().Status(c.tokens[second-59], 0).LastUsed == 0 {
+					t.Fatalf("the use of second %d is not in the log a minute later", second-59)
+				}
+			})
 		}
 	})
 }
@@ -123,6 +164,7 @@ func TestUsesOutliveTheLeaderThatReceivedThem(t *testing.T) {
 		}
 		<-time.After(45 * time.Second)
 		c.view(func(*fsm.Machine) { c.leader = next })
+		go next.WriteBatches(t.Context())
 		<-time.After(4 * time.Minute)
 		c.wantState(start + 2) // one batch in two parts
 		synctest.Wait()

@@ -40,6 +40,9 @@ type LogProgress struct {
 	// KnownPositions holds the log ends that members reported when this node last led, by
 	// incarnation.
 	KnownPositions map[string]raftlog.Position `json:"known,omitempty"`
+	// Stored holds the last committed index that each member is known to have stored, by node ID.
+	// Earlier releases do not send it.
+	Stored map[string]uint64 `json:"stored,omitempty"`
 }
 
 // JoinInfo holds the fields of a join request. Cluster is the ID of the cluster to join. Returning

@@ -26,10 +26,11 @@ const maxPipelineBacklog = 256
 // Shutdown would never return.
 type appendPipeline struct {
 	raft.AppendPipeline
-	sender    *parallelSender // nil disables parallel sends
-	pacer     *idlePacer
-	responses chan raft.AppendFuture
-	closed    chan struct{}
+	sender     *parallelSender // nil disables parallel sends
+	pacer      *idlePacer
+	onAccepted func(term, index uint64) // receives the follower's match index; may be nil
+	responses  chan raft.AppendFuture
+	closed     chan struct{}
 
 	sent     sentLog
 	inflight inflightAppends
@@ -269,6 +270,9 @@ func (p *appendPipeline) onResponse(f raft.AppendFuture) bool {
 		p.inflight.rejection = resp
 	case len(entries) > 0:
 		p.inflight.matchIndex = entries[len(entries)-1].Index
+		if p.onAccepted != nil {
+			p.onAccepted(f.Request().Term, p.inflight.matchIndex)
+		}
 	}
 	p.deliverReady() // the next AppendEntries reports a failure
 	return flight.parallel

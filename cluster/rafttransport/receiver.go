@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/raftlog"
@@ -33,6 +34,9 @@ type Replica interface {
 //     never had. The append is refused, and the leader sends its own snapshot (sendSnapshot).
 //   - A candidate with a log that ends before the base gets no vote. The library compares only with
 //     the last log entry, which can be a stale one from an older term than the base.
+//
+// It also protects against members that have lost entries: it refuses the candidates that
+// Config.CheckCandidate refuses, and any leader that contradicts a committed entry.
 type raftReceiver struct {
 	transport   *raft.NetworkTransport
 	toRaft      chan raft.RPC
@@ -42,6 +46,12 @@ type raftReceiver struct {
 	currentTerm func() uint64
 	lastIndex   func() uint64
 	commitIndex func() uint64
+	log         hclog.Logger
+	acks        *Acknowledgements
+	// These are the functions of Config with the same names. Nil disables their checks.
+	checkCandidate func(end raftlog.Position) error
+	getLog         func(uint64, *raft.Log) error
+	onConflict     func(error)
 	// compared is Config.Compared.
 	compared <-chan struct{}
 	quiesced quiescedTimer
@@ -77,17 +87,23 @@ func (r *raftReceiver) forwardRequests(ctx context.Context) {
 func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		r.acks.onAppend(q)
 		limitCommitIndex(q) // leaders of release 495c6f6 do not limit it
 		if base := r.replica.Base(); base != nil && q.Term >= r.currentTerm() && !trimAppend(*base, q) {
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: q.Term, LastLog: base.Index}, errBaseMismatch)
 			return
 		}
+		if err := r.checkCommitted(q); err != nil {
+			r.onConflict(err)
+			rpc.Respond(nil, err)
+			return
+		}
 	case *raft.RequestVoteRequest:
-		if base := r.replica.Base(); base != nil && (raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}).Behind(*base) {
+		if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
 			q.LastLogTerm, q.LastLogIndex = 0, 0
 		}
 	case *raft.RequestPreVoteRequest:
-		if base := r.replica.Base(); base != nil && (raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}).Behind(*base) {
+		if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
 			q.LastLogTerm, q.LastLogIndex = 0, 0
 		}
 	case *raft.InstallSnapshotRequest:
@@ -96,6 +112,40 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 	}
 	r.forwardToRaft(ctx, rpc)
 	r.quiesced.observe(rpc.Command, r.currentTerm())
+}
+
+// refusesCandidate reports whether a candidate whose log ends at end must not get this node's vote.
+// The caller then presents an empty log to Raft, which refuses it.
+func (r *raftReceiver) refusesCandidate(id []byte, end raftlog.Position) bool {
+	if base := r.replica.Base(); base != nil && end.Behind(*base) {
+		return true
+	}
+	if r.checkCandidate == nil {
+		return false
+	}
+	err := r.checkCandidate(end)
+	if err != nil {
+		r.log.Warn("refusing to vote", "candidate", string(id), "reason", err)
+	}
+	return err != nil
+}
+
+// checkCommitted returns an error if an append would replace a committed entry. The library would
+// truncate the log, and continue with a state that has applied the old entry. Logs that agree in
+// one entry agree in all before it, so only the last committed entry of the append is compared.
+func (r *raftReceiver) checkCommitted(q *raft.AppendEntriesRequest) error {
+	committed := r.commitIndex()
+	if r.getLog == nil || len(q.Entries) == 0 || q.Entries[0].Index > committed || q.Term < r.currentTerm() {
+		return nil
+	}
+	theirs := q.Entries[min(committed-q.Entries[0].Index, uint64(len(q.Entries)-1))]
+	var ours raft.Log
+	// Raft itself refuses an append that overlaps an unreadable entry.
+	if r.getLog(theirs.Index, &ours) != nil || ours.Term == theirs.Term {
+		return nil
+	}
+	return fmt.Errorf("the leader %s contradicts a committed entry: its entry %d is of term %d, and this node has applied one of term %d",
+		q.ID, theirs.Index, theirs.Term, ours.Term)
 }
 
 func (r *raftReceiver) forwardToRaft(ctx context.Context, rpc raft.RPC) {
@@ -167,7 +217,7 @@ func rpcHeader() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: raft.Pr
 // AppendEntries, rule 5). The library caps it at the end of the follower's log instead. That log
 // can end with uncommitted entries of a former leader, which must not be applied.
 func limitCommitIndex(a *raft.AppendEntriesRequest) {
-	a.LeaderCommitIndex = min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries)))
+	a.LeaderCommitIndex = min(a.LeaderCommitIndex, endOf(a))
 }
 
 // trimAppend removes the entries up to base from an append, and reports whether the append agrees
@@ -176,7 +226,7 @@ func limitCommitIndex(a *raft.AppendEntriesRequest) {
 // It also disables Raft's check of the previous entry. Raft would compare with its own log, which
 // can hold a former leader's entry at that index.
 func trimAppend(base raftlog.Position, a *raft.AppendEntriesRequest) (agrees bool) {
-	last := a.PrevLogEntry + uint64(len(a.Entries))
+	last := endOf(a)
 	switch {
 	case a.PrevLogEntry > base.Index || last == 0:
 		return true

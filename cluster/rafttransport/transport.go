@@ -2,6 +2,8 @@
 //   - sends entries to the followers while the leader writes them (parallel_send.go);
 //   - checks incoming requests against rules that the library lacks (receiver.go);
 //   - sends fewer messages while the leader is idle (idle.go, quiesce.go);
+//   - resumes the replication as soon as a follower returns (reconnect.go);
+//   - records which committed entries the other members have stored (acknowledgements.go);
 //   - disables the unsafe heartbeat fast path;
 //   - holds back vote requests while the node must not lead.
 package rafttransport
@@ -17,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
 const (
@@ -37,6 +40,15 @@ type Config struct {
 	FirstIndex func() (uint64, error)
 	// CandidacyError returns an error while the node must not request votes.
 	CandidacyError func() error
+	// CheckCandidate returns an error if a log that ends at end must not win an election, be it
+	// this node's or another's.
+	CheckCandidate func(end raftlog.Position) error
+	// Acknowledgements receives what the other members have stored.
+	Acknowledgements *Acknowledgements
+	// GetLog reads an entry of the log.
+	GetLog func(index uint64, l *raft.Log) error
+	// OnConflict is called when a leader contradicts a committed entry. The node must stop.
+	OnConflict func(error)
 	// Compared, if not nil, is closed once the node has compared its log with the members. Incoming
 	// requests wait until then.
 	Compared <-chan struct{}
@@ -50,6 +62,8 @@ type Transport struct {
 	receiver       *raftReceiver   // nil passes requests to Raft unchecked
 	pacer          *idlePacer
 	quiescer       *quiescer // nil if pacer is
+	reconnect      *reconnectWaiter
+	acks           *Acknowledgements
 	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
 }
@@ -63,11 +77,19 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 	in := &raftReceiver{
 		transport: t, toRaft: make(chan raft.RPC), replica: cfg.Replica, dataDir: cfg.DataDir,
 		firstIndex: cfg.FirstIndex, currentTerm: cfg.Raft.CurrentTerm, lastIndex: cfg.Raft.LastIndex,
-		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared,
+		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared, log: cfg.Logger,
+		checkCandidate: cfg.CheckCandidate, acks: cfg.Acknowledgements, getLog: cfg.GetLog, onConflict: cfg.OnConflict,
 		quiesced: quiescedTimer{timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections},
 	}
 	pacer := newIdlePacer(min(idleHeartbeatInterval, cfg.Raft.Scale(idleHeartbeatInterval)), cfg.Raft.TriggerHeartbeats)
-	return Transport{t, cfg.CandidacyError, newParallelSender(cfg.Raft.CommitIndex), in, pacer, newQuiescer(cfg.Raft.MayQuiesce), cfg.Raft.TakeSnapshot}
+	replicating := func(id raft.ServerID, term uint64) bool {
+		return cfg.Raft.LeadsInTerm(term) && cfg.Raft.HasServer(string(id))
+	}
+	return Transport{
+		NetworkTransport: t, candidacyError: cfg.CandidacyError, sender: newParallelSender(cfg.Raft.CommitIndex),
+		receiver: in, pacer: pacer, quiescer: newQuiescer(cfg.Raft.MayQuiesce),
+		reconnect: newReconnectWaiter(replicating), acks: cfg.Acknowledgements, snapshot: cfg.Raft.TakeSnapshot,
+	}
 }
 
 // Run passes incoming requests to Raft until ctx ends.
@@ -90,6 +112,7 @@ func (t Transport) Close() error {
 func (t Transport) OnProgress() {
 	t.pacer.markActive()
 	t.sender.scheduleCommitIndex()
+	t.acks.onCommit()
 }
 
 // SetHeartbeatHandler implements raft.Transport and disables the heartbeat fast path. A heartbeat
@@ -122,13 +145,41 @@ func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *
 	if err != nil || !resp.Success {
 		t.pacer.markActive() // a follower that has restarted needs the commit index again
 	}
-	if err == nil || err.Error() != errBaseMismatch.Error() || t.snapshot == nil {
-		return err
+	switch {
+	case isHeartbeat(args):
+		if err == nil {
+			t.reconnect.onHeartbeatAnswered(id)
+		}
+	case err == nil:
+		if resp.Success {
+			t.acks.onAccepted(id, args.Term, endOf(args))
+		}
+	case err.Error() == errBaseMismatch.Error() && t.snapshot != nil:
+		if err := t.sendSnapshot(id, to, args, resp.LastLog); err != nil {
+			return fmt.Errorf("%w: %v", errBaseMismatch, err)
+		}
+		return nil // the append was refused, and Raft sends another one
+	default:
+		t.reconnect.wait(id, args.Term)
 	}
-	if err := t.sendSnapshot(id, to, args, resp.LastLog); err != nil {
-		return fmt.Errorf("%w: %v", errBaseMismatch, err)
+	return err
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := t.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
+	switch {
+	case err != nil:
+		// The wait can last for days, and an open snapshot keeps its disk space after its deletion.
+		// The caller ignores the error of its own Close.
+		if file, ok := data.(io.Closer); ok {
+			file.Close()
+		}
+		t.reconnect.wait(id, args.Term)
+	case resp.Success:
+		t.acks.onAccepted(id, args.Term, args.LastLogIndex)
 	}
-	return nil // the append was refused, and Raft sends another one
+	return err
 }
 
 // sendSnapshot sends a new snapshot to a follower. Raft itself sends one only if the entries that
@@ -158,12 +209,13 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 	}
 	pipeline := newAppendPipeline(p, t.sender)
 	pipeline.pacer = t.pacer
+	pipeline.onAccepted = func(term, index uint64) { t.acks.onAccepted(id, term, index) }
 	return pipeline, nil
 }
 
 // RequestVote implements raft.Transport. It sends nothing while the node must not campaign.
 func (t Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.checkCandidacy(); err != nil {
+	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
 		return err
 	}
 	return t.NetworkTransport.RequestVote(id, to, args, resp)
@@ -171,15 +223,21 @@ func (t Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *ra
 
 // RequestPreVote implements raft.WithPreVote.
 func (t Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.checkCandidacy(); err != nil {
+	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
 		return err
 	}
 	return t.NetworkTransport.RequestPreVote(id, to, args, resp)
 }
 
-func (t Transport) checkCandidacy() error {
-	if t.candidacyError == nil {
+// checkCandidacy returns an error if this node, whose log ends at end, must not request votes.
+func (t Transport) checkCandidacy(end raftlog.Position) error {
+	if t.candidacyError != nil {
+		if err := t.candidacyError(); err != nil {
+			return err
+		}
+	}
+	if t.receiver == nil || t.receiver.checkCandidate == nil {
 		return nil
 	}
-	return t.candidacyError()
+	return t.receiver.checkCandidate(end)
 }

@@ -130,10 +130,10 @@ func TestIneligibleNodeRequestsNoVotes(t *testing.T) {
 	t.Parallel()
 	why := errors.New("a wrong clock")
 	tr := Transport{candidacyError: func() error { return why }} // would panic if it sent anything
-	if err := tr.RequestVote("a", "a:1", nil, nil); !errors.Is(err, why) {
+	if err := tr.RequestVote("a", "a:1", new(raft.RequestVoteRequest), nil); !errors.Is(err, why) {
 		t.Errorf("a vote was asked for: %v", err)
 	}
-	if err := tr.RequestPreVote("a", "a:1", nil, nil); !errors.Is(err, why) {
+	if err := tr.RequestPreVote("a", "a:1", new(raft.RequestPreVoteRequest), nil); !errors.Is(err, why) {
 		t.Errorf("a pre-vote was asked for: %v", err)
 	}
 }

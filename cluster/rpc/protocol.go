@@ -31,6 +31,8 @@ const (
 	// 24 is reserved.
 	CallPreselect byte = 25
 
+	CallGatherUses byte = 26
+
 	statusOK        byte = 0
 	statusNotLeader byte = 1 // not executed
 	statusRefused   byte = 2 // not executed; the payload is the reason
