@@ -123,8 +123,8 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if n.raft.Get() == nil {
 		return fsm.Result{}, localraft.NoClusterError()
 	}
-	if filter, ok := fsm.RevocationFilter(c); ok {
-		if err := n.admin.preselect.Run(ctx, filter); err != nil {
+	if request := fsm.PreselectionOf(c); request != "" {
+		if err := n.admin.preselect.Run(ctx, request); err != nil {
 			return fsm.Result{}, err
 		}
 	}

@@ -65,11 +65,15 @@ func fill(v reflect.Value, n *int) {
 	}
 }
 
-// laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec and
-// TestInheritanceBytes cover them.
+// laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec,
+// TestInheritanceBytes and TestDialectBytes cover them.
 var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[token.Record](): {"Settled", "Inherited"},
 	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited"},
+
+	reflect.TypeFor[Lock]():           {"Dialect", "Descendants"},
+	reflect.TypeFor[Notice]():         {"Dialect"},
+	reflect.TypeFor[RevokeByFilter](): {"Dialect"},
 }
 
 // firstKindWith maps types that were added to records to the first command kind that carries them.

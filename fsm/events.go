@@ -70,6 +70,8 @@ type EventDetail struct {
 	Policy string `json:"policy,omitempty"`
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
+
+	Descendants bool `json:"descendants,omitempty"` // the lock covers them
 }
 
 // Size returns the length of the texts that the event keeps in memory.

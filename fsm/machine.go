@@ -41,8 +41,8 @@
 // Every command has a bound on its work, for any size of the state, because no request is served
 // while an entry is applied. Larger work continues in later entries, and the leader creates entries
 // while any is pending; to readers it is complete from the first entry on. The exception is
-// RevokeByFilter: without a usable Preselection, it reads every token once. Its writes are bounded
-// like all others.
+// RevokeByFilter, and PutLock for descendants: without a usable Preselection, they read every token
+// once. Their writes are bounded like all others.
 //
 // # Reclaiming
 //
@@ -226,6 +226,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	m.meta.index, m.meta.at = index, max(m.meta.at, e.At)
 	m.dedup.answers.DropExpired(m.meta.at, sweepStep)
 	m.tokens.receipts.DropExpired(m.meta.at, sweepStep)
+	m.tokens.recent.dropExpired(m.meta.at)
 	m.tokens.expireLocks()
 	m.tokens.preselections.dropExpired(m.meta.at)
 	sets := m.tokens.forest.SetRevocations()
@@ -440,8 +441,8 @@ type Metrics struct {
 	Restores    uint64                 // restored snapshots
 	Created     uint64                 // service tokens that were ever created
 	Charges     uint64                 // since the machine was made or restored
-	// FullScans counts the revocations by filter for which Apply read every token, in the same
-	// period. The others had a Preselection.
+	// FullScans counts the revocations by filter and the locks of descendants for which the machine
+	// read every token, in the same period. The others had a Preselection.
 	FullScans uint64
 }
 

@@ -356,6 +356,7 @@ func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
 	_, c.Lost = now.tokens.countMissingFrom(&m.tokens, m.meta.at)
 	m.tokens.mergeUses(&now.tokens, same)
 	m.leases.revokeIssuedSince(&now.leases)
+	m.tokens.coverDescendants()
 	return c
 }
 

@@ -35,10 +35,12 @@ type Notice struct {
 	Version   uint64 `cbor:"5,keyasint,omitempty"` // counts the writes
 	Sent      uint64 `cbor:"6,keyasint,omitempty"`
 	LastError string `cbor:"7,keyasint,omitempty"` // "" while deliveries succeed
+
+	Dialect filter.Dialect `cbor:"8,keyasint,omitempty"`
 }
 
 // check returns an error if the notice is invalid.
-func (n *Notice) check() error {
+func (n *Notice) check(prepared *Preselection) error {
 	switch {
 	case n.Name == "" || len(n.Name) > maxNoticeName:
 		return fmt.Errorf("a notice needs a name of at most %d bytes", maxNoticeName)
@@ -47,13 +49,13 @@ func (n *Notice) check() error {
 	case len(n.Receiver) > maxNoticeReceiver:
 		return fmt.Errorf("the URL and its settings have %d bytes, at most %d are allowed", len(n.Receiver), maxNoticeReceiver)
 	}
-	if _, err := filter.Parse(n.Filter); err != nil {
+	if _, err := prepared.parse(n.Filter, n.Dialect); err != nil {
 		return fmt.Errorf("the filter is invalid") // the parser's texts must not become state
 	}
 	return nil
 }
 
-// Expiry is one deadline of one token. The CBOR keys are on disk: never reuse one.
+// Expiry is the real end of one token. The CBOR keys are on disk: never reuse one.
 type Expiry struct {
 	Accessor token.Accessor `cbor:"1,keyasint"`
 	Deadline token.Instant  `cbor:"2,keyasint"`
@@ -125,9 +127,11 @@ func (c *PutNotice) conflicts(m *Machine) bool {
 
 func (c *PutNotice) apply(m *Machine, _ *applyContext) Result {
 	n, known := m.tokens.notices.Get(c.Notice.Name)
-	switch err := c.Notice.check(); {
+	switch err := c.Notice.check(m.tokens.preselections.take(c.preselection())); {
 	case m.meta.version < FilterVersion:
 		return refuse(Invalid, "a notice needs cluster version %d", FilterVersion)
+	case c.Notice.Dialect > m.FilterDialect():
+		return refuse(Invalid, "the notice needs cluster version %d", DialectVersion)
 	case err != nil:
 		return refuse(Invalid, "%v", err)
 	case !known && m.tokens.notices.byName.Len() >= maxNotices:
@@ -191,18 +195,19 @@ func (c *RecordNotices) apply(m *Machine, x *applyContext) Result {
 
 // DueExpiries returns the expiries that a notice has to announce at now, earliest first.
 func (f *Frozen) DueExpiries(n *NoticeState, now token.Instant) (due []Expiry, err error) {
-	parsed, err := filter.Parse(n.Filter)
+	parsed, err := n.Dialect.Parse(n.Filter)
 	if err != nil {
 		return nil, err
 	}
 	search := f.Search(now)
+	search.env.IgnoreCost = true
 	view, until := search.view, search.env.Now.Add(n.Before)
 	selected, err := search.Select(parsed)
 	if err != nil {
 		return nil, err
 	}
 	for ref := range selected.All {
-		if deadline := view.Deadline(ref); isPast(deadline, until) {
+		if deadline := view.End(ref); isPast(deadline, until) {
 			if e := (Expiry{view.Accessor(ref), deadline}); !n.hasSent(e) {
 				due = append(due, e)
 			}
@@ -244,7 +249,7 @@ func (ns *Notices) restore(kind RowKind, body []byte) error {
 				return fmt.Errorf("notice %q is a duplicate or exceeds the limit", n.Name)
 			}
 			ns.put(NoticeState{Notice: n})
-			return n.check()
+			return n.check(&Preselection{})
 		})
 	}
 	return decodeRow(body, func(r SentExpiryRow) error {

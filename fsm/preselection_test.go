@@ -5,13 +5,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-func preselect(tb testing.TB, m *Machine, text string, now token.Instant) {
+func preselect(tb testing.TB, m *Machine, c Command, now token.Instant) {
 	tb.Helper()
-	p := m.Preselect(mustParseFilter(tb, text), now)
+	p, err := NewPreselection(PreselectionOf(c))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	p.Freeze(m, now)
 	if err := p.Scan(func() {}); err != nil {
 		tb.Fatal(err)
 	}
@@ -24,8 +29,8 @@ func TestPreselectionChangesNoResult(t *testing.T) {
 	for seed := range uint64(seeds) {
 		c := newRandomForest(t, seed)
 		c.addRestoredFollower()
-		text := c.randomFilter(c.rand.IntN(3)).text
-		preselect(t, c.m, text, c.at)
+		revoke := &RevokeByFilter{Filter: c.randomFilter(c.rand.IntN(3)).text, Dialect: filter.Dialect(seed % 2)}
+		preselect(t, c.m, revoke, c.at)
 		for i := range c.rand.IntN(20) {
 			c.at = c.at.Add(time.Duration(c.rand.IntN(2)) * time.Second)
 			c.createRandomToken(1000+i, c.hashes[c.rand.IntN(len(c.hashes))])
@@ -35,7 +40,7 @@ func TestPreselectionChangesNoResult(t *testing.T) {
 				&RenewToken{Target: Target{Token: target}, Increment: time.Minute, DefaultTTL: time.Hour, MaxTTL: time.Hour},
 			}[c.rand.IntN(4)])
 		}
-		c.replicate(&RevokeByFilter{Filter: text})
+		c.replicate(revoke)
 		c.wantEqualStates()
 		fullScans += int(c.m.Metrics().FullScans)
 	}
@@ -62,14 +67,14 @@ func TestPreselectionIsUsedOnceAndExpires(t *testing.T) {
 		}, 1},
 		{"too many others wait", func(b *fixture) {
 			for i := range maxPreselections {
-				preselect(b, b.m, fmt.Sprintf(`role == "%d"`, i), b.at)
+				preselect(b, b.m, &RevokeByFilter{Filter: fmt.Sprintf(`role == "%d"`, i)}, b.at)
 			}
 		}, 1},
 	} {
 		b := newFixture(t)
 		b.upgradeCluster()
 		h := b.createToken(b.root, func(r *token.Record) { r.Role = "ci" })
-		preselect(t, b.m, text, b.at)
+		preselect(t, b.m, &RevokeByFilter{Filter: text}, b.at)
 		tc.between(b)
 		b.mustApply(&RevokeByFilter{Filter: text})
 		b.wantAlive(false, h)
@@ -79,7 +84,7 @@ func TestPreselectionIsUsedOnceAndExpires(t *testing.T) {
 	}
 }
 
-func TestRevocationFilterLooksInsideOtherCommands(t *testing.T) {
+func TestPreselectionOfLooksInsideOtherCommands(t *testing.T) {
 	must := func(c Command, err error) Command {
 		if err != nil {
 			t.Fatal(err)
@@ -90,12 +95,12 @@ func TestRevocationFilterLooksInsideOtherCommands(t *testing.T) {
 	wrapped := &Wrap{}
 	must(wrapped, wrapped.Around(must(NewOnce(idempotency.Key{}, idempotency.Digest{}, nil, &RevokeByFilter{Filter: "a"}))))
 	for _, c := range []Command{byBatch, must(NewForRequest("r", wrapped))} {
-		if text, ok := RevocationFilter(c); text != "a" || !ok {
-			t.Errorf("%T: got %q, %t, want the filter a", c, text, ok)
+		if text := PreselectionOf(c); text != "a" {
+			t.Errorf("%T: got %q, want the filter a", c, text)
 		}
 	}
 	for _, c := range []Command{&Wrap{}, &RevokeToken{}} {
-		if text, ok := RevocationFilter(c); ok {
+		if text := PreselectionOf(c); text != "" {
 			t.Errorf("%T: got the filter %q, want none", c, text)
 		}
 	}

@@ -47,3 +47,41 @@ func TestReceiptsAreEvictedOldestFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestRevocationEndsOnlyTheRepeatsThatItSelects(t *testing.T) {
+	byFilter := func(text string) Command { return &RevokeByFilter{Filter: text} }
+	for _, tc := range []struct {
+		name       string
+		version    uint32
+		revocation Command
+		times      int
+		wantRepeat bool
+	}{
+		{"another filter", 4, byFilter(`role == "b"`), 1, true},
+		{"another path", 4, &RevokePrefix{Prefix: "auth/tok"}, 1, true},
+		{"its filter", 4, byFilter(`role == "a"`), 1, false},
+		{"its parent", 4, byFilter(`accessor == "root"`), 1, false},
+		{"its path", 4, &RevokePrefix{Prefix: "auth/token/create"}, 1, false},
+		{"too many", 4, byFilter(`role contains "b"`), maxRecentSearches + 1, false},
+		{"an earlier version", 3, byFilter(`role == "b"`), 1, false},
+	} {
+		b := newFixture(t)
+		b.mustApply(&SetClusterVersion{Version: tc.version})
+		useUp := func(key byte) token.Hash {
+			h := b.createToken(b.root, func(r *token.Record) { r.NumUses, r.Role = 1, "a" })
+			b.mustApply(&ChargeToken{Caller: b.as(h), Key: receipt.Key{key}})
+			return h
+		}
+		h := useUp(1)
+		b.mustApplyAll(slices.Repeat([]Command{tc.revocation}, tc.times))
+		b.snapshotAndRestore()
+		if got := b.m.Tokens().UsedUp(h, b.at) != nil; got != tc.wantRepeat {
+			t.Errorf("%s: the repeat is free: %t, want %t", tc.name, got, tc.wantRepeat)
+		}
+		if _, alive := b.m.Lookup(b.root, b.at); alive {
+			if b.at++; b.m.Tokens().UsedUp(useUp(2), b.at) == nil {
+				t.Errorf("%s: the revocation has ended the repeat of a later token", tc.name)
+			}
+		}
+	}
+}

@@ -260,7 +260,10 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.tokens.rows(yield); err != nil {
 		return err
 	}
-	return f.rules.settingRows(yield)
+	if err := f.rules.settingRows(yield); err != nil {
+		return err
+	}
+	return yieldRows(RowRecentRevocation, f.tokens.recent, yield)
 }
 
 // unmarkedRows yields the revocations whose paths or tokens are not marked yet.
@@ -419,6 +422,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decodeRow(body, m.tokens.receipts.Restore)
 	case RowNotice, RowSentExpiry:
 		return m.tokens.notices.restore(kind, body)
+	case RowRecentRevocation:
+		return decodeRow(body, m.tokens.recent.restore)
 	case RowSetting:
 		return decodeRow(body, m.rules.putSetting)
 	case RowSessionResult:
@@ -477,6 +482,7 @@ func (r *Restorer) Link() (*Machine, []func() error, error) {
 		return nil, nil, fmt.Errorf("restoring the forest: %w", err)
 	}
 	r.machine.setForest(f)
+	r.machine.tokens.coverDescendants()
 	if err := r.machine.leases.table.BuildIndexes(); err != nil {
 		return nil, nil, fmt.Errorf("restoring leases: %w", err)
 	}

@@ -262,7 +262,7 @@ func (ts *Tokens) UsedUp(h token.Hash, now token.Instant) *token.Record {
 	if parent := ts.forest.FindAccessor(u.Parent); u.Parent != "" && (parent == 0 || !ts.forest.Alive(parent, now)) {
 		return nil
 	}
-	if len(ts.locks.matching(now, ts.recordMatcher(&u.Record, u.Parent, now))) > 0 {
+	if t := ts.detach(&u.Record, u.Parent, now); len(ts.locks.matching(now, t.lockedBy)) > 0 || ts.recent.revokes(t, u.At()) {
 		return nil
 	}
 	return &u.Record

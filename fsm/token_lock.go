@@ -18,6 +18,7 @@ const (
 	maxLocks          = 256
 	maxLockConditions = 1024
 	maxLockPatterns   = 16
+	maxLockSearches   = 32 // conditions with "contains", in the current dialect
 	maxLockName       = 128
 	maxLockReason     = 512
 )
@@ -30,6 +31,10 @@ type Lock struct {
 	Reason  string        `cbor:"3,keyasint,omitempty"`
 	Created token.Instant `cbor:"4,keyasint"`
 	Until   token.Instant `cbor:"5,keyasint,omitempty"` // 0: until it is deleted
+
+	Dialect filter.Dialect `cbor:"6,keyasint,omitempty"`
+	// Descendants extends the lock to all descendants of the matching tokens.
+	Descendants bool `cbor:"7,keyasint,omitempty"`
 }
 
 func (l *Lock) expired(now token.Instant) bool { return l.Until != 0 && l.Until <= now }
@@ -42,15 +47,17 @@ func (l *Lock) Explain() string {
 	return fmt.Sprintf("token is locked by %q: %s", l.Name, l.Reason)
 }
 
-// Compile validates the texts of the lock and parses its filter.
-func (l *Lock) Compile() (*filter.Filter, error) {
+// Compile validates the lock, and returns its filter in the bounded form that requests evaluate.
+func (l *Lock) Compile() (*filter.Filter, error) { return l.compile(&Preselection{}) }
+
+func (l *Lock) compile(prepared *Preselection) (*filter.Filter, error) {
 	switch {
 	case l.Name == "" || !isTextLine(l.Name, maxLockName):
 		return nil, fmt.Errorf("the name of a lock has 1 to %d bytes, without control characters", maxLockName)
 	case !isTextLine(l.Reason, maxLockReason):
 		return nil, fmt.Errorf("the reason of a lock has at most %d bytes, without control characters", maxLockReason)
 	}
-	f, err := filter.Parse(l.Filter)
+	f, err := prepared.parse(l.Filter, l.Dialect)
 	switch {
 	case err != nil:
 		return nil, err
@@ -58,8 +65,12 @@ func (l *Lock) Compile() (*filter.Filter, error) {
 		return nil, errors.New(`a lock needs a filter, such as meta.team == "a"`)
 	case f.Uses(filter.Locked):
 		return nil, errors.New(`the filter of a lock cannot use the field "locked"`)
+	case l.Descendants && l.Dialect == filter.Original:
+		return nil, fmt.Errorf("a lock of descendants needs cluster version %d: finish the upgrade of all servers first", DialectVersion)
+	case l.Descendants && f.Variable() != nil:
+		return nil, fmt.Errorf("a lock of descendants cannot use this condition on %q, whose result can change: use the accessor, names, policies, metadata or a date of creation", f.Variable().Name)
 	}
-	return f, nil
+	return f.Bounded(), nil
 }
 
 // isTextLine reports whether s is safe to print. It avoids unicode.IsPrint, whose result depends on
@@ -78,7 +89,7 @@ func LockNames(locks []Lock) (names []string) {
 
 type compiledLock struct {
 	Lock
-	filter *filter.Filter
+	selector forest.Lock
 }
 
 // lockTable holds the locks, sorted by name. A change replaces the table, so a Frozen can share it.
@@ -88,21 +99,21 @@ func (t lockTable) search(name string) (int, bool) {
 	return slices.BinarySearchFunc(t, name, func(l *compiledLock, name string) int { return strings.Compare(l.Name, name) })
 }
 
-// matching returns the locks that are in force at now and whose filter satisfies match.
-func (t lockTable) matching(now token.Instant, match func(*filter.Filter) bool) (found []Lock) {
+// matching returns the locks that are in force at now and satisfy match.
+func (t lockTable) matching(now token.Instant, match func(*compiledLock) bool) (found []Lock) {
 	for _, l := range t {
-		if !l.expired(now) && match(l.filter) {
+		if !l.expired(now) && match(l) {
 			found = append(found, l.Lock)
 		}
 	}
 	return found
 }
 
-// filters returns the filters of the locks that are in force at now.
-func (t lockTable) filters(now token.Instant) (found []*filter.Filter) {
+// selectors returns the locks that are in force at now.
+func (t lockTable) selectors(now token.Instant) (found []*forest.Lock) {
 	for _, l := range t {
 		if !l.expired(now) {
-			found = append(found, l.filter)
+			found = append(found, &l.selector)
 		}
 	}
 	return found
@@ -110,21 +121,26 @@ func (t lockTable) filters(now token.Instant) (found []*filter.Filter) {
 
 // check verifies the order and the bounds.
 func (t lockTable) check() error {
-	var conditions, patterns int
+	var conditions, patterns, searches int
 	for i, l := range t {
 		if i > 0 && t[i-1].Name >= l.Name {
 			return fmt.Errorf("lock %q follows lock %q", l.Name, t[i-1].Name)
 		}
-		for _, c := range l.filter.Conditions() {
+		for _, c := range l.selector.Filter.Conditions() {
 			conditions++
 			if c.Operator == filter.Matches {
 				patterns++
+			} else if c.Searches() && l.Dialect != filter.Original {
+				searches++
 			}
 		}
 	}
 	if len(t) > maxLocks || conditions > maxLockConditions || patterns > maxLockPatterns {
 		return fmt.Errorf("at most %d locks are allowed, with a total of %d conditions and %d regular expressions: delete or combine some",
 			maxLocks, maxLockConditions, maxLockPatterns)
+	}
+	if searches > maxLockSearches {
+		return fmt.Errorf("all locks together may search at most %d texts with contains: delete some, or compare with ==", maxLockSearches)
 	}
 	return nil
 }
@@ -135,13 +151,13 @@ func (t *lockTable) restore(l Lock) error {
 	if err != nil {
 		return fmt.Errorf("lock %q: %w", l.Name, err)
 	}
-	*t = append(*t, &compiledLock{l, f})
+	*t = append(*t, &compiledLock{l, forest.Lock{Filter: f}})
 	return t.check()
 }
 
 // Locks returns the locks that are in force, sorted by name.
 func (ts *Tokens) Locks(now token.Instant) []Lock {
-	return ts.locks.matching(ts.meta.now(now), func(*filter.Filter) bool { return true })
+	return ts.locks.matching(ts.meta.now(now), func(*compiledLock) bool { return true })
 }
 
 // NextLockDeadline returns the time at which the next lock expires, 0 if none does.
@@ -168,7 +184,9 @@ func (ts *Tokens) removeLock(i int, cause string) {
 	ts.locks = slices.Concat(ts.locks[:i], ts.locks[i+1:])
 }
 
-func (l *Lock) eventDetail() *EventDetail { return &EventDetail{Lock: l.Name, Filter: l.Filter} }
+func (l *Lock) eventDetail() *EventDetail {
+	return &EventDetail{Lock: l.Name, Filter: l.Filter, Descendants: l.Descendants}
+}
 
 // TokenStatus is the state of a token that is not part of its record.
 type TokenStatus struct {
@@ -179,7 +197,7 @@ type TokenStatus struct {
 // Locked reports whether the token's requests must be refused.
 func (s *TokenStatus) Locked() bool { return len(s.Locks) > 0 }
 
-// Status returns the status of a service token. It allocates only if the token is locked.
+// Status returns the status of a service token.
 func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 	ref := ts.forest.Find(h)
 	if ref == 0 {
@@ -188,9 +206,17 @@ func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 	return TokenStatus{Locks: ts.locksOf(ref, now), LastUsed: ts.forest.Token(ref).LastUsed()}
 }
 
+func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {
+	return ts.forest.Token(ref).Subject(forest.Environment{Now: now, TrackedSince: ts.trackedSince})
+}
+
 func (ts *Tokens) locksOf(ref forest.Ref, now token.Instant) []Lock {
-	env := forest.Environment{Now: ts.meta.now(now), TrackedSince: ts.trackedSince}
-	return ts.locks.matching(env.Now, func(f *filter.Filter) bool { return ts.forest.Token(ref).Matches(f, env) })
+	if len(ts.locks) == 0 {
+		return nil
+	}
+	now = ts.meta.now(now)
+	s := ts.subject(ref, now)
+	return ts.locks.matching(now, func(l *compiledLock) bool { return s.LockedBy(&l.selector) })
 }
 
 // BatchLocks returns the locks that suspend a batch token.
@@ -199,37 +225,48 @@ func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
 		return nil
 	}
 	now = ts.meta.now(now)
-	return ts.locks.matching(now, ts.batchMatcher(b, now))
+	return ts.locks.matching(now, ts.detach(new(b.Record(token.Hash{})), b.Parent, now).lockedBy)
 }
 
-// batchMatcher returns a function that evaluates filters for a batch token. Its uses are not
-// recorded, so it never counts as idle.
-func (ts *Tokens) batchMatcher(b *BatchToken, now token.Instant) func(*filter.Filter) bool {
-	rec := b.Record(token.Hash{})
-	return ts.recordMatcher(&rec, b.Parent, now)
+// detachedToken evaluates filters for a token that is not in the forest: a batch token or a used-up
+// one. Its uses are not recorded, so it never counts as idle.
+type detachedToken struct {
+	filter.Token
+	parent *forest.Subject // nil for an orphan
+	now    token.Instant
 }
 
-// recordMatcher returns a function that evaluates filters for a token that is not in the forest.
-func (ts *Tokens) recordMatcher(rec *token.Record, parent token.Accessor, now token.Instant) func(*filter.Filter) bool {
-	t := filter.Token{Record: rec, LastUsed: now}
-	return func(f *filter.Filter) bool {
-		if t.Ancestors == nil && (f.Uses(filter.Parent) || f.Uses(filter.Ancestor)) {
-			for ref := ts.forest.FindAccessor(parent); ref != 0; ref = ts.forest.Parent(ref) {
-				t.Ancestors = append(t.Ancestors, ts.forest.Record(ref).Accessor)
-			}
-		}
-		return f.Match(&t, now)
+func (ts *Tokens) detach(rec *token.Record, parent token.Accessor, now token.Instant) *detachedToken {
+	t := &detachedToken{Token: filter.Token{Record: rec, LastUsed: now}, now: now}
+	if ref := ts.forest.FindAccessor(parent); ref != 0 {
+		t.parent = new(ts.subject(ref, now))
+		t.Ancestors, t.HasAncestor = []token.Accessor{parent}, t.parent.HasAncestor
 	}
+	return t
 }
 
-// WouldLock reports whether a lock with the filter would suspend batch, or the service token h if
-// batch is nil.
+// matches evaluates a bounded filter.
+func (t *detachedToken) matches(f *filter.Filter) bool {
+	if t.parent != nil && (f.Uses(filter.Ancestor) || f.Uses(filter.Expires)) {
+		if t.TooDeep = t.parent.Depth(filter.DepthLimit) == filter.DepthLimit; !t.TooDeep {
+			t.InheritedDeadline = t.parent.End()
+		}
+	}
+	return f.Match(&t.Token, t.now)
+}
+
+func (t *detachedToken) lockedBy(l *compiledLock) bool {
+	return t.matches(l.selector.Filter) || l.Descendants && t.parent != nil && t.parent.LockedBy(&l.selector)
+}
+
+// WouldLock reports whether the filter of a lock matches batch, or the service token h if batch is
+// nil.
 func (ts *Tokens) WouldLock(f *filter.Filter, h token.Hash, batch *BatchToken, now token.Instant) bool {
 	if batch != nil {
-		return ts.batchMatcher(batch, now)(f)
+		return ts.detach(new(batch.Record(token.Hash{})), batch.Parent, now).matches(f)
 	}
 	ref := ts.forest.Find(h)
-	return ref != 0 && ts.forest.Token(ref).Matches(f, forest.Environment{Now: now, TrackedSince: ts.trackedSince})
+	return ref != 0 && new(ts.subject(ref, now)).Matches(f)
 }
 
 // CountMatches returns the number of live service tokens that match a filter.
@@ -268,10 +305,13 @@ func (*PutLock) Kind() Kind       { return KindPutLock }
 func (c *PutLock) caller() Caller { return c.Caller }
 
 func (c *PutLock) apply(m *Machine, x *applyContext) Result {
-	f, err := c.Lock.Compile()
+	prepared := m.tokens.preselections.take(c.preselection())
+	f, err := c.Lock.compile(prepared)
 	switch {
 	case m.meta.version < FilterVersion:
 		return refuse(Invalid, "a lock needs cluster version %d", FilterVersion)
+	case c.Lock.Dialect > m.FilterDialect():
+		return refuse(Invalid, "the lock needs cluster version %d", DialectVersion)
 	case err != nil:
 		// The proposer reports the details, which keeps their wording out of the state hash.
 		return refuse(Invalid, "the lock is invalid")
@@ -283,10 +323,11 @@ func (c *PutLock) apply(m *Machine, x *applyContext) Result {
 	if !found {
 		locks = slices.Insert(locks, i, nil)
 	}
-	locks[i] = &compiledLock{c.Lock, f}
+	locks[i] = &compiledLock{c.Lock, forest.Lock{Filter: f}}
 	if err := locks.check(); err != nil {
 		return refuse(Invalid, "%v", err)
 	}
+	locks[i] = m.tokens.withCoveredTrees(locks[i], prepared.selection)
 	m.tokens.locks = locks
 	m.meta.events.add(Event{Type: EventTokenLocked, More: true, Detail: c.Lock.eventDetail()})
 	return Result{}

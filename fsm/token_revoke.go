@@ -2,9 +2,7 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
@@ -46,6 +44,9 @@ func (c *RevokeOrphan) apply(m *Machine, _ *applyContext) Result {
 	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
 		return refuse(NotFound, "token to revoke not found")
+	}
+	if r, ok := m.tokens.checkOrphaning(ref); !ok {
+		return r
 	}
 	m.meta.events.addToken(EventTokenRevoked, causeOrphan, m.tokens.forest.Token(ref))
 	m.tokens.forest.RevokeOrphan(ref)
@@ -96,7 +97,7 @@ func (c *RevokeForce) apply(m *Machine, _ *applyContext) Result {
 // issued at path or below it. It also makes the idempotency records of used-up tokens inaccessible.
 func (m *Machine) revokeTokensBelow(path string) (count uint64) {
 	m.dedup.answers.DropDeadCallersBelow(path)
-	m.tokens.receipts.RevokeAll()
+	m.tokens.revokeUsedUp(RecentRevocation{Prefix: path})
 	m.keys.revokeBatchTokens(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.meta.at}, m.meta.version)
 	if m.meta.version >= 1 {
 		count = m.tokens.forest.RevokeBelowWithin(path, reclaimStep)
@@ -233,9 +234,10 @@ func (c *ForRequest) apply(m *Machine, _ *applyContext) Result {
 // RevokeByFilter revokes all tokens that match Filter, with their descendants. If Expect is set and
 // differs from their total number, the result is Conflict and nothing is revoked.
 type RevokeByFilter struct {
-	Caller Caller  `cbor:"1,keyasint"`
-	Filter string  `cbor:"2,keyasint"`
-	Expect *uint64 `cbor:"3,keyasint"`
+	Caller  Caller         `cbor:"1,keyasint"`
+	Filter  string         `cbor:"2,keyasint"`
+	Expect  *uint64        `cbor:"3,keyasint"`
+	Dialect filter.Dialect `cbor:"4,keyasint,omitempty"`
 }
 
 func (*RevokeByFilter) Kind() Kind       { return KindRevokeByFilter }
@@ -245,13 +247,17 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 	if m.meta.version < FilterVersion {
 		return refuse(Invalid, "a revocation by filter needs cluster version %d", FilterVersion)
 	}
-	f, err := filter.Parse(c.Filter)
+	if c.Dialect > m.FilterDialect() {
+		return refuse(Invalid, "the filter needs cluster version %d", DialectVersion)
+	}
+	prepared := m.tokens.preselections.take(c.preselection())
+	f, err := prepared.parse(c.Filter, c.Dialect)
 	if err != nil || f.Empty() {
 		// The proposer reports the details, whose wording must stay out of the state hash.
 		return refuse(Invalid, "the filter is empty or invalid")
 	}
 	s := searchInPlace(m)
-	revoked, err := m.tokens.selectRevocation(s, f)
+	revoked, err := m.tokens.selectTrees(s.view, f, prepared.selection)
 	if err != nil {
 		return refuse(Invalid, "%v", err)
 	}
@@ -268,7 +274,7 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
 	}
 	m.tokens.forest.SetRevocations().Add(revoked)
-	m.tokens.receipts.RevokeAll()
+	m.tokens.revokeUsedUp(RecentRevocation{Filter: c.Filter, Dialect: c.Dialect, bounded: f.Bounded()})
 	if report.Matched > 0 {
 		m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causeFilter, More: true, Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens}})
 	}
@@ -279,97 +285,4 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 func (r *Result) RevocationReport() (report RevocationReport, err error) {
 	err = decMode.Unmarshal([]byte(r.Report), &report)
 	return report, err
-}
-
-// selectRevocation returns the matches of f with their descendants. It scans all tokens unless a
-// preselection can be updated.
-func (ts *Tokens) selectRevocation(s *Search, f *filter.Filter) (*forest.Revocation, error) {
-	if p := ts.preselections.take(f); p != nil {
-		if revoked := p.Update(ts.forest, s.view, s.env); revoked != nil {
-			return revoked, nil
-		}
-	}
-	ts.preselections.fullScans++
-	revoked := s.view.NewRevocation(maxReportSample)
-	if err := s.addMatches(revoked.Selection, f); err != nil {
-		return nil, err
-	}
-	revoked.AddDescendants()
-	return revoked, nil
-}
-
-// RevocationFilter returns the filter of c if c is a RevokeByFilter or contains one.
-func RevocationFilter(c Command) (text string, ok bool) {
-	switch c := c.(type) {
-	case *RevokeByFilter:
-		return c.Filter, true
-	case *ForRequest:
-		return RevocationFilter(c.command)
-	case *Wrap:
-		return RevocationFilter(c.command)
-	case *Once:
-		return RevocationFilter(c.command)
-	case *ByBatch:
-		return RevocationFilter(c.command)
-	}
-	return "", false
-}
-
-const (
-	// A Preselection serves an entry whose time is in this range around the local time. The entry
-	// has the leader's time, which may be behind.
-	preselectionSkew = time.Second
-	preselectionLife = 30 * time.Second
-	// maxPreselections bounds the frozen copies that wait for an entry.
-	maxPreselections = 8
-)
-
-// Preselection moves the scan of a RevokeByFilter out of Apply. It is a cache of one replica: Apply
-// gives the same results and the same state with it and without it.
-type Preselection struct{ selection *forest.Preselection }
-
-// Preselect freezes the tokens for a RevokeByFilter that is about to be proposed. Like Freeze, it
-// needs the writer's lock.
-func (m *Machine) Preselect(f *filter.Filter, now token.Instant) Preselection {
-	env := m.tokens.environment(m.meta.now(now.Add(-preselectionSkew)))
-	return Preselection{forest.NewPreselection(m.tokens.forest, f, env, env.Now.Add(preselectionLife), maxReportSample)}
-}
-
-// Scan selects the tokens, and needs no lock. It calls yield between small steps. It fails if the
-// filter is too expensive.
-func (p Preselection) Scan(yield func()) error {
-	if err := p.selection.Scan(yield); err != nil {
-		return Errorf(Invalid, "%v", err)
-	}
-	return nil
-}
-
-// Offer passes p to m after a successful Scan. It needs the writer's lock.
-func (p Preselection) Offer(m *Machine) {
-	c := &m.tokens.preselections
-	if c.waiting = append(c.waiting, p.selection); len(c.waiting) > maxPreselections {
-		c.waiting = slices.Delete(c.waiting, 0, 1)
-	}
-}
-
-// preselections holds the offers that wait for their entries. It is not part of the state.
-type preselections struct {
-	waiting   []*forest.Preselection // oldest first
-	fullScans uint64                 // see Metrics.FullScans
-}
-
-// take removes and returns the newest preselection of f, nil if there is none.
-func (c *preselections) take(f *filter.Filter) *forest.Preselection {
-	for i, p := range slices.Backward(c.waiting) {
-		if p.Filter().String() == f.String() {
-			c.waiting = slices.Delete(c.waiting, i, i+1)
-			return p
-		}
-	}
-	return nil
-}
-
-// dropExpired releases the frozen copies of preselections whose entries did not come.
-func (c *preselections) dropExpired(now token.Instant) {
-	c.waiting = slices.DeleteFunc(c.waiting, func(p *forest.Preselection) bool { return p.Expired(now) })
 }

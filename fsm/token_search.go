@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -25,6 +26,8 @@ type Search struct {
 	ancestry map[*filter.Filter]func(forest.Ref) bool
 	// find is the index by hash. It is nil in the search of a Frozen, which has no index.
 	find func(token.Hash) forest.Ref
+	// originalReport omits the fields that a replicated report lacks before DialectVersion.
+	originalReport bool
 }
 
 // Search returns a search of the tokens that are alive at now.
@@ -32,7 +35,7 @@ func (f *Frozen) Search(now token.Instant) *Search {
 	now = max(f.header.At, now)
 	return &Search{
 		view: f.forest.LiveView(now), index: f.Index(), leases: f.leases.table, mounts: f.mounts.mounts, locks: f.tokens.locks,
-		env: forest.Environment{Now: now, TrackedSince: f.tokens.trackedSince, Locks: f.tokens.locks.filters(now)},
+		env: forest.Environment{Now: now, TrackedSince: f.tokens.trackedSince, Locks: f.tokens.locks.selectors(now)},
 	}
 }
 
@@ -41,7 +44,7 @@ func searchInPlace(m *Machine) *Search {
 	return &Search{
 		view: forest.NewLiveView(m.tokens.forest, m.meta.at), index: m.meta.index,
 		leases: m.leases.table.Freeze(), mounts: m.mounts.byPath, locks: m.tokens.locks,
-		env: m.tokens.environment(m.meta.at), find: m.tokens.forest.Find,
+		env: m.tokens.environment(m.meta.at), find: m.tokens.forest.Find, originalReport: m.meta.version < DialectVersion,
 	}
 }
 
@@ -68,18 +71,25 @@ type ListedToken struct {
 	Children uint64         `cbor:"3,keyasint,omitempty"`
 	LastUsed token.Instant  `cbor:"4,keyasint,omitempty"`
 	Locks    []string       `cbor:"5,keyasint,omitempty"` // names
+	// EarlierEnd is the deadline of an ancestor if it precedes that of the token, and otherwise 0.
+	EarlierEnd token.Instant `cbor:"6,keyasint,omitempty"`
 }
 
 func (s *Search) describe(ref forest.Ref) ListedToken {
 	t := ListedToken{Record: s.view.Record(ref), Children: s.view.Children(ref), LastUsed: s.view.LastUsed(ref)}
 	detached := filter.Token{Record: &t.Record, LastUsed: t.LastUsed, TrackedSince: s.env.TrackedSince}
+	detached.InheritedDeadline, detached.TooDeep = s.view.End(ref), s.view.Depth(ref) > filter.DepthLimit
+	if detached.InheritedDeadline != t.Record.Deadline && !s.originalReport {
+		t.EarlierEnd = detached.InheritedDeadline
+	}
 	if parent := s.view.Parent(ref); parent != 0 {
 		t.Parent = s.view.Accessor(parent)
 		detached.Ancestors = []token.Accessor{t.Parent}
 	}
-	t.Locks = LockNames(s.locks.matching(s.env.Now, func(f *filter.Filter) bool {
+	t.Locks = LockNames(s.locks.matching(s.env.Now, func(l *compiledLock) bool {
+		f := l.selector.Filter
 		if !f.Uses(filter.Ancestor) {
-			return f.Match(&detached, s.env.Now)
+			return s.view.Covers(&l.selector, ref) || f.Match(&detached, s.env.Now)
 		}
 		if s.ancestry == nil {
 			s.ancestry = map[*filter.Filter]func(forest.Ref) bool{}
@@ -149,10 +159,12 @@ type Scope struct {
 
 // coversPath reports whether a source path or lease ID is at or below one of the prefixes.
 func (sc *Scope) coversPath(path string) bool {
-	return slices.ContainsFunc(sc.Prefixes, func(prefix string) bool {
-		rest, ok := strings.CutPrefix(path, prefix)
-		return ok && (rest == "" || rest[0] == '/')
-	})
+	return slices.ContainsFunc(sc.Prefixes, func(prefix string) bool { return isAtOrBelow(path, prefix) })
+}
+
+func isAtOrBelow(path, prefix string) bool {
+	rest, ok := strings.CutPrefix(path, prefix)
+	return ok && (rest == "" || rest[0] == '/')
 }
 
 func (s *Search) addScope(targets *forest.Selection, scope *Scope) error {
@@ -212,6 +224,7 @@ type RevocationReport struct {
 	LeasesUncounted bool          `cbor:"7,keyasint,omitempty"`
 	Sample          []ListedToken `cbor:"8,keyasint,omitempty"` // oldest first
 	IncludesCaller  bool          `cbor:"9,keyasint,omitempty"`
+	RootTokens      uint64        `cbor:"10,keyasint,omitempty"`
 }
 
 // Preview returns the effect that revoking the scope would have. caller is the requesting token.
@@ -228,6 +241,23 @@ func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, erro
 	return report, nil
 }
 
+// PreviewLock describes the service tokens that a lock would suspend. Leases are not counted.
+// uncovered is the number of descendants that would keep working.
+func (s *Search) PreviewLock(f *filter.Filter, descendants bool, caller token.Hash) (report RevocationReport, uncovered uint64, err error) {
+	locked := s.view.NewRevocation(maxReportSample)
+	if err := s.addMatches(locked.Selection, f); err != nil {
+		return report, 0, err
+	}
+	if descendants {
+		locked.AddDescendants()
+	}
+	report = s.reportTokens(locked)
+	if report.IncludesCaller = locked.HasHash(caller); !descendants {
+		locked.AddDescendants()
+	}
+	return report, uint64(locked.Len()) - report.Tokens, nil
+}
+
 func (s *Search) reportTokens(revoked *forest.Revocation) RevocationReport {
 	summary := revoked.Summarize(maxReportNames + 1)
 	r := RevocationReport{
@@ -235,6 +265,9 @@ func (s *Search) reportTokens(revoked *forest.Revocation) RevocationReport {
 		ByPath: boundedCounts(summary.Paths), ByPolicy: boundedCounts(summary.Policies),
 	}
 	r.Truncated = len(r.ByPath) < len(summary.Paths) || len(r.ByPolicy) < len(summary.Policies)
+	if !s.originalReport {
+		r.RootTokens = revoked.WithPolicy(policy.Root)
+	}
 	size := 0
 	for _, ref := range summary.Oldest {
 		t := s.describe(ref)

@@ -114,7 +114,7 @@ func BenchmarkRevokeByFilter(b *testing.B) {
 				b.StopTimer()
 				m := millionOwnedTokens(b)
 				if f := m.tokens.forest; name == "preselected" {
-					preselect(b, m, text, m.meta.at)
+					preselect(b, m, &RevokeByFilter{Filter: text}, m.meta.at)
 					for i := 0; i < million; i += 2000 {
 						f.Renew(f.Find(nthHash(i+500)), m.meta.at.Add(time.Hour), m.meta.at, 0)
 						f.UndoInsert(f.Find(nthHash(i + 1500)))

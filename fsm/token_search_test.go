@@ -133,6 +133,9 @@ func (c *randomForest) createRandomToken(i int, parent token.Hash) {
 		r.Meta, r.Login.Entity = map[string]string{c.oneOf("a", "owner"): c.oneOf("a", "b"), "z": "a"}, c.oneOf("", "a")
 		r.TTL, r.Renewable = time.Duration(1+c.rand.IntN(400))*time.Second, c.rand.IntN(2) == 0
 		r.NumUses = uint32(max(0, c.rand.IntN(12)-8))
+		for k := range c.rand.IntN(2) * c.rand.IntN(40) { // long lists have an index
+			r.Meta[fmt.Sprint(c.oneOf("A", "n", "y"), k)], r.Policies = "a", append(r.Policies, fmt.Sprintf("c%02d", k))
+		}
 	}))
 }
 
@@ -147,12 +150,16 @@ func (c *randomForest) liveTokens() (live []*filter.Token) {
 		t := &filter.Token{Record: &rec, LastUsed: status.LastUsed, Locked: status.Locked(), TrackedSince: c.m.tokens.trackedSince}
 		for above := rec; !above.Orphan(); {
 			above = mustLookup(c.fixture, above.Parent)
-			t.Ancestors = append(t.Ancestors, above.Accessor)
+			t.Ancestors, t.InheritedDeadline = append(t.Ancestors, above.Accessor), earliest(t.InheritedDeadline, above.Deadline)
 		}
 		live = append(live, t)
 	}
 	return live
 }
+
+func earliest(a, b token.Instant) token.Instant { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+func realEnd(t *filter.Token) token.Instant { return earliest(t.Record.Deadline, t.InheritedDeadline) }
 
 // naiveFilter is the text of a filter with its meaning as Go code.
 type naiveFilter struct {
@@ -195,8 +202,8 @@ func (c *randomForest) randomCondition() naiveFilter {
 		{`parent == "ACCESSOR"`, func(t *filter.Token) bool { return slices.Index(t.Ancestors, accessor) == 0 }},
 		{`ancestor == "ACCESSOR"`, func(t *filter.Token) bool { return slices.Contains(t.Ancestors, accessor) }},
 		{`created <= "DURATION"`, func(t *filter.Token) bool { return c.at.Sub(t.Record.Created) <= d }},
-		{`expires < "DURATION"`, func(t *filter.Token) bool { return t.Record.Deadline != 0 && t.Record.Deadline.Sub(c.at) < d }},
-		{`ttl >= "DURATION"`, func(t *filter.Token) bool { return t.Record.Deadline == 0 || t.Record.Deadline.Sub(c.at) >= d }},
+		{`expires < "DURATION"`, func(t *filter.Token) bool { return realEnd(t) != 0 && realEnd(t).Sub(c.at) < d }},
+		{`ttl >= "DURATION"`, func(t *filter.Token) bool { return realEnd(t) == 0 || realEnd(t).Sub(c.at) >= d }},
 		{`num_uses < 3`, func(t *filter.Token) bool { return t.Record.Limited() && t.Record.UsesLeft < 3 }},
 		{`last_used > "DURATION"`, func(t *filter.Token) bool { return c.at.Sub(cmp.Or(t.LastUsed, t.Record.Created)) > d }},
 		{`last_used is empty`, func(t *filter.Token) bool { return t.LastUsed == 0 }},
@@ -213,7 +220,7 @@ func (c *randomForest) wantList(f *filter.Filter, matches, live []*filter.Token)
 	column := c.rand.IntN(len(fields))
 	key := func(t ListedToken) string {
 		r := &t.Record
-		return fmt.Sprint([]any{r.Created, cmp.Or(r.Deadline, math.MaxInt64), t.LastUsed, r.DisplayName, r.Path, r.Accessor}[column])
+		return fmt.Sprint([]any{r.Created, cmp.Or(t.EarlierEnd, r.Deadline, math.MaxInt64), t.LastUsed, r.DisplayName, r.Path, r.Accessor}[column])
 	}
 	children := map[token.Hash]uint64{}
 	for _, t := range live {
@@ -222,7 +229,11 @@ func (c *randomForest) wantList(f *filter.Filter, matches, live []*filter.Token)
 	var got, want []ListedToken
 	for _, t := range matches {
 		locks := LockNames(c.m.Tokens().Status(t.Record.Hash, c.at).Locks)
-		want = append(want, ListedToken{*t.Record, cmp.Or(t.Ancestors...), children[t.Record.Hash], t.LastUsed, locks})
+		listed := ListedToken{Record: *t.Record, Parent: cmp.Or(t.Ancestors...), Children: children[t.Record.Hash], LastUsed: t.LastUsed, Locks: locks}
+		if realEnd(t) != t.Record.Deadline {
+			listed.EarlierEnd = realEnd(t)
+		}
+		want = append(want, listed)
 	}
 	slices.SortStableFunc(want, func(a, b ListedToken) int { return strings.Compare(key(a), key(b)) })
 	q := forest.Query{Filter: f, Sort: fields[column], Descending: c.rand.IntN(2) == 0, Limit: 1 + c.rand.IntN(30)}
@@ -257,8 +268,8 @@ func (c *randomForest) wantRevocation(f *filter.Filter, matches, live []*filter.
 		c.Fatal(err)
 	}
 	leases := c.liveLeases()
-	revoke := &RevokeByFilter{Filter: f.String(), Expect: &preview.Tokens}
-	rs := c.replicate(&RevokeByFilter{Filter: f.String(), Expect: new(preview.Tokens + 1)}, revoke, &RevokeByFilter{Filter: f.String()})
+	revoke := &RevokeByFilter{Dialect: f.Dialect(), Filter: f.String(), Expect: &preview.Tokens}
+	rs := c.replicate(&RevokeByFilter{Dialect: f.Dialect(), Filter: f.String(), Expect: new(preview.Tokens + 1)}, revoke, &RevokeByFilter{Dialect: f.Dialect(), Filter: f.String()})
 	if report, err := rs[1].RevocationReport(); err != nil || rs[0].Code != Conflict || rs[2].Count != 0 || !reflect.DeepEqual(report, preview) {
 		c.Fatalf("%s: results %+v with the report %+v, want a conflict, the report %+v, and no further match", f, rs, report, preview)
 	}
@@ -290,7 +301,7 @@ func TestRandomForestsAgainstNaiveFilter(t *testing.T) {
 			var matches []*filter.Token
 			for _, one := range live {
 				want := naive.holds(one)
-				if a, b := f.Match(one, c.at), stored.Token(stored.Find(one.Record.Hash)).Matches(f, env); a != want || b != want {
+				if a, b := f.Match(one, c.at), new(stored.Token(stored.Find(one.Record.Hash)).Subject(env)).Matches(f); a != want || b != want {
 					t.Fatalf("%s for %+v: %v if detached, %v if stored, want %v", f, one.Record, a, b, want)
 				}
 				if want {

@@ -23,6 +23,7 @@ type Tokens struct {
 	locks         lockTable
 	notices       Notices
 	receipts      receipt.Table
+	recent        recentRevocations
 	charges       uint64 // for monitoring only: a snapshot does not contain it
 	preselections preselections
 
@@ -33,6 +34,7 @@ type Tokens struct {
 // frozenTokens is an immutable copy of the state that Tokens holds besides the forest.
 type frozenTokens struct {
 	receipts     iter.Seq[receipt.Receipt]
+	recent       recentRevocations
 	locks        lockTable
 	notices      Notices
 	trackedSince token.Instant
@@ -41,6 +43,7 @@ type frozenTokens struct {
 func (ts *Tokens) freeze() frozenTokens {
 	return frozenTokens{
 		receipts:     ts.receipts.Freeze(),
+		recent:       ts.recent,
 		locks:        ts.locks,
 		notices:      ts.notices,
 		trackedSince: ts.trackedSince,
@@ -71,7 +74,7 @@ func (ft *frozenTokens) rows(yield func(RowKind, any) error) error {
 
 // environment returns the inputs of a filter that is evaluated at now.
 func (ts *Tokens) environment(now token.Instant) forest.Environment {
-	return forest.Environment{Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.filters(now)}
+	return forest.Environment{Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.selectors(now)}
 }
 
 // startTracking notes the time from which uses are recorded. Tokens are not known to be idle before

@@ -79,7 +79,7 @@ func TestLockFromDryRunToExpiry(t *testing.T) {
 	}
 	s.list(rootID, "sys/grove/locks").want(404)
 
-	s.lockTeam(obj{"ttl": 60}).want(200).is("data.expire_time", s.clock.Add(time.Minute)).warns()
+	s.lockTeam(obj{"descendants": false, "ttl": 60}).want(200).is("data.expire_time", s.clock.Add(time.Minute)).warns()
 	end := s.clock.Add(48 * time.Hour)
 	s.lockTeam(obj{"until": end}).want(200)
 	later, batch := s.teamToken(), s.teamToken(obj{"type": "batch"})

@@ -98,7 +98,7 @@ func TestRevokeByFilter(t *testing.T) {
 	s.post(rootID, revokeByFilterPath, obj{"filter": team, "expected": 1}).refused(400, "unknown parameter")
 	s.post(rootID, revokeByFilterPath+"?expect=1", obj{"filter": team}).refused(400, "in the body")
 	s.post(rootID, revokeByFilterPath, obj{"filter": team, "expect": 0}).refused(409, "selects 2 tokens")
-	s.post(rootID, revokeByFilterPath, obj{"filter": "orphan == true", "dry_run": true}).want(200).warns("your own token is among these tokens")
+	s.post(rootID, revokeByFilterPath, obj{"filter": "orphan == true", "dry_run": true}).want(200).warns("your own token is among these tokens", "a root token is among these tokens")
 
 	preview := s.post(rootID, revokeByFilterPath, obj{"filter": team, "dry_run": true}).want(200).
 		is("data.matched", 1).is("data.by_path", obj{"auth/token/create": 2}).is("data.leases_by_engine", obj{"bank/": 1}).at("data").(obj)

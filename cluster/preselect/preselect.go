@@ -1,6 +1,7 @@
 // Package preselect lets every replica scan the tokens for a revocation by filter before the
 // revocation enters the log. Apply then reads only the tokens that have changed meanwhile, and
-// other requests do not wait for the scan.
+// other requests do not wait for the scan. Locks and notices use it, too, so that Apply need not
+// parse their filters.
 //
 // Contract: a preselection never changes a result. A replica that has none, because it is slow,
 // unreachable or of an earlier release, scans all tokens in Apply.
@@ -19,7 +20,6 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -53,15 +53,15 @@ func New(cfg Config) *Service { return &Service{cfg: cfg, scans: make(task.Semap
 // Run preselects a filter on all members at once. The error is an *fsm.Error, and means that the
 // revocation must not be proposed. In particular, a filter that is too expensive stays out of the
 // log, where it would block every replica.
-func (s *Service) Run(ctx context.Context, text string) error {
-	f, err := filter.Parse(text)
-	if err != nil || f.Empty() {
+func (s *Service) Run(ctx context.Context, request fsm.PreselectionRequest) error {
+	p, err := fsm.NewPreselection(request)
+	if err != nil {
 		return nil // Apply refuses it without a scan
 	}
 	ctx, cancel := context.WithTimeout(ctx, rpc.RequestTimeout)
 	defer cancel()
-	start, answers := time.Now(), s.callOthers(ctx, text)
-	if err := s.scan(ctx, f); err != nil {
+	start, answers := time.Now(), s.callOthers(ctx, request)
+	if err := s.scan(ctx, p); err != nil {
 		return err
 	}
 	timeout := time.After(peerFactor*time.Since(start) + s.cfg.Raft.Scale(peerGrace))
@@ -77,12 +77,12 @@ func (s *Service) Run(ctx context.Context, text string) error {
 
 // callOthers asks the other members to preselect. The capacity of the channel is their number, and
 // it receives a value when a call has ended.
-func (s *Service) callOthers(ctx context.Context, text string) <-chan struct{} {
+func (s *Service) callOthers(ctx context.Context, request fsm.PreselectionRequest) <-chan struct{} {
 	others := slices.DeleteFunc(slices.Clone(s.cfg.Raft.Servers()), func(m raft.Server) bool { return string(m.ID) == s.cfg.Raft.ID() })
 	answers := make(chan struct{}, len(others))
 	for _, member := range others {
 		s.cfg.Tasks.Go(func() {
-			if _, err := s.cfg.RPC.Call(ctx, string(member.Address), rpc.CallPreselect, []byte(text)); err != nil {
+			if _, err := s.cfg.RPC.Call(ctx, string(member.Address), rpc.CallPreselect, []byte(request)); err != nil {
 				s.cfg.Logger.Debug("a member has not preselected a revocation by filter", "node", member.ID, "error", err)
 			}
 			answers <- struct{}{}
@@ -97,19 +97,19 @@ func (s *Service) Serve(ctx context.Context, arg []byte) ([]byte, error) {
 	if !s.cfg.Raft.HasServer(rpc.CallerOf(ctx)) {
 		return nil, rpc.RefusedError("the caller is not a member of the cluster")
 	}
-	f, err := filter.Parse(string(arg))
+	p, err := fsm.NewPreselection(fsm.PreselectionRequest(arg))
 	if err != nil {
 		return nil, rpc.RefusedError(err.Error())
 	}
-	return nil, s.scan(ctx, f)
+	return nil, s.scan(ctx, p)
 }
 
-func (s *Service) scan(ctx context.Context, f *filter.Filter) error {
+func (s *Service) scan(ctx context.Context, p *fsm.Preselection) error {
 	select {
 	case s.scans <- struct{}{}:
 		defer s.scans.Release()
 	case <-ctx.Done():
-		return fsm.Errorf(fsm.Unavailable, "this node is busy with other revocations by filter")
+		return fsm.Errorf(fsm.Unavailable, "this node is busy with other locks or revocations by filter")
 	case <-s.cfg.Tasks.Done():
 		return fsm.Errorf(fsm.Unavailable, "this node is shutting down")
 	}
@@ -118,5 +118,5 @@ func (s *Service) scan(ctx context.Context, f *filter.Filter) error {
 		defer y.close()
 		yield = y.yield
 	}
-	return s.cfg.Replica.Preselect(f, token.InstantOf(s.cfg.Now()), yield)
+	return s.cfg.Replica.Preselect(p, token.InstantOf(s.cfg.Now()), yield)
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -168,11 +167,11 @@ func (r *Replica) Freeze() (*fsm.Frozen, error) {
 	return r.visibleMachine().Freeze(), nil
 }
 
-// Preselect scans the tokens for a revocation by filter that is about to be proposed. It does not
+// Preselect scans the tokens for a command with a filter that is about to be proposed. It does not
 // hold the lock during the scan. See fsm.Preselection.
-func (r *Replica) Preselect(f *filter.Filter, now token.Instant, yield func()) error {
+func (r *Replica) Preselect(p *fsm.Preselection, now token.Instant, yield func()) error {
 	r.mu.Lock()
-	p := r.machine.Preselect(f, now)
+	p.Freeze(r.machine, now)
 	r.mu.Unlock()
 	if err := p.Scan(yield); err != nil {
 		return err

@@ -39,9 +39,10 @@ func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
 	w.cfg.Store.View(func(m *fsm.Machine) {
 		for _, e := range batch {
 			rec, alive := m.LookupAccessor(e.Accessor, now)
-			if !alive || rec.Deadline != e.Deadline {
+			if !alive || m.Tokens().EarliestDeadline(rec.Hash) != e.Deadline {
 				continue
 			}
+			rec.Deadline = e.Deadline // an ancestor may end first
 			parent, _ := m.Lookup(rec.Parent, now)
 			id := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", w.notice.Name, e.Accessor, e.Deadline))
 			ds = append(ds, &delivery{

@@ -2,47 +2,52 @@ package filter
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
-	"regexp/syntax"
-	"strings"
 )
-
-// maxPatternSize is the largest number of instructions of a regular expression.
-const maxPatternSize = 500
 
 // Condition is the test of one field. A list satisfies it if one element does, and a boolean field
 // if it is true.
 type Condition struct {
 	Index    int // position in Filter.Conditions
 	Field    Field
+	Name     string // of the field, as in Fields
 	Key      string // of MetaValue
 	Operator string
 	Value    string
+	// Inverted reports that the text has the negative form of the operator, such as "!=". The
+	// negation itself is not part of the condition.
+	Inverted bool
 
-	pattern     *regexp.Regexp
-	patternSize int
-	bounds      Range // relative to origin
-	origin      origin
+	dialect Dialect
+	bounds  Range // relative to origin
+	origin  origin
+
+	// A pattern has exact, and folded if it may ignore letter case. In the original dialect it has
+	// patternSize, and may have fallback instead of exact.
+	exact, folded *automaton
+	fallback      *regexp.Regexp
+	patternSize   int
+
+	// See prepareNames.
+	lower, lowerUser string
+	userAt           int
+	namesLogin       bool
+
+	// See Filter.Bounded.
+	limit     int
+	undecided bool
 }
 
-// MatchText tests the value of a text field or one element of a list.
-func (c *Condition) MatchText(s string) bool {
-	switch c.Operator {
-	case Matches:
-		return c.pattern.MatchString(s)
-	case Contains:
-		return strings.Contains(s, c.Value)
-	}
-	return s == c.Value
-}
-
-// Cost returns an upper bound for the steps of the regular expression in MatchText(s).
-func (c *Condition) Cost(s string) int64 { return int64(c.patternSize) * int64(len(s)+1) }
+// ReadsRealEnd reports whether the condition compares the earliest deadline of a token and its
+// ancestors.
+func (c *Condition) ReadsRealEnd() bool { return c.Field == Expires && c.dialect != Original }
 
 // compile validates the value and reduces the condition to the forms that evaluation knows. It
 // reports whether the result must be negated.
 func (c *Condition) compile(fieldType string) (negated bool, err error) {
+	if c.dialect != Original {
+		c.prepareNames()
+	}
 	switch {
 	case c.Operator == Matches:
 		return false, c.compilePattern()
@@ -75,33 +80,4 @@ func (c *Condition) compile(fieldType string) (negated bool, err error) {
 		return false, c.compileTime()
 	}
 	return false, nil
-}
-
-func (c *Condition) compilePattern() error {
-	tree, err := syntax.Parse(c.Value, syntax.Perl)
-	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
-		return fmt.Errorf("want a regular expression: %s", invalid.Code)
-	} else if err != nil {
-		return err
-	}
-	if c.patternSize = patternSize(tree); c.patternSize > maxPatternSize {
-		return fmt.Errorf("the regular expression has %d elements with its repetitions, at most %d are allowed", c.patternSize, maxPatternSize)
-	}
-	c.pattern, err = regexp.Compile(c.Value)
-	return err
-}
-
-// patternSize estimates the size of a program without the cost of compiling it.
-func patternSize(re *syntax.Regexp) int {
-	if re.Op == syntax.OpLiteral {
-		return len(re.Rune)
-	}
-	size := 0
-	for _, sub := range re.Sub {
-		size += patternSize(sub)
-	}
-	if re.Op == syntax.OpRepeat {
-		size *= max(1, re.Min, re.Max)
-	}
-	return size + 1
 }

@@ -5,12 +5,11 @@
 //
 // Contract: a Filter is immutable and safe for concurrent use. Parsing and evaluation are
 // deterministic and bounded, and the caller supplies the time. Log entries and snapshots contain
-// filters as text, so a change of the accepted texts or their meaning needs a new cluster version.
+// filters as text, so a change of the accepted texts or their meaning needs a new Dialect.
 package filter
 
 import (
 	"math"
-	"slices"
 
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -20,6 +19,8 @@ type Filter struct {
 	text       string
 	root       *expression // nil if the text is blank
 	conditions []*Condition
+	dialect    Dialect
+	fields     uint32 // a bit for each Field that a condition reads
 }
 
 // expression is a condition, or the conjunction of two expressions. "a or b" is stored as "not (not
@@ -73,9 +74,7 @@ func (e *expression) required() []*Condition {
 }
 
 // Uses reports whether a condition reads the field.
-func (f *Filter) Uses(field Field) bool {
-	return slices.ContainsFunc(f.Conditions(), func(c *Condition) bool { return c.Field == field })
-}
+func (f *Filter) Uses(field Field) bool { return f != nil && f.fields&(1<<field) != 0 }
 
 // Select evaluates the filter for up to 64 tokens, one for each bit of candidates, and returns the
 // bits of the matching ones. test does the same for one condition. It receives only the tokens
@@ -109,71 +108,6 @@ func (f *Filter) Holds(test func(*Condition) bool) bool {
 		}
 		return 0
 	}) == 1
-}
-
-// Token describes a token that need not be stored, such as a dead token or a batch token.
-type Token struct {
-	Record       *token.Record
-	Ancestors    []token.Accessor // parent first
-	LastUsed     token.Instant    // 0 if no use is recorded
-	TrackedSince token.Instant    // see IdleSince
-	Locked       bool
-}
-
-// Match reports whether t matches the filter at now.
-func (f *Filter) Match(t *Token, now token.Instant) bool {
-	return f.Holds(func(c *Condition) bool { return t.satisfies(c, now) })
-}
-
-func (t *Token) satisfies(c *Condition, now token.Instant) bool {
-	switch rec := t.Record; c.Field {
-	case Accessor:
-		return c.MatchText(string(rec.Accessor))
-	case DisplayName:
-		return c.MatchText(rec.DisplayName)
-	case Path:
-		return c.MatchText(rec.Path)
-	case Policies:
-		return slices.ContainsFunc(rec.Policies, c.MatchText)
-	case Role:
-		return c.MatchText(rec.Role)
-	case MetaValue:
-		return c.MatchText(rec.Meta[c.Key])
-	case MetaKeys:
-		for key := range rec.Meta { // order: any match
-			if c.MatchText(key) {
-				return true
-			}
-		}
-	case Type:
-		return c.MatchText(rec.Type.String())
-	case BoundCIDRs:
-		return slices.ContainsFunc(rec.BoundCIDRs, c.MatchText)
-	case Entity:
-		return c.MatchText(rec.Login.Entity)
-	case Renewable:
-		return rec.Renewable
-	case Orphan:
-		return rec.Orphan()
-	case Parent:
-		return len(t.Ancestors) > 0 && string(t.Ancestors[0]) == c.Value
-	case Ancestor:
-		return slices.Contains(t.Ancestors, token.Accessor(c.Value))
-	case Created:
-		return c.Range(now).Contains(int64(rec.Created))
-	case Expires:
-		return c.Range(now).Contains(Expiry(rec.Deadline))
-	case NumUses:
-		return c.Range(now).Contains(int64(rec.UsesLeft))
-	case LastUsed:
-		if c.Operator == IsEmpty {
-			return t.LastUsed == 0
-		}
-		return c.Range(now).Contains(IdleSince(t.LastUsed, rec.Created, t.TrackedSince, now))
-	case Locked:
-		return t.Locked
-	}
-	return false
 }
 
 // Expiry returns the value of the field Expires. A token without a deadline expires last.

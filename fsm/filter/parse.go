@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -42,11 +43,16 @@ type placeholder struct {
 	group           *expression
 }
 
-// Parse parses a filter. A blank text gives the empty filter.
-func Parse(text string) (*Filter, error) {
-	p := parser{filter: &Filter{text: text}, placeholders: map[string]placeholder{}}
+// Parse parses a filter of the current dialect. A blank text gives the empty filter.
+func Parse(text string) (*Filter, error) { return Current.Parse(text) }
+
+// Parse parses a filter of this dialect.
+func (d Dialect) Parse(text string) (*Filter, error) {
+	p := parser{filter: &Filter{text: text, dialect: d}, placeholders: map[string]placeholder{}}
 	var err error
 	switch {
+	case d > Current:
+		err = fmt.Errorf("unknown dialect %d", d)
 	case len(text) > MaxLength:
 		err = fmt.Errorf("%d bytes, at most %d are allowed", len(text), MaxLength)
 	case !utf8.ValidString(text):
@@ -226,7 +232,10 @@ func (p *parser) compileMatch(m *grammar.MatchExpression) (*expression, error) {
 		return nil, err
 	}
 	operator := operators[m.Operator]
-	c := &Condition{Field: info.field, Key: strings.Join(selector[1:], "."), Operator: cmp.Or(operand.operator, operator.name), Value: operand.value}
+	c := &Condition{
+		Field: info.field, Name: info.Name, Key: strings.Join(selector[1:], "."), Operator: cmp.Or(operand.operator, operator.name),
+		Value: operand.value, Inverted: operator.negated, dialect: p.filter.dialect, limit: math.MaxInt,
+	}
 	if !slices.Contains(info.Operators, c.Operator) {
 		return nil, fmt.Errorf("the field %s allows only these operators: %s (%s)", info.Name, strings.Join(info.Operators, ", "), info.Help)
 	}
@@ -237,6 +246,7 @@ func (p *parser) compileMatch(m *grammar.MatchExpression) (*expression, error) {
 	if err != nil {
 		return nil, fmt.Errorf("value %.60q of the field %s: %w", c.Value, info.Name, err)
 	}
+	p.filter.fields |= 1 << c.Field
 	return &expression{condition: c, negated: negated != operator.negated}, nil
 }
 

@@ -26,7 +26,8 @@
 // on shared properties or a source path only for the first token that has them. For tokens that
 // share nothing, a Bloom filter of 32 bits rejects most properties without reading their texts.
 // A Preselection scans a frozen copy, and later finds the changes by comparing the pages that the
-// forest no longer shares with it.
+// forest no longer shares with it. Long lists of policies and metadata have a sparse index, so a
+// condition does not read all their entries.
 //
 // # Memory
 //

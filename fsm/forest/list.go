@@ -77,7 +77,7 @@ func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, 
 	if q.Sort == filter.DisplayName || q.Sort == filter.Path {
 		add, p.texts = p.addByText, make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
 	}
-	m := matcher{view: c}
+	m := newMatcher(c, q.Filter, env)
 	err = m.scan(sampleFirst, m.compileReordered(q.Filter, env), func(b block, matches uint64) {
 		count += bits.OnesCount64(matches)
 		if q.Sort == filter.DisplayName {
@@ -119,7 +119,7 @@ func (p *pageBuilder) addByNumber(r Ref, n *node) {
 	q, at := p.query, Position{Seq: n.seq}
 	switch q.Sort {
 	case filter.Expires:
-		at.Number = filter.Expiry(n.deadline)
+		at.Number = filter.Expiry(p.view.end(n))
 	case filter.LastUsed:
 		at.Number = int64(p.view.LastUsed(r))
 	case filter.Accessor:

@@ -15,7 +15,8 @@ type LiveView struct {
 	*Frozen
 	now      token.Instant
 	alive    resultCache
-	children counters // live children of each token; nil before the first scan
+	children counters             // live children of each token; nil before the first scan
+	lineages []*[pageSize]lineage // see lineageBelow
 }
 
 // LiveView returns a view of the tokens that are alive at now.
@@ -162,7 +163,7 @@ func (c *LiveView) Count(trackedSince token.Instant, idleFor, within time.Durati
 		if filter.IdleSince(c.LastUsed(r), c.detail(r).terms.created, trackedSince, c.now) < int64(c.now.Add(-idleFor)) {
 			sum.Idle++
 		}
-		if n.expired(c.now.Add(within)) {
+		if end := c.end(n); end != 0 && end <= c.now.Add(within) {
 			sum.Expiring++
 		}
 	}

@@ -1,7 +1,9 @@
 package forest
 
 import (
+	"cmp"
 	"hash/fnv"
+	"math"
 	"slices"
 	"strings"
 
@@ -12,8 +14,11 @@ import (
 // Environment holds the inputs of a filter that are not stored with the tokens.
 type Environment struct {
 	Now          token.Instant
-	TrackedSince token.Instant    // see filter.IdleSince
-	Locks        []*filter.Filter // of the locks that are in force
+	TrackedSince token.Instant // see filter.IdleSince
+	Locks        []*Lock       // that are in force
+	// IgnoreCost lets a scan in the original dialect continue beyond maxScanCost. Commands must not
+	// set it.
+	IgnoreCost bool
 }
 
 // withoutLocks returns the environment in which the filter of a lock is evaluated.
@@ -22,39 +27,93 @@ func (e Environment) withoutLocks() Environment {
 	return e
 }
 
-// Matches reports whether the token, dead or alive, matches the filter. It does not allocate.
-func (t Token) Matches(f *filter.Filter, env Environment) bool {
-	return f.Holds(func(c *filter.Condition) bool { return t.satisfies(c, env) })
+// Subject evaluates filters for one token, dead or alive. It walks the ancestors at most once, and
+// allocates only for that. It is valid until the forest changes.
+type Subject struct {
+	Token
+	env       Environment
+	ancestors []Ref         // those that are known so far, parent first
+	inherited token.Instant // their earliest deadline
 }
 
-func (t Token) satisfies(c *filter.Condition, env Environment) bool {
-	f := t.forest
-	switch n, d := f.nodes.get(t.ref), f.nodes.detail(t.ref); c.Field {
+// Subject returns the token as the subject of filters.
+func (t Token) Subject(env Environment) Subject { return Subject{Token: t, env: env} }
+
+// Matches reports whether the token matches the filter.
+func (s *Subject) Matches(f *filter.Filter) bool {
+	return f.Holds(func(c *filter.Condition) bool { return s.satisfies(c) })
+}
+
+// LockedBy reports whether a lock suspends the token.
+func (s *Subject) LockedBy(l *Lock) bool {
+	return l.Covered.has(s.ref, s.forest.nodes.get(s.ref)) || s.Matches(l.Filter)
+}
+
+// Depth returns the number of ancestors, or most if there are more.
+func (s *Subject) Depth(most int) int {
+	r := s.ref
+	if len(s.ancestors) > 0 {
+		r = s.ancestors[len(s.ancestors)-1]
+	}
+	for len(s.ancestors) < most {
+		if r = s.forest.Parent(r); r == 0 {
+			break
+		}
+		s.ancestors, s.inherited = append(s.ancestors, r), earlier(s.inherited, s.forest.nodes.get(r).deadline)
+	}
+	return min(most, len(s.ancestors))
+}
+
+// End returns the earliest deadline of the token and its ancestors, 0 if none has one.
+func (s *Subject) End() token.Instant {
+	s.Depth(math.MaxInt)
+	return earlier(s.inherited, s.Deadline())
+}
+
+// HasAncestor reports whether one of the ancestors has the accessor a.
+func (s *Subject) HasAncestor(a token.Accessor) bool {
+	nodes, want := &s.forest.nodes, s.forest.FindAccessor(a)
+	if want == 0 || nodes.get(want).seq >= nodes.get(s.ref).seq {
+		return false
+	}
+	s.Depth(math.MaxInt)
+	_, found := slices.BinarySearchFunc(s.ancestors, nodes.get(want).seq, func(r Ref, seq uint64) int { return cmp.Compare(seq, nodes.get(r).seq) })
+	return found
+}
+
+func (s *Subject) satisfies(c *filter.Condition) bool {
+	if c.LimitsDepth() && s.Depth(filter.DepthLimit+1) > filter.DepthLimit {
+		return c.Undecided()
+	}
+	f, env := s.forest, &s.env
+	switch n, d := f.nodes.get(s.ref), f.nodes.detail(s.ref); c.Field {
 	case filter.Accessor:
 		return n.matchesAccessor(c, d, f.properties.at(n.properties))
 	case filter.Path:
 		return c.MatchText(f.paths.at(n.path).name)
 	case filter.Orphan:
-		return f.Parent(t.ref) == 0
-	case filter.Parent, filter.Ancestor:
-		want, r := f.FindAccessor(token.Accessor(c.Value)), f.Parent(t.ref)
-		for c.Field == filter.Ancestor && want != 0 && r != 0 && r != want {
-			r = f.Parent(r)
-		}
-		return want != 0 && r == want
+		return f.Parent(s.ref) == 0
+	case filter.Parent:
+		parent := f.Parent(s.ref)
+		return parent != 0 && parent == f.FindAccessor(token.Accessor(c.Value))
+	case filter.Ancestor:
+		return s.HasAncestor(token.Accessor(c.Value))
 	case filter.Created:
 		return c.Range(env.Now).Contains(int64(d.terms.created))
 	case filter.Expires:
+		if c.ReadsRealEnd() {
+			return c.Range(env.Now).Contains(filter.Expiry(s.End()))
+		}
 		return c.Range(env.Now).Contains(filter.Expiry(n.deadline))
 	case filter.NumUses:
 		return c.Range(env.Now).Contains(int64(d.usesLeft))
 	case filter.LastUsed:
 		if c.Operator == filter.IsEmpty {
-			return t.LastUsed() == 0
+			return s.LastUsed() == 0
 		}
-		return c.Range(env.Now).Contains(filter.IdleSince(t.LastUsed(), d.terms.created, env.TrackedSince, env.Now))
+		return c.Range(env.Now).Contains(filter.IdleSince(s.LastUsed(), d.terms.created, env.TrackedSince, env.Now))
 	case filter.Locked:
-		return slices.ContainsFunc(env.Locks, func(lock *filter.Filter) bool { return t.Matches(lock, env.withoutLocks()) })
+		return slices.ContainsFunc(env.Locks, s.LockedBy)
 	default:
 		return f.properties.at(n.properties).satisfies(c, c.MatchText)
 	}
@@ -72,56 +131,52 @@ func (n *node) matchesAccessor(c *filter.Condition, d *detail, p *properties) bo
 	return string(d.accessor[:n.accessLen]) == c.Value
 }
 
-// satisfies decodes the properties up to the field of c, and tests its texts with match.
+// satisfies tests the texts of the field of c with match. Apart from searches, its cost does not
+// grow with the number of policies and metadata keys.
 func (p *properties) satisfies(c *filter.Condition, match func(string) bool) bool {
 	switch c.Field {
 	case filter.Renewable:
-		return p.text[0] == 1
+		return p.text[0]&flagRenewable != 0
 	case filter.Type:
 		return match(token.Type(p.text[1]).String())
 	case filter.Policies:
-		return p.anyPolicy(match)
+		return p.policies().satisfies(c, match)
+	case filter.MetaKeys:
+		return p.meta().satisfies(c, match)
+	case filter.BoundCIDRs:
+		return p.cidrs().satisfies(c, match)
 	case filter.MetaValue:
-		return match(p.metaValue(c.Key))
+		offset, present := p.meta().find(c.Key)
+		if !present {
+			return c.MatchesMissingKey(match)
+		}
+		value, _ := textAt(p.text, offset)
+		return match(value) || c.MatchesIfLogin(value) && p.hasLogin()
+	case filter.Entity:
+		d := p.login()
+		if d.done() {
+			return match("")
+		}
+		d.text() // mount
+		return match(d.text())
 	}
 	d := p.afterPolicies()
-	switch name, role := d.text(), d.text(); c.Field {
-	case filter.DisplayName:
-		return match(name)
-	case filter.Role:
-		return match(role)
+	name := d.text()
+	if c.Field == filter.Role {
+		return match(d.text())
 	}
-	for range d.uvarint() {
-		if key, _ := d.text(), d.text(); c.Field == filter.MetaKeys && match(key) {
-			return true
-		}
-	}
-	for range d.uvarint() {
-		if cidr := d.text(); c.Field == filter.BoundCIDRs && match(cidr) {
-			return true
-		}
-	}
-	if c.Field != filter.Entity {
-		return false
-	}
-	for range 4 { // TTL, explicit max, period, uses
-		d.uvarint()
-	}
-	if d.done() {
-		return match("")
-	}
-	d.text() // mount
-	return match(d.text())
+	return match(name) || c.MatchesIfLogin(name) && p.hasLogin()
 }
 
-// afterPolicies returns a decoder whose next text is the display name.
-func (p *properties) afterPolicies() decoder {
-	d := decoder{p.text, flagBytes}
-	d.text()
-	for range d.uvarint() {
-		d.text()
+func (l textList) satisfies(c *filter.Condition, match func(string) bool) bool {
+	if c.Operator == filter.Equal {
+		_, found := l.find(c.Element())
+		return found
 	}
-	return d
+	if size := 0; c.LimitsLists() && l.any(func(s string) bool { size += filter.ElementSize(s); return size > filter.ReadLimit }) {
+		return c.Undecided()
+	}
+	return l.any(match)
 }
 
 // bloomFilter summarizes the labels of a token: its policies, metadata and display name. A scan
@@ -132,9 +187,10 @@ type bloomFilter uint32
 func (b bloomFilter) mayContain(want bloomFilter) bool { return b&want == want }
 
 // labelBits returns the three bits of one label. The policy "default" has none: almost every token
-// has it, so its bits would only make false positives more likely.
+// has it, so its bits would only make false positives more likely. Letter case does not count,
+// because some conditions ignore it.
 func labelBits(text string) bloomFilter {
-	if text == "default" {
+	if text = strings.ToLower(text); text == "default" {
 		return 0
 	}
 	hash := fnv.New64a()
@@ -164,5 +220,5 @@ func requiredLabel(c *filter.Condition) bloomFilter {
 	if !isLabel || c.Operator != filter.Equal || c.Value == "" {
 		return 0
 	}
-	return labelBits(c.Value)
+	return labelBits(c.Element())
 }

@@ -47,9 +47,6 @@ func NewPreselection(f *Forest, expression *filter.Filter, env Environment, unti
 	}
 }
 
-// Filter returns the filter of p.
-func (p *Preselection) Filter() *filter.Filter { return p.filter }
-
 // Expired reports whether now is too late for an Update.
 func (p *Preselection) Expired(now token.Instant) bool { return now > p.drift.until }
 
@@ -58,7 +55,8 @@ func (p *Preselection) Expired(now token.Instant) bool { return now > p.drift.un
 func (p *Preselection) Scan(yield func()) error {
 	const tokensPerStep = 2048
 	s := p.revoked
-	m := matcher{view: s.view, drift: &p.drift}
+	m := newMatcher(s.view, p.filter, p.env)
+	m.drift = &p.drift
 	err := m.scan(memoryOrder, m.compile(p.filter, p.env), func(b block, matches uint64) {
 		if s.addBlock(b, matches); b.first%tokensPerStep == 0 {
 			yield()
@@ -82,14 +80,15 @@ func (p *Preselection) Update(f *Forest, view *LiveView, env Environment) *Revoc
 	if f != p.origin || !p.holdsIn(env) || pathsRevoked(p.revoked.view.Frozen, view.Frozen) {
 		return nil
 	}
-	m, pages := matcher{view: view, cost: p.cost}, len(view.nodes.pages)
+	m, pages := newMatcher(view, p.filter, env), len(view.nodes.pages)
+	m.cost = p.cost
 	u := update{
-		forest: f, before: p.revoked, view: view, test: m.compile(p.filter, env),
+		forest: f, before: p.revoked, view: view, test: m.compile(p.filter, env), readsEnd: p.reads(filter.Expires),
 		matches: newRefSet(pages), changed: newRefSet(pages),
 	}
 	// The two costs together are an upper bound for the cost of a full scan, so that scan would not
 	// fail with ErrTooExpensive either.
-	if !u.findChanges(p.suspects(f, view)) || m.cost > maxScanCost {
+	if !u.findChanges(p.suspects(f, view)) || m.cost > m.limit {
 		return nil
 	}
 	after := u.withoutChanged()
@@ -107,7 +106,7 @@ func (p *Preselection) holdsIn(env Environment) bool {
 // reads reports whether the filter depends on a field, directly or through a lock.
 func (p *Preselection) reads(field filter.Field) bool {
 	return p.filter.Uses(field) ||
-		p.filter.Uses(filter.Locked) && slices.ContainsFunc(p.env.Locks, func(lock *filter.Filter) bool { return lock.Uses(field) })
+		p.filter.Uses(filter.Locked) && slices.ContainsFunc(p.env.Locks, func(lock *Lock) bool { return lock.Filter.Uses(field) })
 }
 
 // pathsRevoked reports whether a source path may have been revoked between two states. That kills
@@ -168,12 +167,14 @@ func (z *Frozen) nodeOrZero(r Ref) node {
 
 // update is the state of Preselection.Update.
 type update struct {
-	forest  *Forest
-	before  *Revocation
-	view    *LiveView
-	test    blockTest
-	matches refSet // among the evaluated tokens
-	changed refSet // slots whose earlier result does not count
+	forest *Forest
+	before *Revocation
+	view   *LiveView
+	test   blockTest
+	// readsEnd is set if the renewal of a token can change the results of its descendants.
+	readsEnd bool
+	matches  refSet // among the evaluated tokens
+	changed  refSet // slots whose earlier result does not count
 }
 
 // evaluate finds out which of the tokens are alive and match.
@@ -195,7 +196,7 @@ func (u *update) findChanges(suspects refSet) bool {
 	for r := range suspects.all {
 		was, is := old.nodeOrZero(r), u.view.nodeOrZero(r)
 		wasAlive, isAlive := old.alive.holds.contains(r), u.view.alive.holds.has(r)
-		if was.seq == is.seq && was.parent == is.parent && was.state == is.state &&
+		if was.seq == is.seq && was.parent == is.parent && was.state == is.state && (was.deadline == is.deadline || !u.readsEnd) &&
 			wasAlive == isAlive && u.before.targets.contains(r) == u.matches.has(r) {
 			continue
 		}

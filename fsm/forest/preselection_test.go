@@ -134,7 +134,7 @@ func TestUpdatedPreselectionEqualsAFullScan(t *testing.T) {
 		f := mustParseFilter(t, c.randomFilter(c.random.IntN(3)))
 		lock := mustParseFilter(t, c.oneOf(`num_uses < 2`, `last_used < "9s"`, `expires < "1m"`))
 		// The clock of the preselecting replica may be ahead of the log.
-		env := Environment{Now: c.now.Add(c.seconds(3)), TrackedSince: beforeMidnight, Locks: []*filter.Filter{lock}}
+		env := Environment{Now: c.now.Add(c.seconds(3)), TrackedSince: beforeMidnight, Locks: []*Lock{{Filter: lock}}}
 		p := NewPreselection(c.Forest, f, env, env.Now.Add(30*time.Second), 3)
 		for range c.random.IntN(200) {
 			c.change()
@@ -186,7 +186,7 @@ func TestPreselectionLeavesHardCasesToAFullScan(t *testing.T) {
 		for n := range children {
 			mustInsert(t, f, plainRecord(n, "p/1", 0), root)
 		}
-		env := Environment{Now: beforeMidnight, TrackedSince: 1, Locks: []*filter.Filter{mustParseFilter(t, `path == "p/1"`)}}
+		env := Environment{Now: beforeMidnight, TrackedSince: 1, Locks: []*Lock{{Filter: mustParseFilter(t, `path == "p/1"`)}}}
 		p := NewPreselection(f, mustParseFilter(t, tc.filter), env, env.Now.Add(time.Minute), 1)
 		if err := p.Scan(func() {}); err != nil {
 			t.Fatal(err)
@@ -206,7 +206,11 @@ func TestPreselectionLeavesHardCasesToAFullScan(t *testing.T) {
 func TestPreselectionDoesNotHideTheCost(t *testing.T) {
 	t.Parallel()
 	// The pattern is charged for the whole text, but fails at its first byte.
-	f, env, pattern := New(), Environment{Now: 1, TrackedSince: 1}, mustParseFilter(t, `role matches "^b{400}"`)
+	f, env := New(), Environment{Now: 1, TrackedSince: 1}
+	pattern, err := filter.Original.Parse(`role matches "^b{400}"`)
+	if err != nil {
+		t.Fatal(err)
+	}
 	insertHalfTheLimit := func() {
 		rec := plainRecord(f.Len(), "p", 0)
 		rec.Role = strings.Repeat(fmt.Sprint(f.Len()), maxScanCost/400*6/10)

@@ -22,6 +22,7 @@ type properties struct {
 	text   string
 	tokens uint32 // reference count
 	labels bloomFilter
+	index  *propertyIndex // nil for most
 }
 
 // The bits of the flags byte.
@@ -67,7 +68,9 @@ func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 	i = t.byText.find(h, func(i uint32) bool { return t.at(i).text == string(t.scratch) })
 	if i == 0 {
 		i = t.alloc()
-		*t.edit(i) = properties{text: string(t.scratch), labels: labelsOf(rec)}
+		p := t.edit(i)
+		*p = properties{text: string(t.scratch), labels: labelsOf(rec)}
+		p.index = newPropertyIndex(p)
 		t.excess += excess(len(t.scratch))
 		t.byText.add(h, i)
 	}
@@ -183,39 +186,16 @@ func (p *properties) hasRole() bool {
 
 // hasPolicy reports whether name is one of the policies.
 func (p *properties) hasPolicy(name string) bool {
-	return p.anyPolicy(func(own string) bool { return own == name })
+	_, found := p.policies().find(name)
+	return found
 }
 
 // anyPolicy reports whether one of the policies satisfies the predicate.
-func (p *properties) anyPolicy(match func(string) bool) bool {
-	d := decoder{p.text, flagBytes}
-	d.text()
-	for range d.uvarint() {
-		if match(d.text()) {
-			return true
-		}
-	}
-	return false
-}
+func (p *properties) anyPolicy(match func(string) bool) bool { return p.policies().any(match) }
 
 // encodedPolicies returns the part of the encoding that holds the list of policies.
 func (p *properties) encodedPolicies() string {
-	start := skipTexts(p.text, flagBytes, 1)
-	count, offset := uvarintAt(p.text, start)
-	return p.text[start:skipTexts(p.text, offset, count)]
-}
-
-// metaValue returns the metadata with that key, "" if there is none.
-func (p *properties) metaValue(key string) (value string) {
-	policies, offset := uvarintAt(p.text, skipTexts(p.text, flagBytes, 1))
-	pairs, offset := uvarintAt(p.text, skipTexts(p.text, offset, policies+2)) // display name, role
-	for range pairs {
-		own, next := textAt(p.text, offset)
-		if value, offset = textAt(p.text, next); own == key {
-			return value
-		}
-	}
-	return ""
+	return p.text[skipTexts(p.text, flagBytes, 1):p.afterPolicies().offset]
 }
 
 // prefetch loads the start of each encoding into the processor's cache. Encodings are scattered

@@ -120,6 +120,8 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 			f.SetUint(uint64(i + 1))
 		case reflect.Struct:
 			f.Set(reflect.ValueOf(token.Login{Mount: "m", Entity: "e", Data: "d"}))
+		case reflect.Pointer:
+			f.Set(reflect.ValueOf(&token.Inherited{DisplayName: "n", Meta: map[string]string{"c": "d"}}))
 		default:
 			t.Fatalf("this test cannot fill %s", v.Type().Field(i).Name)
 		}

@@ -2,6 +2,7 @@ package forest
 
 import (
 	"errors"
+	"math"
 	"math/bits"
 	"slices"
 
@@ -9,8 +10,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maxScanCost limits the work of one scan: a step for each condition on each token, plus
-// filter.Condition.Cost. It suffices for a short pattern on a million distinct names.
+// maxScanCost limits the work of one scan in the original dialect: a step for each condition on
+// each token, plus filter.Condition.Cost. A holder can use it up, so the current dialect has no
+// such limit. Its conditions need at most a few steps for each byte that they read.
 const maxScanCost = 1 << 28
 
 // ErrTooExpensive is the error of a scan that exceeds maxScanCost. The cost depends only on the
@@ -166,8 +168,16 @@ type blockTest func(b block, candidates uint64) uint64
 type matcher struct {
 	view   *LiveView
 	cost   int64
+	limit  int64     // of the cost
 	locked blockTest // nil until a condition needs it
 	drift  *drift    // nil unless the scan is a Preselection
+}
+
+func newMatcher(view *LiveView, f *filter.Filter, env Environment) *matcher {
+	if f.Dialect() == filter.Original && !env.IgnoreCost {
+		return &matcher{view: view, limit: maxScanCost}
+	}
+	return &matcher{view: view, limit: math.MaxInt64}
 }
 
 func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
@@ -181,7 +191,7 @@ func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 	}
 	return func(b block, candidates uint64) uint64 {
 		return f.Select(candidates, func(c *filter.Condition, open uint64) uint64 {
-			if m.cost += int64(bits.OnesCount64(open)); m.cost > maxScanCost {
+			if m.cost += int64(bits.OnesCount64(open)); m.cost > m.limit {
 				return 0
 			}
 			return tests[c.Index](b, open)
@@ -189,9 +199,20 @@ func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 	}
 }
 
-// compileCondition is Token.satisfies for blocks. Each case calls where itself, so that the
-// compiler inlines the predicate.
+// compileCondition is Subject.satisfies for blocks.
 func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTest {
+	test := m.compileField(c, env)
+	if !c.LimitsDepth() {
+		return test
+	}
+	return func(b block, open uint64) uint64 {
+		deep := b.where(open, func(r Ref, _ *node) bool { return m.view.Depth(r) > filter.DepthLimit })
+		return test(b, open&^deep) | deep*bit(c.Undecided())
+	}
+}
+
+// compileField calls where in each case, so that the compiler inlines the predicate.
+func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 	v, bounds := m.view, c.Range(env.Now)
 	switch c.Field {
 	case filter.Accessor:
@@ -209,6 +230,9 @@ func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTe
 		}
 	case filter.Expires:
 		return func(b block, open uint64) uint64 {
+			if c.ReadsRealEnd() {
+				return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(filter.Expiry(v.end(n))) })
+			}
 			return b.where(open, func(_ Ref, n *node) bool { return bounds.Contains(filter.Expiry(n.deadline)) })
 		}
 	case filter.NumUses:
@@ -236,7 +260,7 @@ func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTe
 func (m *matcher) compileInterned(c *filter.Condition) blockTest {
 	match := func(s string) bool {
 		m.cost += c.Cost(s)
-		return m.cost <= maxScanCost && c.MatchText(s)
+		return m.cost <= m.limit && c.MatchText(s)
 	}
 	if c.Field == filter.Path {
 		cache := newResultCache(len(m.view.paths.pages))
@@ -352,7 +376,7 @@ func (m *matcher) compileLocks(env Environment) blockTest {
 	}
 	var tests []blockTest
 	for _, lock := range env.Locks {
-		tests = append(tests, m.compile(lock, env.withoutLocks()))
+		tests = append(tests, lock.Covered.among, m.compile(lock.Filter, env.withoutLocks()))
 	}
 	cache := newResultCache(len(m.view.nodes.pages))
 	m.locked = func(b block, open uint64) uint64 {
@@ -402,7 +426,7 @@ func (m *matcher) compileReordered(f *filter.Filter, env Environment) blockTest 
 // scan is LiveView.scan for the tokens that pass a test of this matcher.
 func (m *matcher) scan(order scanOrder, test blockTest, visit func(b block, matches uint64)) error {
 	m.view.scan(order, func(b block, alive uint64) { visit(b, test(b, alive)) })
-	if m.cost > maxScanCost {
+	if m.cost > m.limit {
 		return ErrTooExpensive
 	}
 	return nil
@@ -410,7 +434,7 @@ func (m *matcher) scan(order scanOrder, test blockTest, visit func(b block, matc
 
 // Matcher returns a function that reports whether a token is alive and matches the filter.
 func (c *LiveView) Matcher(f *filter.Filter, env Environment) func(Ref) bool {
-	m := matcher{view: c}
+	m := newMatcher(c, f, env)
 	test := m.compile(f, env)
 	return func(r Ref) bool {
 		m.cost = 0

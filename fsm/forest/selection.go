@@ -27,7 +27,7 @@ func (s *Selection) Add(r Ref) { s.addBlock(s.view.blockOf(r), 1<<(r%64)) }
 
 // AddMatches adds the live tokens that match a filter.
 func (s *Selection) AddMatches(f *filter.Filter, env Environment) error {
-	m := matcher{view: s.view}
+	m := newMatcher(s.view, f, env)
 	return m.scan(memoryOrder, m.compile(f, env), s.addBlock)
 }
 
@@ -154,6 +154,9 @@ func (s *Revocation) Summarize(names int) Summary {
 	}
 	return summary
 }
+
+// WithPolicy returns the number of tokens that have a policy.
+func (s *Revocation) WithPolicy(name string) uint64 { return s.byPolicy.totals()[name] }
 
 // policyCounter counts tokens by policy. It reads each set of properties once, and splits each
 // distinct list of policies once.

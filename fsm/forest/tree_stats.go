@@ -11,8 +11,9 @@ import (
 // Branch describes the subtree of a live token.
 type Branch struct {
 	Record   token.Record
-	Tokens   uint64 // live tokens of the subtree, including its root
-	Children uint64 // live direct children
+	End      token.Instant // see LiveView.End
+	Tokens   uint64        // live tokens of the subtree, including its root
+	Children uint64        // live direct children
 }
 
 // TreeStats describes the sizes of a set of trees.
@@ -108,7 +109,7 @@ func (m *treeCounter) next(r Ref) Ref {
 
 // branch describes a token and pushes at most limit of its largest children on the heap.
 func (m *treeCounter) branch(r Ref, limit int) Branch {
-	b := Branch{Record: m.view.Record(r), Tokens: uint64(m.tokens[r]), Children: m.view.Children(r)}
+	b := Branch{Record: m.view.Record(r), End: m.view.End(r), Tokens: uint64(m.tokens[r]), Children: m.view.Children(r)}
 	if limit == 0 {
 		return b
 	}

@@ -39,7 +39,12 @@ type Receipt struct {
 type UsedUp struct {
 	Record token.Record   `cbor:"1,keyasint"`
 	Parent token.Accessor `cbor:"2,keyasint,omitempty"`
+
+	at token.Instant // of its receipt
 }
+
+// At returns the time of the last use.
+func (u *UsedUp) At() token.Instant { return u.at }
 
 // Table holds the receipts of all tokens. The zero value is empty.
 type Table struct {
@@ -92,6 +97,7 @@ func (t *Table) push(r Receipt) {
 	t.queue, t.times[r.Key] = append(t.queue, r), r.At
 	t.bytes += r.Bytes
 	if u := r.UsedUp; u != nil {
+		u.at = r.At
 		t.Revoke(u.Record.Hash, "") // an earlier token with the same ID
 		t.usedUp = t.usedUp.Put(hashKey(u.Record.Hash), u, 0).Put(accessorKey(u.Record.Accessor), u, 0)
 	}
@@ -111,7 +117,10 @@ func (t *Table) Revoke(h token.Hash, a token.Accessor) {
 	}
 }
 
-// RevokeAll ends the repeats of all used-up tokens. Bulk revocations call it to avoid a scan.
+// HasUsedUp reports whether any used-up token may repeat its last use.
+func (t *Table) HasUsedUp() bool { return t.usedUp.Len() > 0 }
+
+// RevokeAll ends the repeats of all used-up tokens.
 func (t *Table) RevokeAll() { t.usedUp = ordered.Map[*UsedUp]{} }
 
 // DropExpired deletes at most limit expired receipts.

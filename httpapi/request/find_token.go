@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
@@ -43,9 +44,21 @@ func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err er
 	return b.Record(rq.Hash(id)), ok, nil
 }
 
-// Filter parses the field "filter".
+// Filter parses the field "filter" in the dialect that all servers know, so a list shows the tokens
+// that a lock or revocation would select.
 func (rq *Context) Filter() (*filter.Filter, error) {
+	var dialect filter.Dialect
+	rq.Node.Store.View(func(m *fsm.Machine) { dialect = m.FilterDialect() })
+	// The current dialect comes first, because only it bounds the work of parsing.
 	f, err := filter.Parse(rq.Fields.Text("filter"))
+	if err == nil && dialect != filter.Current {
+		if differs := f.CheckOriginal(); differs != nil && rq.Op == acl.Update {
+			return nil, apierror.BadRequest("invalid filter: until the upgrade of all servers is finished, %v", differs)
+		} else if differs != nil {
+			rq.Warn("until the upgrade of all servers is finished, %v", differs)
+		}
+		f, err = dialect.Parse(f.String())
+	}
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -33,4 +34,11 @@ func requireFilterVersion(rq *request.Context, feature string) error {
 		return nil
 	}
 	return fsm.Errorf(fsm.Invalid, "%s needs cluster version %d: finish the upgrade of all servers first", feature, fsm.FilterVersion)
+}
+
+// warnOfOriginalDialect warns if a stored filter has another meaning than the same text has today.
+func warnOfOriginalDialect(rq *request.Context, kind, name string, dialect filter.Dialect) {
+	if dialect == filter.Original && rq.Node.SupportsVersion(fsm.DialectVersion) {
+		rq.Warn("The %s %q keeps the rules of an earlier release for missing keys, letter case and expiry. Write its filter again to use the current ones.", kind, name)
+	}
 }

@@ -38,6 +38,9 @@ func lookupLineage(m *fsm.Machine, a token.Accessor, now token.Instant) (tokens 
 	for alive && len(tokens) < maxLineage {
 		status := m.Tokens().Status(rec.Hash, now)
 		t := fsm.ListedToken{Record: rec, LastUsed: status.LastUsed, Locks: fsm.LockNames(status.Locks)}
+		if end := m.Tokens().EarliestDeadline(rec.Hash); end != rec.Deadline {
+			t.EarlierEnd = end
+		}
 		if rec, alive = m.Lookup(rec.Parent, now); alive {
 			t.Parent = rec.Accessor
 		}

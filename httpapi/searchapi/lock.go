@@ -16,7 +16,7 @@ import (
 
 var lockFields = engine.Fields{
 	"filter": engine.Text, "reason": engine.Text, "ttl": engine.Text, "until": engine.Text, "dry_run": engine.Boolean,
-	"expect": engine.Integer, "summary": engine.Boolean,
+	"expect": engine.Integer, "summary": engine.Boolean, "descendants": engine.Boolean,
 }
 
 // lockRoutes returns the routes of locks. A locked caller may find and delete locks if its policies
@@ -35,20 +35,24 @@ func lockRoutes() []request.Route {
 
 // lockData describes a lock in a response.
 type lockData struct {
-	Name       string     `json:"name"`
-	Filter     string     `json:"filter"`
-	Reason     string     `json:"reason"`
-	Created    time.Time  `json:"created"`
-	ExpireTime *time.Time `json:"expire_time"`
-	Tokens     *int       `json:"tokens,omitempty"`
-	DryRun     *bool      `json:"dry_run,omitempty"`
+	Name        string     `json:"name"`
+	Filter      string     `json:"filter"`
+	Descendants bool       `json:"descendants"`
+	Reason      string     `json:"reason"`
+	Created     time.Time  `json:"created"`
+	ExpireTime  *time.Time `json:"expire_time"`
+	Tokens      *int       `json:"tokens,omitempty"`
+	// UnlockedDescendants counts the descendants of the matches that the lock does not suspend.
+	UnlockedDescendants uint64 `json:"unlocked_descendants,omitempty"`
+	IncludesCaller      bool   `json:"includes_caller,omitempty"`
+	DryRun              *bool  `json:"dry_run,omitempty"`
 
 	ByPath   map[string]uint64 `json:"by_path,omitempty"`
 	ByPolicy map[string]uint64 `json:"by_policy,omitempty"`
 }
 
 func newLockData(l *fsm.Lock) *lockData {
-	d := &lockData{Name: l.Name, Filter: l.Filter, Reason: l.Reason, Created: l.Created.Time()}
+	d := &lockData{Name: l.Name, Filter: l.Filter, Descendants: l.Descendants, Reason: l.Reason, Created: l.Created.Time()}
 	if l.Until != 0 {
 		until := l.Until.Time()
 		d.ExpireTime = &until
@@ -56,43 +60,41 @@ func newLockData(l *fsm.Lock) *lockData {
 	return d
 }
 
-// describeLock validates the lock and counts the service tokens that it matches.
+// describeLock validates the lock and counts the service tokens that it suspends.
 func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 	f, err := l.Compile()
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
-	if rq.CallerMatches(f) {
-		rq.Warn("The filter matches your own token. A locked token can only list, read and delete locks.")
-	}
-	state, err := rq.Node.Store.Freeze()
+	search, err := rq.Search()
 	if err != nil {
 		return nil, err
 	}
 	d := newLockData(l)
-	if err := d.countMatches(rq, state, f); err != nil {
+	report, unlocked, err := search.PreviewLock(f, l.Descendants, rq.Caller.Hash)
+	if d.IncludesCaller = report.IncludesCaller || rq.CallerMatches(f); d.IncludesCaller {
+		rq.Warn("The filter matches your own token. A locked token can only list, read and delete locks.")
+	}
+	if err != nil {
 		rq.Warn("The matching tokens are not counted: %v", err)
+	} else {
+		d.Tokens, d.UnlockedDescendants = new(int(report.Tokens)), unlocked
+	}
+	if rq.Fields.Boolean("summary") {
+		d.ByPath, d.ByPolicy = report.ByPath, report.ByPolicy
 	}
 	if expect := rq.Fields.Integer("expect"); rq.Fields.Has("expect") && (d.Tokens == nil || int64(*d.Tokens) != expect) {
 		return nil, fsm.Errorf(fsm.Conflict, "the filter does not match the expected %d tokens: nothing was locked", expect)
 	}
+	warnOfRootTokens(rq, report.RootTokens)
+	// Batch children are not stored, so a count of 0 does not prove that no descendant escapes.
+	switch undecided := rq.Op == acl.Update && !rq.Fields.Has("descendants"); {
+	case unlocked > 0:
+		rq.Warn("Descendants of the matching tokens keep working and can create tokens (%d, without batch tokens). Set descendants=true to lock them, too.", unlocked)
+	case undecided && report.Tokens > 0 && !f.Uses(filter.Ancestor):
+		rq.Warn("Batch tokens that the matching tokens have created keep working unless they match. Set descendants=true to lock them, too.")
+	}
 	return d, nil
-}
-
-// countMatches sets the number of tokens, and on request their numbers by path and policy.
-func (d *lockData) countMatches(rq *request.Context, state *fsm.Frozen, f *filter.Filter) error {
-	if rq.Fields.Boolean("summary") {
-		report, err := state.Search(rq.State.Now).Preview(fsm.Scope{Filter: f, KeepChildren: true}, rq.Caller.Hash)
-		if err == nil {
-			d.Tokens, d.ByPath, d.ByPolicy = new(int(report.Tokens)), report.ByPath, report.ByPolicy
-		}
-		return err
-	}
-	n, err := state.CountMatches(f, rq.State.Now)
-	if err == nil {
-		d.Tokens = &n
-	}
-	return err
 }
 
 func currentLocks(rq *request.Context) (locks []fsm.Lock) {
@@ -108,6 +110,7 @@ func listLocks(rq *request.Context) (*wire.Response, error) {
 	info := map[string]*lockData{}
 	for _, l := range locks {
 		info[l.Name] = newLockData(&l)
+		warnOfOriginalDialect(rq, "lock", l.Name, l.Dialect)
 	}
 	return &wire.Response{Data: map[string]any{"keys": fsm.LockNames(locks), "key_info": info}, MountType: "system"}, nil
 }
@@ -118,6 +121,7 @@ func readLock(rq *request.Context) (*wire.Response, error) {
 	if i < 0 {
 		return nil, apierror.ErrNotFound
 	}
+	warnOfOriginalDialect(rq, "lock", locks[i].Name, locks[i].Dialect)
 	d, err := describeLock(rq, &locks[i])
 	if err != nil {
 		return nil, err
@@ -161,9 +165,19 @@ func writeLock(rq *request.Context) (*wire.Response, error) {
 // decodeLock refuses unknown fields, because a misspelled ttl or dry_run would lock for ever.
 func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
 	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
-		return l, apierror.BadRequest("unknown field %.64q: a lock has filter, reason, ttl, until, expect, summary and dry_run", unknown[0])
+		return l, apierror.BadRequest("unknown field %.64q: a lock has filter, descendants, reason, ttl, until, expect, summary and dry_run", unknown[0])
 	}
-	l = fsm.Lock{Name: rq.Fields.Text("name"), Filter: rq.Fields.Text("filter"), Reason: rq.Fields.Text("reason"), Created: rq.State.Now}
+	f, err := rq.Filter()
+	if err != nil {
+		return l, err
+	}
+	if err := checkEmptyMetadata(f); err != nil {
+		return l, err
+	}
+	l = fsm.Lock{
+		Name: rq.Fields.Text("name"), Filter: f.String(), Dialect: f.Dialect(), Descendants: rq.Fields.Boolean("descendants"),
+		Reason: rq.Fields.Text("reason"), Created: rq.State.Now,
+	}
 	l.Until, err = lockEnd(rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
 	return l, err
 }

@@ -47,6 +47,9 @@ func readNotice(rq *request.Context) (*wire.Response, error) {
 	}
 	data := map[string]any{"name": n.Name, "filter": n.Filter, "before": wire.Seconds(n.Before), "sent": n.Sent, "last_error": n.LastError}
 	maps.Copy(data, receiver.Data())
+	if n.Filter != "" {
+		warnOfOriginalDialect(rq, "notice", n.Name, n.Dialect)
+	}
 	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 
@@ -85,9 +88,12 @@ func writeNotice(rq *request.Context) (rs *wire.Response, err error) {
 // updateNotice sets the fields of the request in n, and returns the secret if it generates one.
 func updateNotice(rq *request.Context, n *fsm.Notice) (generated string, err error) {
 	n.Name = rq.Fields.Text("name")
-	engine.Set(rq.Fields, "filter", &n.Filter)
-	if _, err := filter.Parse(n.Filter); err != nil {
-		return "", apierror.BadRequest("%v", err)
+	if rq.Fields.Has("filter") { // otherwise the stored filter keeps its dialect
+		f, err := rq.Filter()
+		if err != nil {
+			return "", err
+		}
+		n.Filter, n.Dialect = f.String(), f.Dialect()
 	}
 	if text := rq.Fields.Text("before"); rq.Fields.Has("before") {
 		if n.Before, err = filter.ParseDuration(text); err != nil {

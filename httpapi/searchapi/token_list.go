@@ -87,12 +87,21 @@ type tokenRow struct {
 	ID       struct{}       `json:"id,omitzero"` // hides the field of the lookup
 	Parent   token.Accessor `json:"parent"`
 	Children uint64         `json:"children"`
+	// OwnExpireTime is the token's own deadline if an ancestor ends first. ExpireTime and TTL always
+	// show the real end.
+	OwnExpireTime    *time.Time `json:"own_expire_time,omitempty"`
+	EndsWithAncestor bool       `json:"ends_with_ancestor,omitempty"`
 }
 
 func tokenRows(tokens []fsm.ListedToken, now token.Instant) []tokenRow {
 	rows := make([]tokenRow, len(tokens))
 	for i, t := range tokens {
+		own := t.Record.Deadline
+		t.Record.Deadline = cmp.Or(t.EarlierEnd, own)
 		rows[i] = tokenRow{TokenData: wire.NewTokenData(&t.Record, "", now), Parent: t.Parent, Children: t.Children}
+		if rows[i].EndsWithAncestor = t.EarlierEnd != 0; t.EarlierEnd != 0 && own != 0 {
+			rows[i].OwnExpireTime = new(own.Time())
+		}
 		rows[i].Locks = t.Locks
 		if t.LastUsed != 0 {
 			rows[i].LastUsed = t.LastUsed.Time()

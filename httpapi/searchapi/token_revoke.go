@@ -27,6 +27,9 @@ func filterScope(rq *request.Context) (scope fsm.Scope, err error) {
 	case rq.Fields.Integer("expect") < 0:
 		return scope, apierror.BadRequest("expect cannot be negative: it is the number of tokens that the dry run reported")
 	}
+	if err := checkEmptyMetadata(scope.Filter); err != nil {
+		return scope, err
+	}
 	if slices.ContainsFunc(scope.Filter.Conditions(), func(c *filter.Condition) bool { return c.Field == filter.Type && c.Value == "batch" }) {
 		rq.Warn("batch tokens are not stored, so no filter revokes them: lock them, or revoke their parent or path")
 	}
@@ -44,11 +47,14 @@ func revokeByFilter(rq *request.Context) (*wire.Response, error) {
 	if err := rq.CheckWrapAfterEffect(); err != nil {
 		return nil, err
 	}
+	if err := checkRootIsMeant(rq, scope); err != nil {
+		return nil, err
+	}
 	before, err := searchForLeases(rq)
 	if err != nil {
 		return nil, err
 	}
-	c := &fsm.RevokeByFilter{Caller: rq.CommandCaller(), Filter: scope.Filter.String()}
+	c := &fsm.RevokeByFilter{Caller: rq.CommandCaller(), Filter: scope.Filter.String(), Dialect: scope.Filter.Dialect()}
 	if rq.Fields.Has("expect") {
 		c.Expect = new(uint64(rq.Fields.Integer("expect")))
 	}
@@ -126,6 +132,7 @@ func showReport(rq *request.Context, r *fsm.RevocationReport, index uint64, now 
 	if r.IncludesCaller {
 		rq.Warn("your own token is among these tokens")
 	}
+	warnOfRootTokens(rq, r.RootTokens)
 	if r.Truncated {
 		rq.Warn("by_path and by_policy show only the most frequent names")
 	}
@@ -134,4 +141,12 @@ func showReport(rq *request.Context, r *fsm.RevocationReport, index uint64, now 
 		rq.Warn("the leases of these tokens were revoked, but not counted")
 	}
 	return &wire.Response{Data: data, MountType: "system"}
+}
+
+func warnOfRootTokens(rq *request.Context, n uint64) {
+	if n == 1 {
+		rq.Warn("a root token is among these tokens")
+	} else if n > 1 {
+		rq.Warn("%d root tokens are among these tokens", n)
+	}
 }

@@ -52,6 +52,7 @@ func ReadTokenTrees(rq *request.Context) (*wire.Response, error) {
 	branches := make([]subtreeData, len(s.Branches))
 	for i := range s.Branches {
 		b := &s.Branches[i]
+		b.Record.Deadline = b.End
 		rec := wire.NewTokenData(&b.Record, "", rq.State.Now)
 		accessors[b.Record.Hash] = rec.Accessor
 		branches[i] = subtreeData{

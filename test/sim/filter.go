@@ -15,18 +15,44 @@ import (
 
 // filters maps the text of each filter to its meaning. None matches the root token, which half of
 // the commands need as their caller.
-var filters = map[string]func(n *modelToken, at token.Instant) bool{
-	`meta.n == "1"`: func(n *modelToken, _ token.Instant) bool { return n.rec.Meta["n"] == "1" },
-	`num_uses < 3`:  func(n *modelToken, _ token.Instant) bool { return n.rec.NumUses > 0 && n.rec.UsesLeft < 3 },
-	`orphan == true and "a" in policies`: func(n *modelToken, _ token.Instant) bool {
+var filters = map[string]func(n *modelToken, at token.Instant, d filter.Dialect) bool{
+	`meta.n == "1"`: func(n *modelToken, _ token.Instant, _ filter.Dialect) bool { return n.rec.Meta["n"] == "1" },
+	`meta.n matches "^2?$" and "a" in policies`: func(n *modelToken, _ token.Instant, d filter.Dialect) bool {
+		value, present := n.rec.Meta["n"]
+		return (present || d == filter.Original) && (value == "" || value == "2") && n.rec.HasPolicy("a")
+	},
+	`"B" in policies`: func(n *modelToken, _ token.Instant, d filter.Dialect) bool {
+		return d == filter.Current && n.rec.HasPolicy("b")
+	},
+	`num_uses < 3`: func(n *modelToken, _ token.Instant, _ filter.Dialect) bool {
+		return n.rec.NumUses > 0 && n.rec.UsesLeft < 3
+	},
+	`orphan == true and "a" in policies`: func(n *modelToken, _ token.Instant, _ filter.Dialect) bool {
 		return n.parent == nil && n.rec.HasPolicy("a")
 	},
-	`path matches "^auth/ci/" and expires < "20s"`: func(n *modelToken, at token.Instant) bool {
-		return strings.HasPrefix(n.rec.Path, "auth/ci/") && n.rec.Deadline != 0 && n.rec.Deadline.Sub(at) < 20*time.Second
+	`path matches "^auth/ci/" and expires < "20s"`: func(n *modelToken, at token.Instant, d filter.Dialect) bool {
+		end := n.rec.Deadline
+		if d == filter.Current {
+			end = n.end()
+		}
+		return strings.HasPrefix(n.rec.Path, "auth/ci/") && end != 0 && end.Sub(at) < 20*time.Second
 	},
-	`last_used is empty and "b" in policies and "c" in policies`: func(n *modelToken, _ token.Instant) bool {
+	`last_used is empty and "b" in policies and "c" in policies`: func(n *modelToken, _ token.Instant, _ filter.Dialect) bool {
 		return n.lastUsed == 0 && n.rec.HasPolicy("b") && n.rec.HasPolicy("c")
 	},
+}
+
+// constantFilters are the filters whose result never changes, which a lock of descendants needs.
+var constantFilters = []string{`meta.n == "1"`, `meta.n matches "^2?$" and "a" in policies`, `"B" in policies`}
+
+// end returns the earliest deadline of n and its ancestors, 0 if none has one.
+func (n *modelToken) end() (end token.Instant) {
+	for ; n != nil; n = n.parent {
+		if d := n.rec.Deadline; d != 0 && (end == 0 || d < end) {
+			end = d
+		}
+	}
+	return end
 }
 
 // filterTexts are the keys of filters, and one invalid filter.
@@ -44,13 +70,15 @@ const noticeName = "n"
 // filterCommand makes a command that involves a filter or the last use of a token.
 func (g *generator) filterCommand() fsm.Command {
 	text, lock := filterTexts[g.r.IntN(len(filterTexts))], []string{"x", "y"}[g.r.IntN(2)]
+	dialect := []filter.Dialect{filter.Original, filter.Current, filter.Current}[g.r.IntN(3)]
 	switch n := g.r.IntN(20); {
 	case n < 3:
-		return &fsm.RevokeByFilter{Caller: g.caller(), Filter: text}
+		return &fsm.RevokeByFilter{Caller: g.caller(), Filter: text, Dialect: dialect}
 	case n < 6:
-		return &fsm.RevokeByFilter{Caller: g.caller(), Filter: text, Expect: new(uint64(g.r.IntN(3)))}
+		return &fsm.RevokeByFilter{Caller: g.caller(), Filter: text, Dialect: dialect, Expect: new(uint64(g.r.IntN(3)))}
 	case n < 10:
-		return &fsm.PutLock{Caller: g.caller(), Lock: fsm.Lock{Name: lock, Filter: text, Until: g.m.at.Add(g.seconds(-5, 60))}}
+		l := fsm.Lock{Name: lock, Filter: text, Dialect: dialect, Descendants: g.r.IntN(2) == 0, Until: g.m.at.Add(g.seconds(-5, 60))}
+		return &fsm.PutLock{Caller: g.caller(), Lock: l}
 	case n < 12:
 		return &fsm.DeleteLock{Caller: g.caller(), Name: lock}
 	case n < 15:
@@ -58,7 +86,7 @@ func (g *generator) filterCommand() fsm.Command {
 		return &fsm.RecordUses{Uses: []fsm.Use{{Token: g.target(), At: at}, {Token: g.target(), At: at}}}
 	case n < 17:
 		version := g.m.filters.notice.Version + uint64(g.r.IntN(8)/7)
-		return &fsm.PutNotice{Caller: g.caller(), Notice: fsm.Notice{Name: noticeName, Filter: text, Before: g.seconds(1, 60), Version: version}}
+		return &fsm.PutNotice{Caller: g.caller(), Notice: fsm.Notice{Name: noticeName, Filter: text, Dialect: dialect, Before: g.seconds(1, 60), Version: version}}
 	case n < 19:
 		due := g.m.dueExpiries()
 		return &fsm.RecordNotices{Name: noticeName, Sent: due[:g.r.IntN(len(due)+1)]}
@@ -69,11 +97,16 @@ func (g *generator) filterCommand() fsm.Command {
 // preselect offers the machine a preselection of each filter in turn. A revocation uses it some
 // steps later, while the restored replicas and the replay scan all tokens.
 func (r *run) preselect() error {
-	f, err := filter.Parse(filterTexts[int(r.index)%len(filters)])
+	text, round := filterTexts[int(r.index)%len(filters)], int(r.index)/len(filters)
+	p, err := fsm.NewPreselection(fsm.PreselectionOf([]fsm.Command{
+		&fsm.RevokeByFilter{Filter: text},
+		&fsm.RevokeByFilter{Filter: text, Dialect: filter.Current},
+		&fsm.PutLock{Lock: fsm.Lock{Filter: text, Dialect: filter.Current, Descendants: true}},
+	}[round%3]))
 	if err != nil {
 		return err
 	}
-	p := r.machine.Preselect(f, r.model.at)
+	p.Freeze(r.machine, r.model.at)
 	if err := p.Scan(func() {}); err != nil {
 		return err
 	}
@@ -88,6 +121,9 @@ func (m *model) applyFilterCommand(c fsm.Command) fsm.Code {
 		return m.revokeByFilter(c)
 	case *fsm.PutLock:
 		if m.stage != raised || filters[c.Lock.Filter] == nil || c.Lock.Until <= m.at {
+			return fsm.Invalid
+		}
+		if c.Lock.Descendants && (c.Lock.Dialect == filter.Original || !slices.Contains(constantFilters, c.Lock.Filter)) {
 			return fsm.Invalid
 		}
 		m.filters.locks[c.Lock.Name] = c.Lock
@@ -116,15 +152,15 @@ func (m *model) applyFilterCommand(c fsm.Command) fsm.Code {
 }
 
 // matching returns the live tokens that match a filter, oldest first.
-func (m *model) matching(text string) []*modelToken {
-	return slices.DeleteFunc(slices.Clone(m.all), func(n *modelToken) bool { return !n.alive(m.at) || !filters[text](n, m.at) })
+func (m *model) matching(text string, d filter.Dialect) []*modelToken {
+	return slices.DeleteFunc(slices.Clone(m.all), func(n *modelToken) bool { return !n.alive(m.at) || !filters[text](n, m.at, d) })
 }
 
 func (m *model) revokeByFilter(c *fsm.RevokeByFilter) fsm.Code {
 	if m.stage != raised || filters[c.Filter] == nil {
 		return fsm.Invalid
 	}
-	matches := m.matching(c.Filter)
+	matches := m.matching(c.Filter, c.Dialect)
 	dying := map[*modelToken]bool{}
 	for _, n := range m.all { // parents precede their children
 		if n.alive(m.at) && (dying[n.parent] || slices.Contains(matches, n)) {
@@ -152,15 +188,23 @@ func (m *model) recordUses(c *fsm.RecordUses) fsm.Code {
 	return 0
 }
 
-// locksOf returns the sorted names of the locks that match a token.
+// locksOf returns the sorted names of the locks that suspend a token.
 func (m *model) locksOf(n *modelToken) (names []string) {
 	for name, l := range m.filters.locks {
-		if l.Until > m.at && filters[l.Filter](n, m.at) {
-			names = append(names, name)
+		for above := n; above != nil && l.Until > m.at && (above == n || l.Descendants); above = above.parent {
+			if filters[l.Filter](above, m.at, l.Dialect) {
+				names = append(names, name)
+				break
+			}
 		}
 	}
 	slices.Sort(names)
 	return names
+}
+
+// inLockedTree reports whether a lock covers n with its descendants.
+func (m *model) inLockedTree(n *modelToken) bool {
+	return slices.ContainsFunc(m.locksOf(n), func(name string) bool { return m.filters.locks[name].Descendants })
 }
 
 // suspended reports whether a lock on the caller prevents c.
@@ -174,9 +218,9 @@ func (m *model) dueExpiries() (due []fsm.Expiry) {
 	if notice.Name == "" {
 		return nil
 	}
-	for _, n := range m.matching(notice.Filter) {
-		e := fsm.Expiry{Accessor: n.rec.Accessor, Deadline: n.rec.Deadline}
-		if n.rec.Expired(m.at.Add(notice.Before)) && !slices.Contains(m.filters.sent, e) {
+	for _, n := range m.matching(notice.Filter, notice.Dialect) {
+		e := fsm.Expiry{Accessor: n.rec.Accessor, Deadline: n.end()}
+		if e.Deadline != 0 && e.Deadline <= m.at.Add(notice.Before) && !slices.Contains(m.filters.sent, e) {
 			due = append(due, e)
 		}
 	}
@@ -197,7 +241,7 @@ func (m *model) compareFilter(state *fsm.Frozen, text string) error {
 	for _, t := range page.Tokens {
 		got = append(got, fmt.Sprint(t.Record.Accessor, t.Locks, t.LastUsed))
 	}
-	for _, n := range m.matching(text) {
+	for _, n := range m.matching(text, filter.Current) {
 		want = append(want, fmt.Sprint(n.rec.Accessor, m.locksOf(n), n.lastUsed))
 	}
 	if !slices.Equal(got, want) {

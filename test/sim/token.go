@@ -145,6 +145,9 @@ func (m *model) revokeOrphan(c *fsm.RevokeOrphan) fsm.Code {
 	if n == nil {
 		return fsm.NotFound
 	}
+	if m.inLockedTree(n) {
+		return fsm.Invalid
+	}
 	for _, child := range m.all {
 		if child.parent == n && child.alive(m.at) {
 			child.parent, child.rec.Parent = nil, token.Hash{}

@@ -171,6 +171,7 @@ var kindNames = map[fsm.RowKind]string{
 	fsm.RowLeasePrefixRevocation: "lease_prefix_revocations",
 	fsm.RowDisabledMount:         "disabled_mounts",
 	fsm.RowSessionResult:         "session_results",
+	fsm.RowRecentRevocation:      "recent_revocations",
 	fsm.RowRevokedToken:          "token_filter_revocations",
 	fsm.RowPathPrefixRevocation:  "token_prefix_revocations",
 }

@@ -18,15 +18,17 @@ const locksPath = "sys/grove/locks/"
 // lockFlags are the flags of `grove token lock`.
 type lockFlags struct {
 	filter, reason, ttl, until string
-	dryRun                     bool
+	descendants, dryRun        bool
 }
 
 func newTokenLock(env *process.Env) *cobra.Command {
 	f := &lockFlags{}
 	c := clientCommand(env, "lock NAME", "Suspend the tokens that match a filter", lockNameArg, f.run)
-	c.Long = "Create or replace a lock. Every node refuses the matching tokens, including tokens created later, until the lock expires or is removed."
+	c.Long = "Create or replace a lock. Every node refuses the matching tokens, including tokens created later, until the lock expires or is removed. " +
+		"Without -descendants, their children keep working unless they match, too."
 	fl := c.Flags()
 	fl.StringVar(&f.filter, "filter", "", filterUsage)
+	fl.BoolVar(&f.descendants, "descendants", false, "also lock all descendants of the matching tokens")
 	fl.StringVar(&f.reason, "reason", "", "text that refused clients see")
 	fl.StringVar(&f.ttl, "ttl", "", "duration of the lock (default: until it is removed)")
 	fl.StringVar(&f.until, "until", "", "end of the lock in local time: "+untilForms)
@@ -48,6 +50,9 @@ func (f *lockFlags) run(s *session, args []string) error {
 		return errors.New("-filter is needed: it selects the tokens to lock")
 	}
 	body := map[string]any{"filter": f.filter, "reason": f.reason}
+	if f.descendants { // earlier releases refuse the field
+		body["descendants"] = true
+	}
 	if f.ttl != "" {
 		body["ttl"] = f.ttl
 	}

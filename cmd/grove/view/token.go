@@ -117,6 +117,7 @@ func tableEnd(omitted int64) []output.Line {
 // Lock is a lock and the number of tokens that it suspends.
 type Lock struct {
 	Filter, Reason string
+	Descendants    bool
 	ExpireTime     time.Time `json:"expire_time"`
 	Tokens         int64
 }
@@ -126,6 +127,9 @@ func Locks(locks map[string]Lock, now time.Time, width int) []output.Line {
 	var rows [][]string
 	for _, name := range slices.Sorted(maps.Keys(locks)) {
 		l := locks[name]
+		if l.Descendants {
+			l.Filter = "(with descendants) " + l.Filter
+		}
 		rows = append(rows, []string{name, relativeTime(l.ExpireTime, now, "never"), l.Filter, l.Reason})
 	}
 	return output.FitTable(width, []string{"Name", "Expires", "Filter", "Reason"}, rows)

@@ -1,0 +1,55 @@
+package forest
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/filter"
+)
+
+// Lock selects the tokens that match a filter, and the covered ones. It is immutable.
+type Lock struct {
+	Filter  *filter.Filter
+	Covered TokenSet
+}
+
+// setPageWords is the size of a page of a TokenSet.
+const setPageWords = 64
+
+// TokenSet is an immutable set of tokens of one forest. It stays valid while the forest changes.
+// The zero value is empty.
+type TokenSet struct {
+	pages []refSet // nil if a page has no member
+	// nextSeq tells the members from later tokens that reuse their slots.
+	nextSeq uint64
+}
+
+// TokenSet returns the members of a revocation that was selected in a NewLiveView of f.
+func (f *Forest) TokenSet(selected *Revocation) TokenSet {
+	set := TokenSet{nextSeq: f.nextSeq}
+	for words := range slices.Chunk(selected.members, setPageWords) {
+		var page refSet
+		if words.count() > 0 {
+			page = slices.Clone(words)
+		}
+		set.pages = append(set.pages, page)
+	}
+	return set
+}
+
+// word returns the slots of a block that held members when the set was made.
+func (s *TokenSet) word(first Ref) uint64 {
+	if i := int(first / 64); i/setPageWords < len(s.pages) {
+		return s.pages[i/setPageWords].word(i % setPageWords)
+	}
+	return 0
+}
+
+func (s *TokenSet) has(r Ref, n *node) bool { return n.seq < s.nextSeq && s.word(r)&(1<<(r%64)) != 0 }
+
+// among returns the members among the candidates of a block.
+func (s *TokenSet) among(b block, candidates uint64) uint64 {
+	return b.where(candidates&s.word(b.first), s.has)
+}
+
+// Covers reports whether r is one of the covered tokens of a lock.
+func (z *Frozen) Covers(l *Lock, r Ref) bool { return l.Covered.has(r, z.nodes.at(uint32(r))) }

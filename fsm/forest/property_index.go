@@ -1,0 +1,133 @@
+package forest
+
+import "sort"
+
+// indexStride is the number of entries that a search in a long list reads one by one.
+const indexStride = 8
+
+// propertyIndex locates the parts of properties with long lists. Every request evaluates all locks,
+// so a condition must not read all the policies and keys that a holder has chosen.
+type propertyIndex struct {
+	policies, meta     []uint32 // offsets of every indexStride-th entry; nil if a list is not sorted
+	name, cidrs, login int      // offsets
+}
+
+// newPropertyIndex returns nil if p is small.
+func newPropertyIndex(p *properties) *propertyIndex {
+	policies, meta := p.policies(), p.meta()
+	if policies.count+meta.count <= indexStride && len(p.text) <= 32*indexStride {
+		return nil
+	}
+	return &propertyIndex{policies: policies.sample(), meta: meta.sample(), name: policies.end(), cidrs: meta.end(), login: p.login().offset}
+}
+
+// textList is a list in the encoding of properties. An entry is a key, or a key and its value.
+type textList struct {
+	data   string
+	offset int // of the first entry
+	count  uint64
+	values uint64   // 1 if the entries have values
+	index  []uint32 // may be nil
+}
+
+func listAt(data string, offset int, values uint64) textList {
+	count, offset := uvarintAt(data, offset)
+	return textList{data: data, offset: offset, count: count, values: values}
+}
+
+func (l textList) end() int { return skipTexts(l.data, l.offset, l.count*(1+l.values)) }
+
+// any reports whether one of the keys satisfies the predicate.
+func (l textList) any(match func(string) bool) bool {
+	for offset := l.offset; l.count > 0; l.count-- {
+		key, next := textAt(l.data, offset)
+		if match(key) {
+			return true
+		}
+		offset = skipTexts(l.data, next, l.values)
+	}
+	return false
+}
+
+// find returns the offset behind a key.
+func (l textList) find(key string) (next int, found bool) {
+	if l.index != nil {
+		i := sort.Search(len(l.index), func(i int) bool { own, _ := textAt(l.data, int(l.index[i])); return own > key }) - 1
+		if i < 0 {
+			return 0, false
+		}
+		l.offset, l.count = int(l.index[i]), min(indexStride, l.count-uint64(i)*indexStride)
+	}
+	for offset := l.offset; l.count > 0; l.count-- {
+		own, next := textAt(l.data, offset)
+		if own == key {
+			return next, true
+		}
+		offset = skipTexts(l.data, next, l.values)
+	}
+	return 0, false
+}
+
+// sample returns the index of the list.
+func (l textList) sample() (offsets []uint32) {
+	previous := ""
+	for i, offset := uint64(0), l.offset; i < l.count && l.count > indexStride; i++ {
+		key, next := textAt(l.data, offset)
+		if key < previous {
+			return nil
+		}
+		if i%indexStride == 0 {
+			offsets = append(offsets, uint32(offset))
+		}
+		previous, offset = key, skipTexts(l.data, next, l.values)
+	}
+	return offsets
+}
+
+func (p *properties) policies() textList {
+	l := listAt(p.text, skipTexts(p.text, flagBytes, 1), 0)
+	if p.index != nil {
+		l.index = p.index.policies
+	}
+	return l
+}
+
+// afterPolicies returns a decoder whose next text is the display name.
+func (p *properties) afterPolicies() decoder {
+	if p.index != nil {
+		return decoder{p.text, p.index.name}
+	}
+	return decoder{p.text, p.policies().end()}
+}
+
+func (p *properties) meta() textList {
+	l := listAt(p.text, skipTexts(p.text, p.afterPolicies().offset, 2), 1) // display name, role
+	if p.index != nil {
+		l.index = p.index.meta
+	}
+	return l
+}
+
+func (p *properties) cidrs() textList {
+	if p.index != nil {
+		return listAt(p.text, p.index.cidrs, 0)
+	}
+	return listAt(p.text, p.meta().end(), 0)
+}
+
+// login returns a decoder of the login, which is done if there is none.
+func (p *properties) login() decoder {
+	if p.index != nil {
+		return decoder{p.text, p.index.login}
+	}
+	d := decoder{p.text, p.cidrs().end()}
+	for range 4 { // TTL, explicit max, period, uses
+		d.uvarint()
+	}
+	if p.text[0]&flagInherited != 0 {
+		d.offset = listAt(p.text, skipTexts(p.text, d.offset, 1), 1).end()
+	}
+	return d
+}
+
+func (p *properties) hasLogin() bool { return p.login().offset < len(p.text) }
