@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -200,5 +201,16 @@ func TestEnginesGetTheNameOfTheCreator(t *testing.T) {
 	for range 2 { // before and after an upgrade
 		s.get(s.childOf(acme, forgery), "db/name").want(200).is("data.name", "token-acme")
 		s.raiseClusterVersion()
+	}
+}
+
+func TestFiltersSeeWhatWasSent(t *testing.T) {
+	t.Parallel()
+	s, acme := newVouchingServer(t, fsm.InheritanceVersion)
+	s.childOf(acme, forgery)
+	for filter, want := range map[string]int{
+		`meta.customer_id == "acme"`: 1, `display_name == "token-initech"`: 1, `renewable == true`: 2, `entity_id is not empty`: 0,
+	} {
+		s.get(rootID, "sys/grove/tokens?filter="+url.QueryEscape(filter)).want(200).is("data.count", want)
 	}
 }
