@@ -70,6 +70,7 @@ func (l *Limits) validate() error {
 type limits struct {
 	requestSlots    *limit.Concurrency // authenticated requests
 	loginSlots      *limit.Concurrency // separate, so that slow logins block no other request
+	quickLoginSlots *limit.Concurrency // logins that check a generated secret; slow ones must not block them
 	cpuSlots        *limit.Concurrency // CPU-intensive work of engines
 	listSlots       *limit.Concurrency // responses that grow with the number of tokens
 	dryRunSlots     *limit.Concurrency // of callers without sudo
@@ -83,6 +84,7 @@ func newLimits(l Limits) limits {
 	return limits{
 		requestSlots:    limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		loginSlots:      limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
+		quickLoginSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		cpuSlots:        limit.NewConcurrency(max(1, runtime.GOMAXPROCS(0)), l.Waiting, mounts.EngineTimeout),
 		listSlots:       limit.NewConcurrency(maxConcurrentLists, l.Waiting, maxListWait),
 		dryRunSlots:     limit.NewConcurrency(1, maxWaitingDryRuns, maxListWait),
@@ -97,7 +99,9 @@ func newLimits(l Limits) limits {
 // not cover reading the body or writing the response, so a slow client occupies none.
 func (p *pipeline) acquireSlot(isLogin bool) (*limit.Concurrency, error) {
 	slots := p.router.limits.requestSlots
-	if isLogin {
+	if isLogin && (p.isOAuth() || mounts.MayRecognize(p.rq)) {
+		slots = p.router.limits.quickLoginSlots
+	} else if isLogin {
 		slots = p.router.limits.loginSlots
 	}
 	if p.route != nil && p.route.LargeList {

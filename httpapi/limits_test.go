@@ -128,6 +128,23 @@ func TestLoginsAreQueuedFairly(t *testing.T) {
 	})
 }
 
+func TestPasswordGuessesDoNotDelayAGeneratedSecret(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		clients := make(chan string)
+		s := newServer(t).addOAuthClient(nil, func(c *Config) {
+			c.Engines.Methods["userpass"], c.Limits.Requests = pausedLogins{sharedUserpass, clients}, 1
+		})
+		s.createBob("ci")
+		secret := s.post(rootID, "auth/approle/role/shop/secret-id", nil).text("data.secret_id")
+		go func() { s.login("ci", "wrong").want(400) }()
+		synctest.Wait()
+		defer func() { <-clients; synctest.Wait() }()
+		s.post("", "auth/approle/login", obj{"role_id": "shop", "secret_id": secret}).want(200)
+		s.oauth("introspect", "token=x", "Authorization", basicAuth("shop:"+secret)).want(200)
+	})
+}
+
 func TestLimitsValidate(t *testing.T) {
 	t.Parallel()
 	for _, l := range []Limits{{Requests: -1}, {Waiting: -1}, {Wait: -1}, {BodyBytes: -1}, {BodyBytes: 1 << 20}} {
