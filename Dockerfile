@@ -1,6 +1,8 @@
 # The static binary, its configuration and an empty folder for its state; nothing else, and no
 # base image. scripts/image builds the binary before: CGO_ENABLED=0 go build -o dist/grove ./cmd/grove
 FROM scratch
+ARG VERSION
+LABEL org.opencontainers.image.title="Grove" org.opencontainers.image.version="$VERSION"
 COPY --chown=65532:65532 scripts/compose/image /
 COPY --chown=65532:65532 dist/grove /grove
 USER 65532:65532

@@ -119,7 +119,16 @@ func (n *Node) Leave(ctx context.Context) error {
 
 // AutopilotStatus returns the leader's view of the members' health. It works on any member.
 func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error) {
-	return queryLeader[fsm.AutopilotStatus](ctx, n.leader, rpc.CallAutopilot, nil)
+	st, err := queryLeader[fsm.AutopilotStatus](ctx, n.leader, rpc.CallAutopilot, nil)
+	// A leader of an earlier release does not pass on the cluster versions that the servers support.
+	for i := range st.Servers {
+		if s := &st.Servers[i]; s.MaxClusterVersion == nil && s.Healthy {
+			if in, err := n.peers.info.Fetch(ctx, s.ID, s.Address); err == nil {
+				s.MaxClusterVersion = &in.ClusterVersion
+			}
+		}
+	}
+	return st, err
 }
 
 // RotateCA starts a rotation of the cluster's CA, which continues in the background. It does

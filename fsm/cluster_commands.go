@@ -190,7 +190,8 @@ func (c *PutKeyRotation) apply(m *Machine, _ *applyContext) Result {
 // provides it and httpapi shows it, and neither imports the other.
 type ClusterStatus struct {
 	NodeID      string
-	Initialized bool // this node belongs to a cluster, with or without a quorum
+	Release     string // version of this node's binary
+	Initialized bool   // this node belongs to a cluster, with or without a quorum
 	IsLeader    bool
 	Term        uint64
 	Leader      Member    // zero if unknown
@@ -245,6 +246,9 @@ type AutopilotServer struct {
 	LastIndex   uint64
 	Healthy     bool
 	StableSince time.Time
+	// MaxClusterVersion is the newest cluster version that the server's release supports. It is nil
+	// if the server has not reported it.
+	MaxClusterVersion *uint32
 }
 
 // TrustStatus is the progress of a rotation of the cluster's certificate authority. It is declared

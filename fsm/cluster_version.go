@@ -3,6 +3,8 @@ package fsm
 import (
 	"errors"
 	"fmt"
+
+	"github.com/fxamacker/cbor/v2"
 )
 
 // ClusterVersion is the newest cluster version that this build supports.
@@ -81,4 +83,15 @@ func (md *metadata) boundFromVersion(version uint32, bound int) int {
 		return 0
 	}
 	return bound
+}
+
+// HeaderVersion returns the cluster version in the body of a HeaderRow. It ignores the other
+// fields, because a newer release may have added some.
+func HeaderVersion(body []byte) (version uint32, err error) {
+	const versionKey = 9 // of HeaderRow.Version
+	var fields map[uint64]cbor.RawMessage
+	if err = decMode.Unmarshal(body, &fields); err == nil && fields[versionKey] != nil {
+		err = decMode.Unmarshal(fields[versionKey], &version)
+	}
+	return version, err
 }

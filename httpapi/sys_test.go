@@ -207,7 +207,7 @@ func TestClusterStatus(t *testing.T) {
 		is("raft_committed_index", 9).is("raft_applied_index", 8).is("performance_standby", false)
 	s.get("", "sys/grove/cluster").want(200).is("initialized", true).is("node_id", "n1").is("leader_id", "n1").is("leader_cluster_address", "b:1").is("leader_api_address", "http://a").is("cluster_name", "test")
 	s.get(rootID, "sys/storage/raft/configuration").want(200).is("data.config.index", 3).
-		is("data.config.servers", arr{obj{"node_id": "n1", "address": "b:1", "leader": true, "voter": true, "protocol_version": "3"}})
+		is("data.config.servers", arr{obj{"node_id": "n1", "address": "b:1", "leader": true, "voter": true, "protocol_version": "3", "version": ""}})
 	s.get("", "sys/storage/raft/configuration").refused(403, "permission denied")
 	s.apply(&fsm.AnnounceMember{Member: fsm.Member{ID: "n1", APIAddr: "http://a", ClusterAddr: "b:1", Version: "1.2.3", Hostname: "h"}})
 	s.get(rootID, "sys/ha-status").want(200).is("data.nodes", arr{obj{

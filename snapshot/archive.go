@@ -12,6 +12,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/fsm"
 )
 
 const (
@@ -21,6 +23,19 @@ const (
 	partName = "state.snap."
 	sumsName = "SHA256SUMS.sealed"
 )
+
+// archiveVersion is the first cluster version whose members can all read an archive.
+const archiveVersion = 1
+
+// Export writes the backup of a state with the given header: an archive with the snapshot that
+// write produces. While the cluster can still return to a release that cannot read archives, the
+// backup is the plain snapshot.
+func Export(w io.Writer, header fsm.HeaderRow, write func(io.Writer) error) error {
+	if header.Version < archiveVersion {
+		return write(w)
+	}
+	return Pack(w, header.At.Time(), write)
+}
 
 // Pack writes an archive to w with the snapshot that write produces. It adds the final checksum
 // file only if write returns nil.

@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 )
 
-// block is a decoded block. If a row is damaged, it holds the preceding rows and the error.
+// block is a decoded block. If its framing is damaged, it holds the preceding rows and the error.
 type block struct {
 	rows []row
 	err  error
@@ -21,6 +21,7 @@ type row struct {
 	kind  fsm.RowKind
 	body  string
 	token *forest.TokenRow // the decoded body of a token row; otherwise nil
+	err   error            // why the body cannot be decoded
 }
 
 // decodeBlock decompresses a block and decodes its rows. All rows share the memory of one string.
@@ -43,9 +44,7 @@ func decodeRows(plain []byte) block {
 		}
 		tokens = append(tokens, forest.TokenRow{})
 		r.token = &tokens[len(tokens)-1]
-		if err := fsm.DecodeTokenRow(r.body, r.token); err != nil {
-			return block{rows: b.rows[:i], err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
-		}
+		r.err = fsm.DecodeTokenRow(r.body, r.token)
 	}
 	return b
 }

@@ -20,13 +20,16 @@
 //
 // The rows are those of fsm.Frozen.Rows, in its canonical order.
 //
-// Operators get a snapshot in an archive (Pack), because Vault's clients expect its last file.
+// Operators get a snapshot in an archive (Export), because Vault's clients expect its last file.
 // Every reader takes both forms. The archive is a gzipped tar of
 //
 //	state.snap.000001 …   parts of the snapshot, in their order
 //	SHA256SUMS.sealed     the SHA-256 of each part, in the form of sha256sum -c
 //
 // An archive without the last file is incomplete.
+//
+// The first row names the cluster version. If this build does not know that version, it cannot
+// decode the other rows: Inspect verifies only the checksums, and Read fails with ErrVersion.
 //
 // # Decisions
 //

@@ -31,11 +31,15 @@ const maxBlock = maxRow + 2*blockSize
 
 // Info summarizes a snapshot.
 type Info struct {
-	Version uint16
-	Rows    uint64
-	ByKind  map[fsm.RowKind]uint64
-	SHA256  [sha256.Size]byte
+	Version        uint16 // of the format
+	ClusterVersion uint32
+	Rows           uint64
+	ByKind         map[fsm.RowKind]uint64
+	SHA256         [sha256.Size]byte
 }
+
+// newer reports whether the rows are those of a newer release, which this build cannot decode.
+func (i *Info) newer() bool { return i.ClusterVersion > fsm.ClusterVersion }
 
 // Read restores a new machine from a plain snapshot or an archive. It reads r to the end and
 // verifies checksums, row order and invariants. An I/O error of r is passed on, and matches neither
@@ -54,6 +58,10 @@ func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 	info, err := scanRows(r, addTo(restorer))
 	if err != nil {
 		return info, nil, err
+	}
+	if info.newer() {
+		return info, nil, fmt.Errorf("%w: a newer release of Grove wrote this snapshot at cluster version %d, and this build supports up to version %d; "+
+			"the file is intact, and that release can read it: %w", ErrVersion, info.ClusterVersion, fsm.ClusterVersion, fsm.ErrClusterVersion)
 	}
 	m, checks, err := restorer.Link()
 	if err == nil {
@@ -165,14 +173,21 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 	return out
 }
 
-// useRows passes the rows of a block to s.use and counts them.
+// useRows passes the rows of a block to s.use and counts them. The rows of a newer release are only
+// counted.
 func (s *scanner) useRows(b block) error {
 	for i := range b.rows {
 		r := &b.rows[i]
-		if err := s.use(r); errors.Is(err, fsm.ErrClusterVersion) {
-			return fmt.Errorf("%w: %w", ErrVersion, err)
-		} else if err != nil {
-			return fmt.Errorf("%w: %w", ErrCorrupt, err)
+		if s.info.Rows == 0 && r.kind == fsm.RowHeader {
+			s.info.ClusterVersion, r.err = fsm.HeaderVersion([]byte(r.body))
+		}
+		if !s.info.newer() {
+			if r.err == nil {
+				r.err = s.use(r)
+			}
+			if r.err != nil {
+				return fmt.Errorf("%w: %w", ErrCorrupt, r.err)
+			}
 		}
 		s.info.Rows++
 		s.info.ByKind[r.kind]++
@@ -211,7 +226,7 @@ func (s *scanner) header() error {
 	}
 	s.info.Version = binary.BigEndian.Uint16(h[len(magic):])
 	if s.info.Version != Version {
-		return fmt.Errorf("%w %d, this build knows %d", ErrVersion, s.info.Version, Version)
+		return fmt.Errorf("%w %d, this build knows %d: read the file with the newer release of Grove that wrote it", ErrVersion, s.info.Version, Version)
 	}
 	return nil
 }

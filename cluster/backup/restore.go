@@ -57,7 +57,10 @@ func readSnapshot(file *os.File) (*fsm.Machine, error) {
 		return nil, err
 	}
 	m, err := snapshot.Read(bufio.NewReaderSize(file, 1<<20))
-	if errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrVersion) {
+	switch {
+	case errors.Is(err, snapshot.ErrVersion):
+		return nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
+	case errors.Is(err, snapshot.ErrCorrupt):
 		return nil, rpc.RefusedError(fmt.Sprintf("invalid snapshot, nothing was changed: %v", err))
 	}
 	return m, err

@@ -111,7 +111,7 @@ func (svc *Service) Save(ctx context.Context) (fsm.SnapshotExport, error) {
 	h := f.Header()
 	return fsm.SnapshotExport{ID: snapshotID(h), Index: h.Index, At: h.At, Write: func(w io.Writer) error {
 		defer release()
-		return snapshot.Pack(w, h.At.Time(), func(w io.Writer) error {
+		return snapshot.Export(w, h, func(w io.Writer) error {
 			return snapshot.Write(snapshotstore.NewThrottledWriter(w, svc.cfg.Tasks.Done()), f)
 		})
 	}}, nil

@@ -174,6 +174,7 @@ func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
 			ID: string(id), Address: string(sv.Server.Address), NodeStatus: string(sv.Server.NodeStatus), Status: string(sv.State),
 			NodeType: string(sv.Server.NodeType), Version: sv.Server.Version, LastContact: contact, LastTerm: sv.Stats.LastTerm,
 			LastIndex: sv.Stats.LastIndex, Healthy: sv.Health.Healthy, StableSince: sv.Health.StableSince,
+			MaxClusterVersion: p.service.maxClusterVersion(string(id)),
 		})
 	}
 	slices.Sort(st.Voters)

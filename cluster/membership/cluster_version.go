@@ -72,3 +72,13 @@ func (svc *Service) refuseOldBuild(in nodeinfo.Info) error {
 	return rpc.RefusedError(fmt.Sprintf("node %s supports up to cluster version %d, and the cluster is at version %d: install the release that the other servers run (%s) on it",
 		in.Member.ID, in.ClusterVersion, version, svc.cfg.Raft.Self().Version))
 }
+
+// maxClusterVersion returns the newest cluster version that a server supports, or nil if the server
+// has not reported to this leader.
+func (svc *Service) maxClusterVersion(id string) *uint32 {
+	reported, ok := svc.reports.get(id)
+	if !ok {
+		return nil
+	}
+	return &reported.info.ClusterVersion
+}

@@ -21,8 +21,9 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/tuning"
 )
 
-// version is set at release builds with -ldflags "-X main.version=…".
-var version = "0.1.0"
+// version is the number of this release. It stands only here: scripts/version reads this line for
+// the packages and the image. A build may override it with -ldflags "-X main.version=…".
+var version = "0.3.0"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -72,11 +72,11 @@ func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
 		servers[s.ID] = map[string]any{
 			"id": s.ID, "name": s.ID, "address": s.Address, "node_status": s.NodeStatus, "status": s.Status, "node_type": s.NodeType,
 			"version": s.Version, "last_contact": s.LastContact.String(), "last_term": s.LastTerm, "last_index": s.LastIndex,
-			"healthy": s.Healthy, "stable_since": s.StableSince.Format(time.RFC3339Nano),
+			"healthy": s.Healthy, "stable_since": s.StableSince.Format(time.RFC3339Nano), "max_cluster_version": s.MaxClusterVersion,
 		}
 	}
 	return &wire.Response{Data: map[string]any{
-		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader,
+		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader, "cluster_version": clusterVersion(rq.Node),
 		"voters": wire.OrEmpty(st.Voters), "non_voters": wire.OrEmpty(st.NonVoters), "servers": servers,
 	}, MountType: "system"}, nil
 }

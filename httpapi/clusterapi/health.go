@@ -141,13 +141,15 @@ func clusterURL(addr string) string {
 	return "https://" + addr
 }
 
-// readClusterInfo gives a joining node the cluster's identity and the leader's addresses.
+// readClusterInfo gives a joining node the cluster's identity and the leader's addresses. It also
+// shows Grove's own versions: sys/health and sys/seal-status start with the version of Vault's API.
 func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 	st := a.Cluster.Status()
 	return &wire.Response{PlainBody: map[string]any{
 		"initialized": st.Initialized, "cluster_id": rq.State.Identity.ClusterID,
 		"cluster_name": rq.State.Identity.ClusterName, "node_id": st.NodeID,
 		"leader_id": st.Leader.ID, "leader_cluster_address": st.Leader.ClusterAddr, "leader_api_address": st.Leader.APIAddr,
+		"grove_version": st.Release, "cluster_version": clusterVersion(rq.Node), "max_cluster_version": fsm.ClusterVersion,
 	}}, nil
 }
 

@@ -26,6 +26,7 @@ func (a *API) raftConfiguration(rq *request.Context) (*wire.Response, error) {
 	for _, s := range st.Servers {
 		servers = append(servers, map[string]any{
 			"node_id": s.ID, "address": s.Address, "leader": s.Leader, "voter": s.Voter, "protocol_version": "3",
+			"version": releaseOf(rq.Node, s.ID),
 		})
 	}
 	return &wire.Response{

@@ -62,6 +62,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 		})
 	}
 	st := a.Cluster.Status()
+	collectVersions(n, st.Release, yield)
 	leads := 0.0
 	if st.IsLeader {
 		leads = 1

@@ -102,6 +102,9 @@ func autopilotText(d map[string]any) string {
 	line(0, 30, "Healthy", d["healthy"])
 	line(0, 30, "Failure Tolerance", d["failure_tolerance"])
 	line(0, 30, "Leader", d["leader"])
+	if version, ok := d["cluster_version"]; ok {
+		line(0, 30, "Cluster Version", version)
+	}
 	names := func(head, key string, always bool) {
 		list, _ := d[key].([]any)
 		if len(list) == 0 && !always {
@@ -123,6 +126,9 @@ func autopilotText(d map[string]any) string {
 			{"Healthy", "healthy"}, {"Last Contact", "last_contact"}, {"Last Term", "last_term"}, {"Last Index", "last_index"},
 			{"Version", "version"}, {"Node Type", "node_type"}} {
 			line(6, 23, f.head, sv[f.key])
+		}
+		if version := sv["max_cluster_version"]; version != nil {
+			line(6, 23, "Supports", "cluster version "+output.Text(version))
 		}
 	}
 	return strings.TrimSuffix(b.String(), "\n")

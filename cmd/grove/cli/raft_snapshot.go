@@ -206,13 +206,13 @@ func (s *session) printSnapshotSummary(info snapshot.Info, m *fsm.Machine, size 
 	}
 	h, counts := image.Header(), countsByName(info)
 	all := map[string]any{
-		"id": fmt.Sprintf("%s-%d", h.ClusterID, h.Index), "size": size, "index": h.Index, "version": info.Version, "rows": info.Rows,
+		"id": fmt.Sprintf("%s-%d", h.ClusterID, h.Index), "size": size, "index": h.Index, "version": info.Version, "cluster_version": h.Version, "rows": info.Rows,
 		"time": h.At.Time().UTC().Format(time.RFC3339Nano), "cluster_id": h.ClusterID, "cluster_name": h.ClusterName,
 		"counts": counts, "live_tokens": m.Tokens().Count(h.At), "sha256": fmt.Sprintf("%x", info.SHA256),
 		"state_hash": fmt.Sprintf("%x", portable), "replica_hash": fmt.Sprintf("%x", whole),
 	}
 	var rows []output.Row
-	for _, key := range []string{"id", "size", "index", "version", "time", "cluster_id", "cluster_name", "rows", "live_tokens", "counts", "sha256", "state_hash", "replica_hash"} {
+	for _, key := range []string{"id", "size", "index", "version", "cluster_version", "time", "cluster_id", "cluster_name", "rows", "live_tokens", "counts", "sha256", "state_hash", "replica_hash"} {
 		value := all[key]
 		if key == "counts" {
 			value = output.Pairs(counts)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -81,7 +83,26 @@ func (s *session) status() (map[string]any, []output.Row, error) {
 		return nil, nil, err
 	}
 	maps.Copy(whole, l.Fields)
-	return whole, append(rows, clusterRows(whole)...), nil
+	return whole, slices.Concat(rows, clusterRows(whole), s.versionRows(whole)), nil
+}
+
+// versionRows adds Grove's own versions to whole, and returns their rows. Vault and earlier
+// releases report none, so a failure is no error.
+func (s *session) versionRows(whole map[string]any) (rows []output.Row) {
+	if version, _ := whole["version"].(string); !strings.Contains(version, "+grove.") {
+		return nil
+	}
+	a, err := s.get("checking the versions", "sys/grove/cluster")
+	if err != nil {
+		return nil
+	}
+	for _, c := range []column{{"Grove Version", "grove_version"}, {"Cluster Version", "cluster_version"}, {"Max Cluster Version", "max_cluster_version"}} {
+		if value, ok := a.Fields[c.key]; ok {
+			whole[c.key] = value
+			rows = append(rows, output.Row{Key: c.head, Value: value})
+		}
+	}
+	return rows
 }
 
 func clusterRows(whole map[string]any) (rows []output.Row) {

@@ -28,15 +28,32 @@ type serverHealth struct {
 	Healthy         bool
 	LastContact     string `json:"last_contact"`
 	LastIndex       uint64 `json:"last_index"`
+	// MaxClusterVersion is nil if the node has not reported it.
+	MaxClusterVersion *uint32 `json:"max_cluster_version"`
 }
 
 // nodeRow is a row of the table of nodes. Member or Health is nil if its call has failed.
 type nodeRow struct {
-	ID, Version string
-	Member      *member
-	Health      *serverHealth
-	Lag         uint64 // log entries behind the leader
-	LastContact time.Duration
+	ID, Version  string
+	Member       *member
+	Health       *serverHealth
+	Lag          uint64 // log entries behind the leader
+	LastContact  time.Duration
+	NeedsUpgrade bool
+}
+
+// needsUpgrade reports whether a node supports an older cluster version than another node does.
+func (h health) needsUpgrade(id string) bool {
+	node := h.Servers[id]
+	if node == nil || node.MaxClusterVersion == nil {
+		return false
+	}
+	for _, other := range h.Servers {
+		if other.MaxClusterVersion != nil && *other.MaxClusterVersion > *node.MaxClusterVersion {
+			return true
+		}
+	}
+	return false
 }
 
 // Nodes joins the members with their health, and sorts them by ID.
@@ -49,6 +66,7 @@ func (d *cluster) Nodes() []nodeRow {
 	for id, h := range servers {
 		row := rows[id]
 		row.ID, row.Version, row.Health = id, cmp.Or(row.Version, h.Version), h
+		row.NeedsUpgrade = d.Health.Data.needsUpgrade(id)
 		row.LastContact, _ = time.ParseDuration(h.LastContact) // the API formats a time.Duration
 		if leader := servers[d.Health.Data.Leader]; leader != nil {
 			// The indexes are sampled separately, so a follower can seem to be ahead.

@@ -13,6 +13,8 @@ type Node struct {
 	Version     string `json:"version"`
 	Initialized bool   `json:"initialized"`
 	Removed     bool   `json:"removed_from_cluster"`
+	// ClusterVersion is the version of the replicated behavior in force.
+	ClusterVersion uint32 `json:"cluster_version"`
 	// Applied is the log index before the page reads its data. Live updates continue from it.
 	Applied uint64 `json:"raft_applied_index"`
 
