@@ -57,6 +57,11 @@ func (n *Node) RestoreSnapshot(ctx context.Context, body io.Reader, force bool) 
 	return n.admin.backup.Restore(ctx, body, force)
 }
 
+// PreviewRestore reports the effects of RestoreSnapshot, and changes nothing.
+func (n *Node) PreviewRestore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
+	return n.admin.backup.Preview(ctx, body, force)
+}
+
 // RemovePeer removes a node from the cluster. It works on any member. The removed node keeps its
 // data and refuses requests. An unknown ID is Invalid.
 func (n *Node) RemovePeer(ctx context.Context, id string) error {

@@ -4,13 +4,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/audit"
-	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -288,6 +286,8 @@ type RestoreReport struct {
 	Hash string `json:"hash"`
 	// log index from which on all nodes have the restored state
 	Applied uint64 `json:"applied"`
+	// Effects is nil if the leader runs a release that does not report them.
+	Effects *RestoreEffects `json:"effects,omitempty"`
 }
 
 // OriginMismatch returns the reason why the snapshot does not come from the cluster with the
@@ -307,8 +307,7 @@ func OriginMismatch(snapshot, now *Machine) string {
 // CountUnrevocableLeases returns how many leases of the present state could no longer be revoked if
 // the snapshot replaced it: MergeClusterState would drop the keys that encrypt them.
 func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
-	last := now.keys.ring.Last() // keys are never removed: a ring with the last key has all of them
-	if k, _ := snapshot.keys.ring.Key(last.Term); OriginMismatch(snapshot, now) == "" || len(snapshot.keys.ring.Keys) == 0 || reflect.DeepEqual(k, last) {
+	if OriginMismatch(snapshot, now) == "" || len(snapshot.keys.ring.Keys) == 0 || snapshot.keys.includes(&now.keys) {
 		return 0
 	}
 	now.leases.table.Walk("", "", func(l *lease.Lease) bool {
@@ -321,10 +320,10 @@ func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
 }
 
 // MergeClusterState turns m, a restored snapshot, into the next state of the cluster. It only reads
-// the present state now.
+// the present state now. DescribeRestore completes the report.
 //
-// The snapshot provides the tokens, locks, policies, roles, mounts and their storage, and the salt,
-// without which no token would be found.
+// The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt, without
+// which no token would be found. For locks, signing keys and failed logins see keepProtections.
 //
 // The present state provides everything that identifies and operates the cluster:
 //   - the identity, members, trusted authorities and autopilot configuration;
@@ -338,6 +337,19 @@ func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
 // issued since are invalid. Storage entries with a later version, from the log of another cluster,
 // get the present index as their version, so that the next write has a newer one.
 func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
+	same := OriginMismatch(m, now) == ""
+	c := m.MergeConfiguration(now)
+	m.mounts.capVersions(m.meta.index)
+	m.cubbyholes.held = m.cubbyholes.held.CapVersions(m.meta.index)
+	m.tokens.mergeUses(&now.tokens, same)
+	m.leases.revokeIssuedSince(&now.leases)
+	return c
+}
+
+// MergeConfiguration is the part of MergeClusterState that decides about access. It is all that
+// DescribeRestore needs, and it visits tokens only for locks of descendants. A preview uses it to
+// keep the time short for which it reads now.
+func (m *Machine) MergeConfiguration(now *Machine) RestoreReport {
 	c := RestoreReport{Cluster: m.meta.identity.ClusterID, Index: m.meta.index, At: m.meta.at}
 	same := OriginMismatch(m, now) == ""
 	from := m.keys.mergeKeyring(&now.keys, same, m.StateVersion())
@@ -350,12 +362,7 @@ func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
 	m.maintenance = Maintenance{schedules: maps.Clone(now.maintenance.schedules)}
 	m.maintenance.lastRestore = LastRestore{StoreEpoch: c.StoreEpoch, Restored: m.meta.at, Snapshot: c.At, Cluster: c.Cluster}
 	m.keys.revokedPaths.AddLostRange(revokedpath.LostRange{From: from, To: m.StateVersion(), At: m.meta.at})
-	m.mounts.capVersions(m.meta.index)
-	m.cubbyholes.held = m.cubbyholes.held.CapVersions(m.meta.index)
-	c.Tokens, c.Returned = m.tokens.countMissingFrom(&now.tokens, m.meta.at)
-	_, c.Lost = now.tokens.countMissingFrom(&m.tokens, m.meta.at)
-	m.tokens.mergeUses(&now.tokens, same)
-	m.leases.revokeIssuedSince(&now.leases)
+	c.Effects = &RestoreEffects{Changes: m.keepProtections(now)}
 	m.tokens.coverDescendants()
 	return c
 }
@@ -376,22 +383,9 @@ func (ts *Tokens) mergeUses(now *Tokens, sameCluster bool) {
 	}
 }
 
-// countMissingFrom counts the tokens that are alive at the given time, and those of them that
-// are not alive in other.
-func (ts *Tokens) countMissingFrom(other *Tokens, at token.Instant) (all, missing uint64) {
-	ts.forest.WalkAlive(at, func(ref forest.Ref) bool {
-		all++
-		if there := other.forest.Find(ts.forest.Token(ref).Hash()); there == 0 || !other.forest.Alive(there, at) {
-			missing++
-		}
-		return true
-	})
-	return all, missing
-}
-
 // Portable returns the part of the state that MergeClusterState takes from a snapshot. Its hash is
-// the same before and after a restore, also in another cluster. Its index is 0, so its storage
-// entries have no versions.
+// the same before and after a restore, also in another cluster, unless the restore keeps locks,
+// signing keys, failed logins or leases. Its index is 0, so its storage entries have no versions.
 func (f *Frozen) Portable() *Frozen {
 	p := *f
 	p.forest, p.tokens.trackedSince = f.forest.WithoutUses(), 0

@@ -14,12 +14,12 @@ func checkConsistencyHeader(rq *request.Context, rt *request.Route) error {
 	case "", "stale", "linearizable":
 		return nil
 	case "dry-run": // releases that would ignore dry_run and revoke refuse this value
-		if rt != nil && rq.Input.Data["dry_run"] == true {
+		if rt != nil && (rq.Input.Data["dry_run"] == true || rt.Streamed && rq.Input.HTTP.URL.RawQuery == "dry_run=true") {
 			if _, declared := rt.Ops[rq.Op].Fields["dry_run"]; declared {
 				return nil
 			}
 		}
-		return apierror.BadRequest(`the consistency dry-run needs a revocation or a lock with "dry_run": true in its body; nothing was done`)
+		return apierror.BadRequest(`the consistency dry-run needs a revocation or a lock with "dry_run": true in its body, or a restore with ?dry_run=true; nothing was done`)
 	default:
 		return apierror.BadRequest("header X-Grove-Consistency: %q is unknown, want linearizable (the default) or stale", v)
 	}

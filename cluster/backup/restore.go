@@ -15,8 +15,13 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
 )
+
+// restoreListLimit is the number of tokens that the report of a restore lists. The report has to
+// fit into one message between nodes.
+const restoreListLimit = 1000
 
 // restoreOnLeader restores a snapshot file on this node, which must be the leader. If
 // rpc.NotApplied is true for the error, nothing was restored.
@@ -56,7 +61,12 @@ func readSnapshot(file *os.File) (*fsm.Machine, error) {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
-	m, err := snapshot.Read(bufio.NewReaderSize(file, 1<<20))
+	return decodeSnapshot(file)
+}
+
+// decodeSnapshot reads a snapshot. If the snapshot is at fault, the error is an rpc.RefusedError.
+func decodeSnapshot(r io.Reader) (*fsm.Machine, error) {
+	m, err := snapshot.Read(bufio.NewReaderSize(r, 1<<20))
 	switch {
 	case errors.Is(err, snapshot.ErrVersion):
 		return nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
@@ -150,6 +160,10 @@ func (f futureFunc) Error() error { return f() }
 
 // mergeRestored checks that m may be restored, and merges the cluster's own state into it.
 func (svc *Service) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreReport, f *fsm.Frozen, err error) {
+	present, err := svc.cfg.Node.Freeze()
+	if err != nil {
+		return c, nil, rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
+	}
 	svc.cfg.Replica.View(func(now *fsm.Machine) {
 		if err = checkRestorable(m, now, force); err != nil {
 			return
@@ -163,6 +177,7 @@ func (svc *Service) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepo
 	if err := m.Check(); err != nil {
 		return c, nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is invalid after merging with this cluster's state: %v", err))
 	}
+	m.DescribeRestore(&c, present, token.InstantOf(svc.cfg.Now()), restoreListLimit)
 	sum, err := snapshot.Digest(f.Portable())
 	c.Hash = fmt.Sprintf("%x", sum)
 	return c, f, err

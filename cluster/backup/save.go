@@ -69,6 +69,7 @@ type Service struct {
 	uploadSem  task.Semaphore // uploads from clients
 	relaySem   task.Semaphore // uploads from other nodes
 	restoreSem task.Semaphore // restores on the leader
+	previewSem task.Semaphore // previews, each of which holds a second state in memory
 	scheduleMu sync.Mutex     // held while this node takes automatic snapshots
 }
 
@@ -76,7 +77,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	return &Service{cfg: cfg,
 		saveSem: make(task.Semaphore, maxSaves), uploadSem: make(task.Semaphore, 2),
-		relaySem: make(task.Semaphore, 1), restoreSem: make(task.Semaphore, 1),
+		relaySem: make(task.Semaphore, 1), restoreSem: make(task.Semaphore, 1), previewSem: make(task.Semaphore, 1),
 	}
 }
 

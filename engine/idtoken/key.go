@@ -27,7 +27,7 @@ import (
 
 // Prefixes of the settings.
 const (
-	KeyPrefix  = "oidc/key/"
+	KeyPrefix  = setting.SigningKeyPrefix
 	RolePrefix = "oidc/role/"
 )
 

@@ -23,6 +23,10 @@ const (
 	MaxBytes   = 32 << 20
 )
 
+// SigningKeyPrefix starts the keys of the signing keys of identity tokens. A restore keeps their
+// present values.
+const SigningKeyPrefix = "oidc/key/"
+
 // Entry is one setting. The CBOR keys are on disk: never reuse one.
 type Entry struct {
 	Key   string `cbor:"1,keyasint"`

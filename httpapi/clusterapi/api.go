@@ -62,6 +62,8 @@ type Snapshots interface {
 	// the snapshot must come from this cluster. After fsm.Invalid or fsm.Unavailable, the state is
 	// unchanged.
 	RestoreSnapshot(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error)
+	// PreviewRestore reports the effects of RestoreSnapshot, and changes nothing.
+	PreviewRestore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error)
 	// CheckReplicas compares the states of all nodes, and verifies each.
 	CheckReplicas(ctx context.Context) (fsm.CheckReport, error)
 	// LastCheck returns the result of the most recent comparison.

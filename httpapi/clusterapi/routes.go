@@ -70,10 +70,10 @@ func (a *API) raftRoutes() []request.Route {
 		{Path: "sys/storage/raft/remove-peer", Ops: request.Ops{acl.Update: request.Query(removePeerFields, a.removePeer)}},
 		{Path: "sys/storage/raft/snapshot", Sudo: true, Streamed: true, Ops: request.Ops{
 			acl.Read:   request.Read(a.saveSnapshot),
-			acl.Update: request.Query(nil, a.restoreSnapshot),
+			acl.Update: request.Query(restoreFields, a.restoreSnapshot),
 		}},
 		{Path: "sys/storage/raft/snapshot-force", Sudo: true, Streamed: true, Ops: request.Ops{
-			acl.Update: request.Query(nil, a.forceSnapshot),
+			acl.Update: request.Query(restoreFields, a.forceSnapshot),
 		}},
 		{Path: "sys/storage/raft/snapshot-auto/config" + request.OptionalSlash, Sudo: true, Ops: request.Ops{
 			acl.List: request.Read(listSchedules),

@@ -49,7 +49,7 @@ func (f *loginFlags) run(s *session, args []string) error {
 		return err
 	}
 	if !f.noStore {
-		if err := client.StoreToken(s.env, t); err != nil {
+		if err := client.StoreToken(s.ctx, s.env, t); err != nil {
 			return err
 		}
 		s.warnOfTokenVariable()

@@ -76,6 +76,9 @@ func newPolicyFmt(env *process.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "fmt FILE", Short: "Format a policy file in place", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if st, err := os.Stat(args[0]); err == nil && !st.Mode().IsRegular() {
+				return fmt.Errorf("policy file: %s is not a regular file, so it cannot be formatted in place", args[0])
+			}
 			text, err := textfile.Read(args[0])
 			if err != nil {
 				return fmt.Errorf("policy file: %w", err)

@@ -7,13 +7,12 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
-	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cmd/grove/outfile"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/fsm"
@@ -27,89 +26,77 @@ func newRaftSnapshot(env *process.Env) *cobra.Command {
 }
 
 func newSnapshotSave(env *process.Env) *cobra.Command {
-	return clientCommand(env, "save FILE", "Save the state of the cluster to a file", cobra.ExactArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, "save FILE", "Save the state of the cluster to a file", cobra.ExactArgs(1), func(s *session, args []string) error {
 		info, err := s.saveSnapshot(args[0])
 		if err != nil {
 			return err
 		}
-		return s.printLine("Success! Saved and verified %s: %d rows, SHA-256 %x", args[0], info.Rows, info.SHA256)
+		messages := env.Stdout
+		if outfile.Is(args[0], env.Stdout) {
+			messages = env.Stderr
+		}
+		_, err = fmt.Fprintf(messages, "Success! Saved and verified %s: %d rows, SHA-256 %x\n", args[0], info.Rows, info.SHA256)
+		return err
 	})
+	c.Long = "Save the state of the cluster. A regular file is replaced only after the whole snapshot is verified. " +
+		"A pipe or a device, such as /dev/stdout, receives the snapshot as it arrives: discard it unless the exit code is 0."
+	return c
 }
 
-// saveSnapshot downloads and verifies a snapshot, then replaces file atomically and durably.
+// saveSnapshot downloads a snapshot to file, and verifies it meanwhile.
 func (s *session) saveSnapshot(file string) (info snapshot.Info, err error) {
+	// A pipe waits for its reader, so the file is opened before the server starts to send.
+	out, err := outfile.Create(s.ctx, file, s.env.Stdout)
+	if err != nil {
+		return info, fmt.Errorf("saving the snapshot: %w", err)
+	}
+	defer out.Close()
 	resp, err := s.client.Stream(s.ctx, http.MethodGet, snapshotPath, nil, 0)
 	if err != nil {
 		return info, fmt.Errorf("error taking the snapshot: %w", err)
 	}
 	defer resp.Body.Close()
-	tmp, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // mode 0600
-	if err != nil {
-		return info, fmt.Errorf("saving the snapshot: %w", err)
-	}
-	defer os.Remove(tmp.Name())
-	defer tmp.Close()
 	bar := s.newProgressBar(-1, "saving")
-	info, err = snapshot.Inspect(io.TeeReader(resp.Body, io.MultiWriter(tmp, bar)))
+	info, err = snapshot.Inspect(io.TeeReader(resp.Body, io.MultiWriter(out, bar)))
 	finishProgressBar(bar)
-	if err != nil {
+	switch {
+	case out.Err() != nil:
+		return info, fmt.Errorf("saving the snapshot: %w", out.Err())
+	case err != nil && out.IsStream():
+		return info, process.Exit(2, fmt.Errorf("the downloaded snapshot is incomplete or corrupt, so discard what was written to %s: %w", file, err))
+	case err != nil:
 		return info, process.Exit(2, fmt.Errorf("the downloaded snapshot is incomplete or corrupt, so %s was not written: %w", file, err))
 	}
-	if err = errors.Join(tmp.Sync(), tmp.Close()); err == nil {
-		if err = os.Rename(tmp.Name(), file); err == nil {
-			err = disk.SyncDir(filepath.Dir(file))
-		}
-	}
-	if err != nil {
+	if err := out.Commit(); err != nil {
 		return info, fmt.Errorf("saving the snapshot: %w", err)
 	}
 	return info, nil
 }
 
-func newSnapshotRestore(env *process.Env) *cobra.Command {
-	var force bool
-	c := clientCommand(env, "restore FILE", "Restore the state of the cluster from a snapshot", cobra.ExactArgs(1), func(s *session, args []string) error {
-		path := snapshotPath
-		if force {
-			path += "-force"
-		}
-		return s.restoreSnapshot(args[0], path)
-	})
-	c.Long = "Replace the state of the running cluster with a snapshot. Tokens that were revoked or used up after the snapshot work again; data created after it is lost. " +
-		"The cluster keeps its identity, members, peer certificates, join tokens and automatic snapshot settings."
-	c.Flags().BoolVar(&force, "force", false, "allow a snapshot of another cluster")
-	return c
-}
-
-func (s *session) restoreSnapshot(file, path string) error {
-	f, err := os.Open(file)
+// openSnapshot opens a file that can be read more than once, and returns its size. The content of a
+// pipe is copied to a temporary file without a name.
+func openSnapshot(name string) (*os.File, int64, error) {
+	f, err := os.Open(name)
 	if err != nil {
-		return fmt.Errorf("restoring the snapshot: %w", err)
+		return nil, 0, err
+	}
+	if st, err := f.Stat(); err == nil && st.Mode().IsRegular() {
+		return f, st.Size(), nil
 	}
 	defer f.Close()
-	// Verify locally first, so that a corrupt file is not uploaded.
-	if _, err := snapshot.Inspect(f); err != nil {
-		return fmt.Errorf("cannot restore %s: %w", file, err)
-	}
-	size, err := f.Seek(0, io.SeekCurrent)
+	copied, err := os.CreateTemp("", "grove-snapshot-") // mode 0600
 	if err != nil {
-		return fmt.Errorf("restoring the snapshot: %w", err)
+		return nil, 0, err
 	}
-	bar := io.Discard
-	body := func() (io.ReadCloser, error) { // called again after a redirect
-		finishProgressBar(bar)
-		bar = s.newProgressBar(size, "restoring")
-		return io.NopCloser(io.TeeReader(io.NewSectionReader(f, 0, size), bar)), nil
+	os.Remove(copied.Name())
+	// Inspect ends the copy early if the input is no snapshot, such as that of an endless device.
+	_, err = snapshot.Inspect(io.TeeReader(f, copied))
+	size, seekErr := copied.Seek(0, io.SeekCurrent)
+	if err = errors.Join(err, seekErr); err != nil {
+		copied.Close()
+		return nil, 0, fmt.Errorf("%s: %w", name, err)
 	}
-	a, err := s.client.Upload(s.ctx, path, body, size)
-	finishProgressBar(bar)
-	if err != nil {
-		return fmt.Errorf("error restoring the snapshot: %w", err)
-	}
-	if err := s.print.Warnings(a.Fields); err != nil {
-		return err
-	}
-	return s.print.Response(a)
+	return copied, size, nil
 }
 
 // newProgressBar returns a writer that shows a transfer's progress on a terminal. size is -1 if
@@ -156,6 +143,8 @@ var kindNames = map[fsm.RowKind]string{
 	fsm.RowRequest:               "revoking_requests",
 	fsm.RowLastRestore:           "lineage",
 	fsm.RowSchedule:              "automatic_snapshots",
+	fsm.RowLock:                  "locks",
+	fsm.RowUseTracking:           "use_tracking",
 	fsm.RowNotice:                "notices",
 	fsm.RowSentExpiry:            "sent_notices",
 	fsm.RowSetting:               "settings",
@@ -178,20 +167,16 @@ var kindNames = map[fsm.RowKind]string{
 
 // inspectSnapshot restores the file in memory, which is the only proof that it can be restored.
 func (s *session) inspectSnapshot(file string) error {
-	f, err := os.Open(file)
+	f, size, err := openSnapshot(file)
 	if err != nil {
 		return fmt.Errorf("inspecting the snapshot: %w", err)
 	}
 	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return fmt.Errorf("inspecting the snapshot: %w", err)
-	}
-	info, m, err := snapshot.ReadInfo(f)
+	info, m, err := snapshot.ReadInfo(io.NewSectionReader(f, 0, size))
 	if err != nil {
 		return fmt.Errorf("inspecting %s: %w", file, err)
 	}
-	return s.printSnapshotSummary(info, m, st.Size())
+	return s.printSnapshotSummary(info, m, size)
 }
 
 func (s *session) printSnapshotSummary(info snapshot.Info, m *fsm.Machine, size int64) error {

@@ -2,10 +2,11 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
@@ -18,28 +19,45 @@ const consistencyHeader = "X-Grove-Consistency"
 
 // DryRun previews a revocation. It fails without effect on a server that has no dry runs.
 func (c *Client) DryRun(ctx context.Context, path string, body map[string]any) (*Response, error) {
+	fields := map[string]any{"dry_run": true}
+	maps.Copy(fields, body)
+	return c.preview(ctx, "revoked", func(preview *Client) (*Response, error) {
+		return preview.Call(ctx, http.MethodPut, path, nil, fields)
+	})
+}
+
+// DryRunUpload previews a restore. It fails without effect on a server that cannot preview one.
+func (c *Client) DryRunUpload(ctx context.Context, path string, body func() (io.ReadCloser, error), size int64) (*Response, error) {
+	target, err := c.url(path, url.Values{"dry_run": {"true"}})
+	if err != nil {
+		return nil, err
+	}
+	return c.preview(ctx, "restored", func(preview *Client) (*Response, error) { return preview.uploadURL(ctx, target, body, size) })
+}
+
+// preview calls send with a client whose requests only a server with dry runs accepts. done names
+// the effect of the real request for error messages.
+func (c *Client) preview(ctx context.Context, done string, send func(*Client) (*Response, error)) (*Response, error) {
 	preview := *c
 	preview.idempotencyKey, preview.WrapTTL = "", "" // both belong to the real request
-	if err := preview.checkIsGrove(ctx); err != nil {
+	if err := preview.checkIsGrove(ctx, done); err != nil {
 		return nil, err
 	}
 	preview.header = http.Header{}
 	maps.Copy(preview.header, c.header)
 	preview.header.Set(consistencyHeader, "dry-run")
-	fields := map[string]any{"dry_run": true}
-	maps.Copy(fields, body)
-	a, err := preview.Call(ctx, http.MethodPut, path, nil, fields)
+	a, err := send(&preview)
 	switch {
-	case isRefusal(err) && strings.Contains(err.Error(), consistencyHeader):
-		return nil, process.Exit(2, errors.New("this server is too old for a dry run: upgrade it; nothing was revoked"))
+	case isRefusal(err) && (strings.Contains(err.Error(), consistencyHeader) || strings.Contains(err.Error(), "the consistency dry-run")):
+		return nil, process.Exit(2, fmt.Errorf("this server is too old for a dry run: upgrade it; nothing was %s", done))
 	case err == nil && a.Data()["dry_run"] != true:
-		return nil, process.Exit(2, fmt.Errorf("the server did not confirm the dry run and may have revoked: does a proxy remove the header %s?", consistencyHeader))
+		return nil, process.Exit(2, fmt.Errorf("the server did not confirm the dry run and may have %s: does a proxy remove the header %s?", done, consistencyHeader))
 	}
 	return a, err
 }
 
 // checkIsGrove fails for Vault and OpenBao, which ignore both dry_run and consistencyHeader.
-func (c *Client) checkIsGrove(ctx context.Context) error {
+func (c *Client) checkIsGrove(ctx context.Context, done string) error {
 	if _, printsOnly := c.http.Transport.(*curlPrinter); printsOnly {
 		return nil
 	}
@@ -47,7 +65,7 @@ func (c *Client) checkIsGrove(ctx context.Context) error {
 	anonymous.Token = "" // a limited token must not lose a use
 	_, err := anonymous.Call(ctx, http.MethodGet, "sys/grove/cluster", nil, nil)
 	if isRefusal(err) {
-		return fmt.Errorf("a dry run needs a Grove server; nothing was revoked: %w", err)
+		return fmt.Errorf("a dry run needs a Grove server; nothing was %s: %w", done, err)
 	}
 	return err
 }

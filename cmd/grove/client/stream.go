@@ -49,9 +49,17 @@ func (c *Client) streamURL(ctx context.Context, method, target string, body func
 	return nil, err
 }
 
-// Upload posts a file with Stream and reads the JSON response.
+// Upload posts a file like Stream, and reads the JSON response.
 func (c *Client) Upload(ctx context.Context, path string, body func() (io.ReadCloser, error), size int64) (*Response, error) {
-	resp, err := c.Stream(ctx, http.MethodPost, path, body, size)
+	target, err := c.url(path, nil)
+	if err != nil {
+		return nil, err
+	}
+	return c.uploadURL(ctx, target, body, size)
+}
+
+func (c *Client) uploadURL(ctx context.Context, target string, body func() (io.ReadCloser, error), size int64) (*Response, error) {
+	resp, err := c.streamURL(ctx, http.MethodPost, target, body, size)
 	if err != nil {
 		return nil, err
 	}

@@ -1,12 +1,15 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/tokengrove/grove/cmd/grove/outfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
@@ -40,20 +43,18 @@ func FindToken(env *process.Env) (string, error) {
 }
 
 // StoreToken replaces the token file with one that only its owner can read.
-func StoreToken(env *process.Env, t string) error {
+func StoreToken(ctx context.Context, env *process.Env, t string) error {
 	file := TokenFile(env)
 	if file == "" {
 		return errors.New("HOME is not set: cannot store the token (use -no-store)")
 	}
-	// A new file has mode 0600 regardless of the old file's mode.
-	tmp, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".*")
+	out, err := outfile.Create(ctx, file, env.Stdout)
 	if err != nil {
 		return fmt.Errorf("storing the token: %w", err)
 	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.WriteString(t)
-	if err = errors.Join(err, tmp.Close()); err == nil {
-		err = os.Rename(tmp.Name(), file)
+	defer out.Close()
+	if _, err = io.WriteString(out, t); err == nil {
+		err = out.Commit()
 	}
 	if err != nil {
 		return fmt.Errorf("storing the token: %w", err)

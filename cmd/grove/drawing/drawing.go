@@ -65,7 +65,8 @@ func (f *File) Save(width, height int, paint func(Canvas)) error {
 	p := f.newPicture(width, height)
 	p.Rect(Point{}, Point{float64(width), float64(height)}, color.RGBA{0xff, 0xff, 0xff, 0xff})
 	paint(p)
-	file, err := os.Create(f.name)
+	// os.Create would also open a pipe for reading, and lose the picture if its reader comes later.
+	file, err := os.OpenFile(f.name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
 	if err != nil {
 		return fmt.Errorf("chart: %w", err)
 	}

@@ -174,7 +174,8 @@ func (f *serverFlags) reload(env *process.Env, in *instance, log hclog.Logger) {
 	log.Info("reloaded log level", "level", level)
 }
 
-// writePID writes the PID file and returns a function that removes it.
+// writePID writes the PID file and returns a function that removes it. A device, a pipe or a
+// symbolic link is not removed.
 func writePID(file string) (func(), error) {
 	if file == "" {
 		return func() {}, nil
@@ -182,7 +183,11 @@ func writePID(file string) (func(), error) {
 	if err := os.WriteFile(file, []byte(strconv.Itoa(os.Getpid())+"\n"), 0o644); err != nil {
 		return nil, fmt.Errorf("pid_file: %w", err)
 	}
-	return func() { os.Remove(file) }, nil
+	return func() {
+		if st, err := os.Lstat(file); err == nil && st.Mode().IsRegular() {
+			os.Remove(file)
+		}
+	}, nil
 }
 
 // waitAndStop waits until ctx ends or a node fails, then stops all nodes. It calls onHangup for

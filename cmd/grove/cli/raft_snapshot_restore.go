@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/snapshot"
+)
+
+// restoreFlags are the flags of `grove operator raft snapshot restore`.
+type restoreFlags struct{ force, dryRun bool }
+
+func newSnapshotRestore(env *process.Env) *cobra.Command {
+	f := &restoreFlags{}
+	c := clientCommand(env, "restore FILE", "Restore the state of the cluster from a snapshot", cobra.ExactArgs(1), f.run)
+	c.Long = "Replace the state of the running cluster with a snapshot. Tokens that were revoked or used up after the snapshot work again; data created after it is lost. " +
+		"The cluster keeps its locks, signing keys, lockouts, audit devices, identity, members, peer certificates, join tokens and automatic snapshot settings. " +
+		"Run the command with -dry-run first: it lists the tokens that would work again, and everything else that would change."
+	c.Flags().BoolVar(&f.force, "force", false, "allow a snapshot of another cluster")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
+	return c
+}
+
+func (f *restoreFlags) run(s *session, args []string) error {
+	file, size, err := openSnapshot(args[0])
+	if err != nil {
+		return fmt.Errorf("restoring the snapshot: %w", err)
+	}
+	defer file.Close()
+	// Verify locally first, so that a corrupt file is not uploaded.
+	if _, err := snapshot.Inspect(io.NewSectionReader(file, 0, size)); err != nil {
+		return fmt.Errorf("cannot restore %s: %w", args[0], err)
+	}
+	a, err := f.upload(s, file, size)
+	if err != nil {
+		return fmt.Errorf("error restoring the snapshot: %w", err)
+	}
+	if err := s.print.Warnings(a.Fields); err != nil {
+		return err
+	}
+	if !s.print.ForHumans() {
+		return s.print.Response(a)
+	}
+	return s.printRestoreReport(a)
+}
+
+func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client.Response, error) {
+	path, send, activity := snapshotPath, s.client.Upload, "restoring"
+	if f.force {
+		path += "-force"
+	}
+	if f.dryRun {
+		send, activity = s.client.DryRunUpload, "comparing"
+	}
+	bar := io.Discard
+	defer func() { finishProgressBar(bar) }()
+	return send(s.ctx, path, func() (io.ReadCloser, error) { // called again after a redirect
+		finishProgressBar(bar)
+		bar = s.newProgressBar(size, activity)
+		return io.NopCloser(io.TeeReader(io.NewSectionReader(file, 0, size), bar)), nil
+	}, size)
+}
+
+var restoredTokenColumns = []column{
+	{"Accessor", "accessor"}, {"Name", "display_name"}, {"Policies", "policies"}, {"Metadata", "meta"},
+	{"Expires", "expire_time"}, {"Uses", "num_uses"}, {"Locked", "locked"},
+}
+
+// printRestoreReport prints the figures of a restore, and then a table for each of its lists.
+func (s *session) printRestoreReport(a *client.Response) error {
+	data := a.Data()
+	tables := []struct {
+		title   string
+		rows    any
+		columns []column
+	}{
+		{"Tokens that work again after the restore", data["returned_tokens"], restoredTokenColumns},
+		{"Tokens that regain uses or lifetime", data["extended_tokens"], restoredTokenColumns},
+		{"Other objects", changeRows(data["changes"]), []column{{"Kind", "kind"}, {"Effect", "effect"}, {"Name", "name"}}},
+	}
+	for _, list := range []string{"returned_tokens", "extended_tokens", "changes"} {
+		delete(data, list)
+	}
+	if err := s.print.Response(a); err != nil {
+		return err
+	}
+	for _, t := range tables {
+		if rows, _ := t.rows.([]any); len(rows) == 0 {
+			continue
+		}
+		if err := s.printLine("\n%s:\n", t.title); err != nil {
+			return err
+		}
+		if err := s.printColumns(t.rows, t.columns); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changeRows returns one row for each name in the changes of a restore.
+func changeRows(changes any) (rows []any) {
+	list, _ := changes.([]any)
+	for _, c := range list {
+		change, _ := c.(map[string]any)
+		names, _ := change["names"].([]any)
+		if count := output.Text(change["count"]); count != fmt.Sprint(len(names)) {
+			names = append(names, "… "+count+" in all")
+		}
+		for _, name := range names {
+			rows = append(rows, map[string]any{"kind": change["kind"], "effect": change["effect"], "name": name})
+		}
+	}
+	return rows
+}
