@@ -1,4 +1,5 @@
-# Add this block to the configuration of every node that Envoy asks.
+# Add this block to the configuration of every node that Envoy asks. Nodes on one machine need
+# different ports: envoy.yaml expects 9191, 9192 and 9193.
 listener "ext_authz" {
   address = "127.0.0.1:9191"
   gateway = "shop"

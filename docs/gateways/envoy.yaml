@@ -12,6 +12,7 @@ static_resources:
                 stat_prefix: shop
                 use_remote_address: true
                 common_http_protocol_options: {headers_with_underscores_action: DROP_HEADER}
+                upgrade_configs: [{upgrade_type: websocket}]
                 route_config:
                   virtual_hosts:
                     - name: shop
@@ -19,7 +20,7 @@ static_resources:
                       request_headers_to_remove: [authorization]
                       routes:
                         - match: {prefix: /}
-                          route: {cluster: application}
+                          route: {cluster: application, timeout: 0s} # uploads may take long
                 http_filters:
                   - name: envoy.filters.http.ext_authz
                     typed_config:
@@ -29,6 +30,15 @@ static_resources:
                       grpc_service:
                         envoy_grpc: {cluster_name: grove}
                         timeout: 5s
+                        # Another node answers if one fails. Grove charges the repetition once.
+                        retry_policy:
+                          num_retries: 2
+                          retry_on: connect-failure,refused-stream,reset,unavailable
+                          retry_back_off: {base_interval: 0.025s}
+                          retry_host_predicate:
+                            - name: envoy.retry_host_predicates.previous_hosts
+                              typed_config:
+                                "@type": type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
@@ -40,11 +50,21 @@ static_resources:
           - lb_endpoints:
               - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 3000}}}
     - name: grove
+      connect_timeout: 2s
+      health_checks:
+        - grpc_health_check: {}
+          timeout: 2s
+          interval: 2s
+          no_traffic_interval: 2s
+          unhealthy_threshold: 2
+          healthy_threshold: 1
       load_assignment:
         cluster_name: grove
         endpoints:
           - lb_endpoints: # one for each node
               - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 9191}}}
+              - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 9192}}}
+              - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 9193}}}
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions

@@ -1,24 +1,33 @@
 -- "http-request lua.grove GATEWAY" asks Grove about a request. It sets txn.grove_status and
 -- txn.grove_challenge, and copies Grove's X-Grove-* headers to the request. Needs HAProxy 2.6.
 
--- Grove receives only these of the client's headers. They must cover the gateway's token_from.
-local passed_headers = {
-  "authorization", "cookie", "x-vault-token",
-  "x-http-method-override", "x-http-method", "x-method-override", -- Grove refuses these
+-- Grove receives the client's headers, except those that describe its connection or its body.
+local omitted = {
+  ["connection"] = true, ["content-length"] = true, ["expect"] = true, ["host"] = true,
+  ["keep-alive"] = true, ["te"] = true, ["transfer-encoding"] = true, ["upgrade"] = true,
 }
 
+-- A message has at most 101 headers (tune.http.maxhdr), and the HTTP client adds its own.
+local max_headers = 90
+
 core.register_action("grove", { "http-req" }, function(txn, gateway)
-  local headers = {
-    ["x-original-method"] = { txn.sf:method() },
-    ["x-original-host"] = { txn.sf:req_fhdr("host") },
-    ["x-original-uri"] = { txn.sf:pathq() },
-    ["x-real-ip"] = { txn.sf:src() },
-    ["x-request-id"] = { txn.sf:uuid() },
-  }
-  local received = txn.http:req_get_headers()
-  for _, name in ipairs(passed_headers) do
-    headers[name] = received[name]
+  local headers, count = {}, 0
+  for name, values in pairs(txn.http:req_get_headers()) do
+    if not omitted[name] then
+      headers[name] = values
+      count = count + #values + 1 -- the values are numbered from 0
+    end
   end
+  if count > max_headers then
+    txn:set_var("txn.grove_status", 403)
+    return
+  end
+  headers["x-original-method"] = { txn.sf:method() }
+  headers["x-original-host"] = { txn.sf:req_fhdr("host") }
+  headers["x-original-uri"] = { txn.sf:pathq() }
+  headers["x-real-ip"] = { txn.sf:src() }
+  headers["x-forwarded-for"] = { txn.sf:src() }
+  headers["x-request-id"] = { txn.sf:uuid() }
 
   local answer = core.httpclient():get({
     url = "http://grove/v1/sys/grove/authorize/" .. gateway,

@@ -123,8 +123,6 @@ var libraries = map[string][]string{
 	"github.com/jackc/pgx": {"engine/database/postgresql"},
 	// A certified provider to log in at.
 	"github.com/zitadel/oidc": {"tests"},
-	// A real gateway, in a module of its own.
-	"github.com/caddyserver/caddy": {"tests"},
 	// Validates the configuration of Envoy, and builds malformed messages.
 	"google.golang.org/protobuf": {"tests"},
 	// Logins and pages in a browser.

@@ -12,6 +12,7 @@ import (
 	auth "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	health "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/freeport"
@@ -19,10 +20,18 @@ import (
 )
 
 // TestGatewayEnvoy runs no Envoy. A stand-in validates envoy.yaml, and a gRPC client asks the
-// listener of envoy.hcl.
+// listener of envoy.hcl. The test is not parallel, because the first build of the stand-in would
+// starve the clusters of other tests.
 func TestGatewayEnvoy(t *testing.T) {
-	standIn := buildGatewayProgram(t, "envoy")
-	c, envoy := startWithEnvoyListener(t)
+	if testing.Short() {
+		t.Skip("NO envoy: the first build takes a minute")
+	}
+	standIn := buildStandIn(t, "envoy")
+	c, conn := startWithEnvoyListener(t)
+	envoy := auth.NewAuthorizationClient(conn)
+	if rs, err := health.NewHealthClient(conn).Check(t.Context(), &health.HealthCheckRequest{}); rs.GetStatus() != health.HealthCheckResponse_SERVING {
+		t.Errorf("got the health %v, %v, want SERVING", rs, err)
+	}
 	p := c.openGatewaysPage()
 	p.copyFiles("docs/gateways")
 	p.env = append(p.env, "PATH="+filepath.Dir(standIn)+":"+p.variable("PATH"))
@@ -51,7 +60,7 @@ func TestGatewayEnvoy(t *testing.T) {
 	}
 }
 
-func startWithEnvoyListener(t *testing.T) (*cluster, auth.AuthorizationClient) {
+func startWithEnvoyListener(t *testing.T) (*cluster, *grpc.ClientConn) {
 	port, err := freeport.Get(1)
 	if err != nil {
 		t.Fatal(err)
@@ -70,5 +79,5 @@ func startWithEnvoyListener(t *testing.T) (*cluster, auth.AuthorizationClient) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	return c, auth.NewAuthorizationClient(conn)
+	return c, conn
 }

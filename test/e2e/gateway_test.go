@@ -2,6 +2,9 @@ package e2e
 
 import (
 	"bufio"
+	"crypto/sha1"
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"maps"
@@ -9,9 +12,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
-	"net/url"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,7 +37,14 @@ func TestGatewayHAProxy(t *testing.T) {
 }
 
 func TestGatewayCaddy(t *testing.T) {
-	testGateway(t, "# Caddy", buildGatewayProgram(t, "caddy"))
+	t.Parallel()
+	testGateway(t, "# Caddy", installedProgram(t, "caddy"))
+}
+
+// TestGatewayTraefik runs no Traefik. A stand-in serves its configuration.
+func TestGatewayTraefik(t *testing.T) {
+	t.Parallel()
+	testGateway(t, "# Traefik", buildStandIn(t, "traefik"))
 }
 
 func installedProgram(t *testing.T, name string) string {
@@ -47,12 +57,8 @@ func installedProgram(t *testing.T, name string) string {
 	return ""
 }
 
-// buildGatewayProgram builds a command of the module in testdata/gateways. Its callers are not
-// parallel, because the compiler would starve the clusters of other tests.
-func buildGatewayProgram(t *testing.T, name string) string {
-	if testing.Short() {
-		t.Skipf("NO %s: the first build takes minutes", name)
-	}
+// buildStandIn builds a command of the module in testdata/gateways.
+func buildStandIn(t *testing.T, name string) string {
 	program := filepath.Join(t.TempDir(), name)
 	cmd := exec.CommandContext(t.Context(), "go", "build", "-C", "testdata/gateways", "-buildvcs=false", "-ldflags=-s", "-o", program, "./"+name)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -61,51 +67,62 @@ func buildGatewayProgram(t *testing.T, name string) string {
 	return program
 }
 
-// gateway is a gateway of docs/gateways.md, in front of an application that echoes requests.
+// gateway is a gateway of docs/gateways.md, in front of an application that records requests.
 type gateway struct {
 	t          *testing.T
 	cluster    *cluster
 	address    string
-	token      string       // the page's token
-	admitted   atomic.Int64 // requests that have reached the application
-	loseAnswer atomic.Bool  // the next decision does not reach the gateway
+	token      string                 // the page's token
+	relays     []net.Listener         // to the nodes
+	received   atomic.Pointer[string] // the application's last request
+	loseAnswer atomic.Bool            // the next decision does not reach the gateway
 }
 
 func testGateway(t *testing.T, example, program string) {
 	g := startGateway(t, example, program)
-	g.checkDecisions()
-	g.checkIdentityHeaders()
-	g.checkInvalidRequests()
+	table := g.requests()
+	for _, row := range table {
+		g.check(row)
+	}
 	g.checkBoundTokens()
 	g.checkThreeUses()
 	g.checkRevocation()
-	g.checkFailures()
+	if example != "# Traefik" { // it has no request IDs
+		g.checkLostAnswer()
+	}
+	g.killFollower()
+	for _, row := range table {
+		g.check(row)
+	}
+	g.cluster.Kill()
+	if a := g.send("GET /orders/7", bearer(g.token)); a.status < 500 {
+		t.Errorf("got %+v without Grove, want 5xx", a)
+	}
 }
 
 // openGatewaysPage runs the first example of docs/gateways.md and marks the others as used.
 func (c *cluster) openGatewaysPage(replacements ...string) *page {
 	p := c.openPage("docs/gateways.md", replacements...)
 	p.run("# Protect a shop")
-	for _, other := range []string{"# nginx", "# HAProxy", "# Caddy", "# Envoy", "# In another terminal"} {
+	for _, other := range append([]string{"# nginx", "# HAProxy", "# Caddy", "# Traefik", "# Envoy", "# In another terminal"}, optionExamples...) {
 		p.example(other)
 	}
 	return p
 }
 
+// optionExamples are the examples of docs/gateways.md that only set options.
+var optionExamples = []string{"# Send more", "# Admit preflights", "# Admit WebDAV", "# Kubernetes"}
+
 // startGateway runs an example that starts a gateway. Only the ports differ from the manual's.
 func startGateway(t *testing.T, example, program string) *gateway {
-	port, err := freeport.Get(1)
+	port, err := freeport.Get(2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	g := &gateway{t: t, cluster: start(t, 3), address: fmt.Sprint("127.0.0.1:", port)}
-	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		g.admitted.Add(1)
-		dump, _ := httputil.DumpRequest(r, true) // the checks notice a missing part
-		w.Write(dump)
-	}))
+	application := httptest.NewServer(http.HandlerFunc(g.serveApplication))
 	t.Cleanup(application.Close)
-	ports := []string{":8080", fmt.Sprint(":", port), "127.0.0.1:3000", application.Listener.Addr().String()}
+	ports := []string{":8080", fmt.Sprint(":", port), ":8081", fmt.Sprint(":", port+1), "127.0.0.1:3000", application.Listener.Addr().String()}
 	for i, nd := range g.cluster.Nodes {
 		ports = append(ports, fmt.Sprint("127.0.0.1:", 8200+10*i), g.relay(nd.Port()))
 	}
@@ -113,12 +130,43 @@ func startGateway(t *testing.T, example, program string) *gateway {
 	p.copyFiles("docs/gateways", ports...)
 	p.env = append(p.env, "PATH="+filepath.Dir(program)+":"+p.variable("PATH"))
 	g.token = p.variable("token")
+	for _, options := range optionExamples {
+		p.run(options)
+	}
 	p.start(example)
 	poll.Until(t, "the gateway serves", func() bool { return g.send("GET /").status == 401 })
 	if got := p.run("# In another terminal"); !strings.HasPrefix(got, "GET /orders/7 ") {
 		t.Errorf("got %q, want the application's answer", got)
 	}
 	return g
+}
+
+// websocketFrame is the frame that a client sends after an upgrade.
+const websocketFrame = "\x81\x82\x00\x00\x00\x00hi"
+
+// serveApplication records and echoes a request. After an upgrade, it echoes one frame.
+func (g *gateway) serveApplication(w http.ResponseWriter, r *http.Request) {
+	head, _ := httputil.DumpRequest(r, false) // the checks notice a missing part
+	body, _ := io.ReadAll(r.Body)
+	g.received.Store(new(string(head) + describeBody(string(body))))
+	if r.Header.Get("Sec-WebSocket-Key") == "" || r.Header.Get("Upgrade") != "websocket" {
+		w.Write(head)
+		return
+	}
+	conn, buffered, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	accept := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")) // RFC 6455, 1.3
+	fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: %s\r\n\r\n",
+		base64.StdEncoding.EncodeToString(accept[:]))
+	io.CopyN(conn, buffered, int64(len(websocketFrame)))
+	io.Copy(io.Discard, buffered) // a gateway may drop the echo if the application closes first
+}
+
+func describeBody(body string) string {
+	return fmt.Sprintf("%d bytes with the hash %x", len(body), sha256.Sum256([]byte(body)))
 }
 
 // relay returns the address of a TCP relay to a node. It cuts a connection for loseAnswer.
@@ -128,6 +176,7 @@ func (g *gateway) relay(port int) string {
 		g.t.Fatal(err)
 	}
 	g.t.Cleanup(func() { l.Close() })
+	g.relays = append(g.relays, l)
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			go g.relayConnection(conn, port)
@@ -157,29 +206,55 @@ func (g *gateway) relayConnection(conn net.Conn, port int) {
 
 // gatewayAnswer is the answer to a client. Its status is 0 if the connection has failed.
 type gatewayAnswer struct {
-	status          int
-	challenge, body string
+	status       int
+	header, body string
 }
 
-// send writes a request byte for byte, because net/http would correct it. A POST gets a body.
+const chunked = "Transfer-Encoding: chunked"
+
 func (g *gateway) send(line string, headers ...string) gatewayAnswer {
+	return g.sendBody(line, headers, "")
+}
+
+// encodeRequest writes a request byte for byte, because net/http would correct it.
+func encodeRequest(line string, headers []string, body string) string {
+	lines := append([]string{line + " HTTP/1.1"}, headers...)
+	if !slices.ContainsFunc(headers, func(h string) bool { return strings.HasPrefix(h, "Host:") }) {
+		lines = append(lines, "Host: shop.example")
+	}
+	if slices.Contains(headers, chunked) {
+		body = fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(body), body)
+	} else if body != "" || strings.HasPrefix(line, "POST") {
+		lines = append(lines, fmt.Sprint("Content-Length: ", len(body)))
+	}
+	return strings.Join(lines, "\r\n") + "\r\n\r\n" + body
+}
+
+// sendBody sends one request. After an upgrade, the answer's body is the echo of websocketFrame.
+func (g *gateway) sendBody(line string, headers []string, body string) gatewayAnswer {
 	conn, err := net.Dial("tcp", g.address)
 	if err != nil {
 		return gatewayAnswer{body: err.Error()}
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(poll.Patience))
-	lines, body := append([]string{line + " HTTP/1.1", "Host: shop.example"}, headers...), ""
-	if strings.HasPrefix(line, "POST") {
-		lines, body = append(lines, "Content-Length: 8"), "item=tea"
+	io.WriteString(conn, encodeRequest(line, headers, body)) // a refusal can come early
+	buffered := bufio.NewReader(conn)
+	rs, err := http.ReadResponse(buffered, nil)
+	for err == nil && rs.StatusCode == http.StatusContinue {
+		rs, err = http.ReadResponse(buffered, nil)
 	}
-	io.WriteString(conn, strings.Join(lines, "\r\n")+"\r\n\r\n"+body) // a refusal can come early
-	rs, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		return gatewayAnswer{body: err.Error()}
 	}
+	if rs.StatusCode == http.StatusSwitchingProtocols {
+		io.WriteString(conn, websocketFrame)
+		rs.Body = io.NopCloser(io.LimitReader(buffered, int64(len(websocketFrame))))
+	}
+	var header strings.Builder
+	rs.Header.Write(&header)
 	text, _ := io.ReadAll(rs.Body) // the checks notice a missing part
-	return gatewayAnswer{rs.StatusCode, rs.Header.Get("WWW-Authenticate"), string(text)}
+	return gatewayAnswer{rs.StatusCode, header.String(), string(text)}
 }
 
 // decide repeats a request while it gets a 5xx, as it may during an election.
@@ -191,13 +266,11 @@ func (g *gateway) decide(line string, headers ...string) (a gatewayAnswer) {
 	return a
 }
 
-func (g *gateway) expect(status int, line string, headers ...string) gatewayAnswer {
+func (g *gateway) expect(status int, line string, headers ...string) {
 	g.t.Helper()
-	a := g.decide(line, headers...)
-	if a.status != status {
+	if a := g.decide(line, headers...); a.status != status {
 		g.t.Errorf("%s with %q: got %+v, want %d", line, headers, a, status)
 	}
-	return a
 }
 
 func bearer(token string) string { return "Authorization: Bearer " + token }
@@ -213,74 +286,6 @@ func (c *cluster) boundShopToken(cidr string) string {
 	c.t.Helper()
 	c.write("auth/token/roles/bound", map[string]any{"allowed_policies": "shop", "token_bound_cidrs": cidr})
 	return c.write("auth/token/create/bound", map[string]any{}).Text("auth", "client_token")
-}
-
-func (g *gateway) checkDecisions() {
-	valid := bearer(g.token)
-	g.expect(200, "GET /orders/green%20tea?list=true&path=x;y", valid)
-	g.expect(200, "GET /orders/7", valid, "X-Vault-Index: 999999999", "X-Vault-Wrap-TTL: 1m", "X-Grove-Consistency: wrong")
-	g.expect(200, "GET /orders/7", bearer(g.cluster.shopToken("type", "batch")))
-	g.expect(403, "DELETE /orders/7", valid)
-	g.expect(403, "GET /stock", valid)
-	g.expect(403, "GET /orders/admin/users", valid)
-	g.expect(401, "GET /orders/7", bearer("hvs.unknown"))
-	g.expect(401, "GET /orders/7", "X-Vault-Token: "+g.token)
-	if got := g.expect(401, "GET /orders/7").challenge; !strings.HasPrefix(got, "Bearer ") {
-		g.t.Errorf("got WWW-Authenticate %q, want Bearer", got)
-	}
-	if got := g.expect(200, "POST /orders/new", valid).body; !strings.HasSuffix(got, "item=tea") {
-		g.t.Errorf("the application got %q, want the client's body", got)
-	}
-}
-
-func (g *gateway) checkIdentityHeaders() {
-	for _, customer := range []string{"acme", "", "a\r\nX-Admin: {env.HOME} ü%"} {
-		token := g.cluster.shopToken("meta", map[string]string{"customer": customer})
-		echo := g.expect(200, "GET /orders/7", bearer(token), "X-Grove-Accessor: forged", "x-grove-accessor: forged",
-			"X-Grove-Meta-Customer: forged", "X_Grove_Meta_Customer: forged", "X-Grove-Meta_Customer: forged",
-			"Connection: X-Grove-Meta-Customer, X-Grove-Accessor").body
-		r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(echo)))
-		if err != nil {
-			g.t.Fatal(err)
-		}
-		got, err := url.PathUnescape(r.Header.Get("X-Grove-Meta-Customer"))
-		if err != nil || got != customer || r.Header.Get("X-Grove-Accessor") == "" || strings.Contains(echo, "forged") || strings.Contains(echo, token) {
-			g.t.Errorf("the application got %q, want an accessor, customer %q, no forged header and no token", echo, customer)
-		}
-	}
-}
-
-// checkInvalidRequests accepts any refusal, because a gateway may refuse before it asks Grove.
-func (g *gateway) checkInvalidRequests() {
-	requests := [][]string{
-		{"GET /stock", "X-Original-URI: /orders/7", "X-Forwarded-Uri: /orders/7"},
-		{"GET /stock", "X-Original-URI: /orders/7", "X-Original-URI: /orders/7", "X-Forwarded-Uri: /orders/7", "X-Forwarded-Uri: /orders/7"},
-		{"GET /stock", "Connection: X-Original-URI, X-Forwarded-Uri", "X-Forwarded-Prefix: /orders"},
-		{"DELETE /orders/7", "X-Original-Method: GET", "X-Forwarded-Method: GET"},
-		{"POST /orders/7", "X-HTTP-Method-Override: DELETE"},
-		{"POST /orders/7", "X-HTTP-Method: DELETE"},
-		{"POST /orders/7", "X-Method-Override: DELETE"},
-		{"PURGE /orders/7"},
-		{"GET /orders/7", bearer(g.cluster.Root)},
-	}
-	for _, size := range []int{7000, 15000, 70000} {
-		requests = append(requests, []string{"GET /stock", "Cookie: a=" + strings.Repeat("a", size)},
-			[]string{"GET /orders/" + strings.Repeat("a", size) + "/../../stock"})
-	}
-	for target := range strings.FieldsSeq(`/orders/../stock /orders/%2e%2e/stock /orders/.%2E/stock /orders/..%2fstock
-		/orders/%252e%252e/stock /orders/..;/stock /orders/..\stock /orders/..%5cstock /orders/%c0%ae%c0%ae/stock /stock/../orders/7
-		/orders//admin/x /orders/./admin/x /orders/%61dmin/x /orders/ADMIN/x /orders/admin /orders/admin%2fx /orders/admin;a/x
-		/orders/admin./x /orders/admin%00/x /orders/admin#/x /orders/7#/../../stock /orders/%zz //stock/orders/7 /_grove
-		/stock?path=app/shop/orders/7&capability=read /stock?/orders/7 http://shop.example/stock http://shop.example?/orders/7`) {
-		requests = append(requests, []string{"GET " + target})
-	}
-	for _, r := range requests {
-		before := g.admitted.Load()
-		if a := g.send(r[0], append(r[1:], bearer(g.token))...); a.status == 200 || g.admitted.Load() != before {
-			g.t.Errorf("%.80q: got %d %.200q, want a refusal", r, a.status, a.body)
-		}
-	}
-	g.expect(200, "GET /orders/7", bearer(g.token))
 }
 
 func (g *gateway) checkBoundTokens() {
@@ -322,8 +327,8 @@ func (g *gateway) checkRevocation() {
 	}
 }
 
-// checkFailures loses an answer, then a node, and then the cluster.
-func (g *gateway) checkFailures() {
+// checkLostAnswer shows that the gateway's repetition of a check is free.
+func (g *gateway) checkLostAnswer() {
 	once := bearer(g.cluster.shopToken("num_uses", 1))
 	g.loseAnswer.Store(true)
 	g.expect(200, "GET /orders/7", once)
@@ -331,10 +336,20 @@ func (g *gateway) checkFailures() {
 	if g.loseAnswer.Load() {
 		g.t.Error("no answer was lost, want one")
 	}
-	g.cluster.Nodes[0].Kill()
-	g.expect(200, "GET /orders/7", bearer(g.token))
-	g.cluster.Kill()
-	if a := g.send("GET /orders/7", bearer(g.token)); a.status < 500 {
-		g.t.Errorf("got %+v without Grove, want 5xx", a)
-	}
+}
+
+// killFollower kills a node, and waits until the gateway avoids it for two rounds of all nodes.
+func (g *gateway) killFollower() {
+	c := g.cluster
+	i := (slices.Index(c.Nodes, c.awaitLeader()) + 1) % len(c.Nodes)
+	g.relays[i].Close()
+	c.Nodes[i].Kill()
+	c.await("no request fails", func() bool {
+		for range 2 * len(c.Nodes) {
+			if g.send("GET /orders/7", bearer(g.token)).status != 200 {
+				return false
+			}
+		}
+		return true
+	})
 }
