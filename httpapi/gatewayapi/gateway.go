@@ -123,11 +123,10 @@ func (g *gateway) validate() error {
 	}
 	_, known := presets[g.Preset]
 	prefix := strings.ReplaceAll(g.PathPrefix, hostVariable, "host") + "/"
-	needsHostHeader := g.HostHeader == "" && strings.Contains(g.PathPrefix, hostVariable) && !strings.EqualFold(g.URIHeader, urlHeader)
 	switch {
 	case !known:
 		return fmt.Errorf("preset %.64q: want %s", g.Preset, presetNames)
-	case g.Preset == "" && (g.MethodHeader == "" || g.URIHeader == "" || needsHostHeader):
+	case g.Preset == "" && (g.MethodHeader == "" || g.URIHeader == "" || g.HostHeader == "" && strings.Contains(g.PathPrefix, hostVariable)):
 		return errors.New("set preset (" + presetNames + "), or method_header, uri_header and, for {host}, host_header")
 	case g.Preset == presetEnvoy && g.MethodHeader+g.HostHeader+g.URIHeader != "":
 		return errors.New("the preset envoy takes no method_header, host_header or uri_header: Envoy's message has these values")
