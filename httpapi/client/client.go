@@ -225,7 +225,8 @@ func mayHaveApplied(err error) bool {
 	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
 		return false
 	}
-	return statusOf(err) != http.StatusServiceUnavailable
+	_, refused := errors.AsType[unavailableError](err)
+	return !refused
 }
 
 // attempt sends a request to one node and decodes the answer.
@@ -267,7 +268,11 @@ func (c *Client) send(ctx context.Context, node int, rq request) (*http.Response
 	}
 	defer answer.Body.Close()
 	refusal := &Error{Status: answer.StatusCode}
-	decodeBody(answer, refusal) // the error page of a proxy has only its status
+	page, _ := io.ReadAll(io.LimitReader(answer.Body, maxResponse))
+	json.Unmarshal(page, refusal) // the error page of a proxy has only its status
+	if IsGroveUnavailable(answer, page) {
+		return nil, unavailableError{refusal}
+	}
 	return nil, refusal
 }
 

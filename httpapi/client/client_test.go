@@ -39,10 +39,14 @@ func respondByHost(r *http.Request) (*http.Response, error) {
 	case "silent":
 		<-r.Context().Done()
 		return nil, r.Context().Err()
+	case "busy":
+		answer, _ := respond(503, `{"errors":["no leader"]}`)
+		answer.Header = http.Header{"Retry-After": {"1"}, "Cache-Control": {"no-store"}}
+		return answer, nil
 	case "truncated":
 		return respond(200, `{"data":`)
 	}
-	return respond(map[string]int{"ok": 200, "redirect": 307, "denied": 403, "lost": 500, "busy": 503}[r.URL.Host], "{}")
+	return respond(map[string]int{"ok": 200, "redirect": 307, "denied": 403, "lost": 500, "proxy": 503}[r.URL.Host], "{}")
 }
 
 func TestWriteKeepsItsKeyAndItsOutcome(t *testing.T) {
@@ -59,6 +63,8 @@ func TestWriteKeepsItsKeyAndItsOutcome(t *testing.T) {
 		{"lost denied", "key", 2, 403, true},
 		{"down busy ok", "", 3, 0, false},
 		{"lost ok", "", 1, 500, true},
+		{"proxy ok", "", 1, 503, true},
+		{"proxy ok", "key", 2, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			attempts, keys := 0, map[string]bool{}

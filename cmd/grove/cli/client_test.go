@@ -227,6 +227,7 @@ func TestUnavailableIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	unavailable := func(w http.ResponseWriter) {
 		w.Header().Set("Retry-After", "0")
+		w.Header().Set("Cache-Control", "no-store")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		io.WriteString(w, `{"errors":["no leader"]}`)
 	}
@@ -245,6 +246,35 @@ func TestUnavailableIsTriedAgain(t *testing.T) {
 	r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL}, "", "token", "lookup")
 	if _, n := f.requests(); r.code != 2 || !strings.Contains(r.errOut, "* no leader") || n != client.DefaultRetries+1 {
 		t.Errorf("got %+v after %d tries, want code 2 after %d", r, n, client.DefaultRetries+1)
+	}
+}
+
+// TestOnlyGrovesOwn503IsRepeated sends a write to proxies, which may have passed it on, and to a
+// node that refuses it.
+func TestOnlyGrovesOwn503IsRepeated(t *testing.T) {
+	t.Parallel()
+	both := http.Header{"Retry-After": {"0"}, "Cache-Control": {"no-store"}}
+	for _, c := range []struct {
+		header http.Header
+		body   string
+		tries  int
+	}{
+		{nil, "upstream connect error or disconnect/reset before headers", 1},
+		{both, "<html>Service Unavailable</html>", 1},
+		{both, `{"message":"failure to get a peer"}`, 1},
+		{http.Header{"Retry-After": {"0"}}, `{"errors":["no upstream"]}`, 1},
+		{both, `{"errors":["no leader"]}`, client.DefaultRetries + 1},
+	} {
+		f := newFakeServer(t, func(_ int, w http.ResponseWriter) {
+			for name, values := range c.header {
+				w.Header()[name] = values
+			}
+			respondWith(http.StatusServiceUnavailable, c.body)(0, w)
+		})
+		r := runAt(t, f.URL, "token", "create")
+		if _, n := f.requests(); n != c.tries || r.code != 2 || strings.Contains(r.errOut, "is unknown") != (c.tries == 1) {
+			t.Errorf("%v %s: %d tries, want %d: %+v", c.header, c.body, n, c.tries, r)
+		}
 	}
 }
 

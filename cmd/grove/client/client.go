@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Limits of a client. Only status 503 is retried: it guarantees that the request had no effect.
+// Limits of a client.
 const (
 	DefaultTimeout   = 60 * time.Second
 	DefaultRetries   = 3
@@ -53,8 +53,8 @@ func newHTTPClient(t *tls.Config) *http.Client {
 	}
 }
 
-// Call sends a JSON request to a path below /v1/ and retries on status 503. For an error response,
-// the returned error wraps an *APIError.
+// Call sends a JSON request to a path below /v1/ and retries as mayRepeat allows. For an error
+// response, the returned error wraps an *APIError.
 func (c *Client) Call(ctx context.Context, method, path string, query url.Values, body any) (*Response, error) {
 	var payload []byte
 	if body != nil {
@@ -70,7 +70,7 @@ func (c *Client) Call(ctx context.Context, method, path string, query url.Values
 	wrap := c.wrapTTLFor(method, path)
 	for try := 1; ; try++ {
 		a, err := c.callOnce(ctx, method, target, payload, wrap)
-		if a == nil || a.status != http.StatusServiceUnavailable || try == cmp.Or(c.maxAttempts, DefaultRetries+1) {
+		if a == nil || !c.mayRepeat(method, a) || try == cmp.Or(c.maxAttempts, DefaultRetries+1) {
 			return a, err
 		}
 		select {
@@ -79,6 +79,17 @@ func (c *Client) Call(ctx context.Context, method, path string, query url.Values
 			return a, err
 		}
 	}
+}
+
+// mayRepeat reports whether a request can be sent again without taking effect twice. That needs a
+// 503 of Grove itself, or an idempotency key. Reads are no exception: they may issue credentials,
+// or spend a use.
+func (c *Client) mayRepeat(method string, a *Response) bool {
+	return a.noEffect || a.status == http.StatusServiceUnavailable && c.sendsKey(method)
+}
+
+func (c *Client) sendsKey(method string) bool {
+	return c.idempotencyKey != "" && method != http.MethodGet && method != "LIST"
 }
 
 func (c *Client) url(below string, query url.Values) (string, error) {
@@ -97,7 +108,7 @@ func (c *Client) callOnce(ctx context.Context, method, target string, payload []
 		return nil, fmt.Errorf("request: %w", err)
 	}
 	c.setAuthHeaders(req)
-	if c.idempotencyKey != "" && method != http.MethodGet && method != "LIST" {
+	if c.sendsKey(method) {
 		req.Header.Set("Idempotency-Key", c.idempotencyKey)
 	}
 	if wrap != "" {

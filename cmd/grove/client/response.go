@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/client"
 )
 
 // Response is an API response that has been read completely.
@@ -18,6 +19,7 @@ type Response struct {
 	status     int
 	Fields     map[string]any // decoded Body; numbers are json.Number
 	Body       []byte
+	noEffect   bool          // the response is a 503 of Grove itself
 	retryAfter time.Duration // delay before retrying a 503
 	// Revoked is the number of tokens that the request revoked directly, excluding descendants. It
 	// is "" if the server reports none.
@@ -96,6 +98,9 @@ func (a *Response) WrapInfo() map[string]any {
 	return info
 }
 
+const proxyErrorHint = "This answer seems to come from a proxy, so whether the request was applied is unknown. " +
+	"Check that before you repeat it; -idempotency-key makes a repetition safe."
+
 // readResponse reads and closes the body. For an error status it returns both the response and an
 // error that names method and target.
 func readResponse(resp *http.Response, method, target string) (*Response, error) {
@@ -107,7 +112,10 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 		return nil, process.Exit(2, fmt.Errorf("reading the response: %w", err))
 	}
 	isJSON := a.decode()
+	a.noEffect = client.IsGroveUnavailable(resp, a.Body)
 	switch {
+	case a.status >= http.StatusBadGateway && a.status <= http.StatusGatewayTimeout && !a.noEffect:
+		return a, process.Exit(2, fmt.Errorf("%w\n\n%s", a.apiError(method, target), proxyErrorHint))
 	case a.status >= 400:
 		return a, process.Exit(2, a.apiError(method, target))
 	case !isJSON:
