@@ -1,5 +1,6 @@
-# The static binary, its configuration and an empty folder for its state; nothing else, and no
-# base image. scripts/image builds the binary before: CGO_ENABLED=0 go build -o dist/grove ./cmd/grove
+# The static binary, its configuration, certificate authorities and an empty folder for its state;
+# nothing else, and no base image. scripts/image builds dist/grove before, and copies the machine's
+# authorities to scripts/compose/image/etc/ssl/certs/ca-certificates.crt.
 FROM scratch
 ARG VERSION
 LABEL org.opencontainers.image.title="Grove" org.opencontainers.image.version="$VERSION"

@@ -13,7 +13,8 @@ description: |
   Clustered token store with Vault's token API
   Grove issues, looks up, renews and revokes tokens, which form trees. Its HTTP API is
   the token API of HashiCorp Vault. Several nodes replicate the tokens with Raft.
-depends: [passwd]
+# Login methods and webhooks verify public servers, such as GitHub, with the system's authorities.
+depends: [passwd, ca-certificates]
 scripts:
   postinstall: postinst
   preremove: prerm
@@ -27,6 +28,8 @@ contents:
   - {src: completion/grove.fish, dst: /usr/share/fish/vendor_completions.d/grove.fish}
   - {src: LICENSE, dst: /usr/share/doc/grove/copyright}
   - {src: README.md, dst: /usr/share/doc/grove/README.md}
+  - {src: CHANGELOG.md, dst: /usr/share/doc/grove/CHANGELOG.md}
+  - {src: CONTRIBUTING.md, dst: /usr/share/doc/grove/CONTRIBUTING.md}
   - {src: docs, dst: /usr/share/doc/grove/docs, type: tree}
   - {src: etc/grove/grove.hcl, dst: /etc/grove/grove.hcl, type: config}
   - {src: etc/default/grove, dst: /etc/default/grove, type: config}
