@@ -85,11 +85,16 @@ func toInt(v any) (int64, error) {
 	if s == "" {
 		return 0, nil
 	}
-	n, err := strconv.ParseInt(s, 0, 64)
-	if err != nil {
-		return 0, fmt.Errorf("cannot parse '' as int: %w", err)
+	n, err := strconv.ParseInt(PlainInteger(s), 0, 64)
+	switch {
+	case err == nil:
+		return n, nil
+	case errors.Is(err, strconv.ErrRange):
+		return 0, fmt.Errorf("%.50s is out of range: a whole number has at most 18 digits", s)
+	case decimal.MatchString(s) && strings.ContainsAny(s, ".eE"):
+		return 0, fmt.Errorf("%s is not a whole number", s)
 	}
-	return n, nil
+	return 0, fmt.Errorf("cannot parse '' as int: %w", err)
 }
 
 // ToBool converts a boolean, number or string. Null and "" are false.
@@ -148,11 +153,14 @@ func ParseDuration(s string) (time.Duration, error) {
 	if s == "" {
 		return 0, nil
 	}
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+	if n, err := strconv.ParseInt(PlainInteger(s), 10, 64); err == nil {
 		return multiplyDuration(n, time.Second)
 	}
 	if days, ok := strings.CutSuffix(s, "d"); ok {
-		n, err := strconv.ParseInt(days, 10, 64)
+		n, err := strconv.ParseInt(PlainInteger(days), 10, 64)
+		if err != nil && decimal.MatchString(days) {
+			return 0, fmt.Errorf("%s is not a whole number of days, or is too long: use hours, such as 36h", s)
+		}
 		if err != nil {
 			return 0, err
 		}

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -60,10 +58,12 @@ func (s *session) readJSONObject(into map[string]any, arg string) error {
 	if err != nil {
 		return err
 	}
-	d := json.NewDecoder(bytes.NewReader([]byte(text)))
-	d.UseNumber()
-	if err := d.Decode(&into); err != nil {
-		return fmt.Errorf("not a JSON object: %w", err)
+	source := strings.TrimPrefix(arg, "@")
+	if arg == "-" {
+		source = "standard input"
+	}
+	if err := textfile.DecodeJSONObject(text, &into); err != nil {
+		return fmt.Errorf("%s:%w", source, err)
 	}
 	return nil
 }

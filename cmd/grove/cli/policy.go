@@ -46,16 +46,16 @@ func policyName(arg string) string { return strings.ToLower(strings.TrimSpace(ar
 
 func newPolicyWrite(env *process.Env) *cobra.Command {
 	return clientCommand(env, "write NAME FILE | -", "Write a policy", cobra.ExactArgs(2), func(s *session, args []string) error {
-		source := args[1]
+		source, action := args[1], "uploading policy"
 		if source != "-" {
-			source = "@" + source
+			source, action = "@"+source, action+" from "+source
 		}
 		text, err := s.expand(source)
 		if err != nil {
 			return fmt.Errorf("reading the policy: %w", err)
 		}
 		name := policyName(args[0])
-		if _, err := s.put("uploading policy", policyPath+name, map[string]any{"policy": text}); err != nil {
+		if _, err := s.put(action, policyPath+name, map[string]any{"policy": text}); err != nil {
 			return err
 		}
 		return s.printLine("Success! Uploaded policy: %s", name)

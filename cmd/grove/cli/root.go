@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"runtime/debug"
 	"strings"
 	"unicode"
@@ -17,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/server"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
 // Run runs the command in args and returns the exit code: 0 for success, 1 for a local error, 2 for
@@ -32,6 +34,9 @@ func Run(ctx context.Context, args []string, env *process.Env) int {
 	var exit *process.ExitError
 	if errors.As(err, &exit) {
 		code = exit.Code
+	}
+	if file, ok := errors.AsType[*fs.PathError](err); ok && textfile.UnexpandedPath(file.Path) != "" {
+		err = fmt.Errorf("%w; %s", err, textfile.UnexpandedPath(file.Path))
 	}
 	if text := err.Error(); text != "" {
 		fmt.Fprintln(env.Stderr, output.EscapeControls(capitalized(text)))
@@ -64,6 +69,7 @@ func newRoot(env *process.Env) *cobra.Command {
 		newMan(env))
 	addClientCommands(root, env)
 	addExamples(root, "")
+	wrapIntegerFlags(root)
 	return root
 }
 

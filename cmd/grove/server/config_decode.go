@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/field"
 )
 
 // decoder stores the items of one block in Go values. Vault options that Grove ignores cause a
@@ -99,13 +100,13 @@ func setValue(dst, v any) error {
 		}
 		*d = b
 	case *int:
-		n, err := strconv.Atoi(scalar(v))
+		n, err := strconv.Atoi(field.PlainInteger(scalar(v)))
 		if err != nil {
 			return fmt.Errorf("want a whole number, got %s", describe(v))
 		}
 		*d = n
 	case *int64:
-		n, err := strconv.ParseInt(scalar(v), 10, 64)
+		n, err := strconv.ParseInt(field.PlainInteger(scalar(v)), 10, 64)
 		if err != nil {
 			return fmt.Errorf("want a whole number, got %s", describe(v))
 		}
@@ -117,7 +118,7 @@ func setValue(dst, v any) error {
 		}
 		*d = f
 	case *time.Duration:
-		t, err := process.ParseDuration(scalar(v))
+		t, err := process.ParseDuration(field.PlainInteger(scalar(v)))
 		if err != nil {
 			return fmt.Errorf("want a number of seconds or a duration such as \"768h\", got %s", describe(v))
 		}

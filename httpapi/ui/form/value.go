@@ -172,7 +172,7 @@ func parseDuration(f *engine.Field, text string) (value, problem string) {
 }
 
 func parseInteger(text string) (n int64, problem string) {
-	n, err := strconv.ParseInt(text, 10, 64)
+	n, err := strconv.ParseInt(field.PlainInteger(text), 10, 64)
 	if err != nil {
 		return 0, "Enter a whole number."
 	}

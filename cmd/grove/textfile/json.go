@@ -1,0 +1,40 @@
+package textfile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+)
+
+// DecodeJSONObject adds the fields of a JSON object to a map, with numbers as json.Number. An error
+// starts with line:column, and quotes no value.
+func DecodeJSONObject(text string, into *map[string]any) error {
+	const space = " \t\r\n"
+	failAt := func(offset int, reason string) error {
+		before := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text[:max(0, offset)])
+		line := before[strings.LastIndexByte(before, '\n')+1:]
+		return fmt.Errorf("%d:%d: not a JSON object: %s", 1+strings.Count(before, "\n"), 1+utf8.RuneCountInString(line), reason)
+	}
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	err := d.Decode(into)
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return failAt(min(len(text), int(syntax.Offset)-1), syntax.Error())
+	}
+	switch {
+	case errors.Is(err, io.EOF):
+		return failAt(0, "the text is empty")
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return failAt(len(strings.TrimRight(text, space)), "the text ends before the closing brace")
+	case err != nil:
+		return failAt(len(text)-len(strings.TrimLeft(text, space)), "want an opening brace")
+	}
+	// Editors of DOS end a file with Ctrl-Z.
+	if rest := strings.TrimLeft(text[d.InputOffset():], space+"\x1a"); rest != "" {
+		return failAt(len(text)-len(rest), "there is text after the closing brace")
+	}
+	return nil
+}
