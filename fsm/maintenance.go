@@ -18,6 +18,7 @@ import (
 type Maintenance struct {
 	lastRestore LastRestore
 	schedules   map[string]Schedule
+	lastBackup  token.Instant // see RowLastBackup
 
 	// The other fields are not part of the state. They inform the replica about the last entry.
 	checkpoint   uint64    // index of the last Checkpoint
@@ -145,7 +146,8 @@ func (c *DeleteSchedule) apply(m *Machine, _ *applyContext) Result {
 	return Result{}
 }
 
-// RecordSnapshot records the result of an automatic snapshot.
+// RecordSnapshot records the result of an automatic snapshot. Without a name, it records a backup
+// that an operator has saved; see LastBackupVersion.
 type RecordSnapshot struct {
 	Name string      `cbor:"1,keyasint"`
 	Run  SnapshotRun `cbor:"2,keyasint"`
@@ -153,7 +155,11 @@ type RecordSnapshot struct {
 
 func (*RecordSnapshot) Kind() Kind { return KindRecordSnapshot }
 
-func (c *RecordSnapshot) apply(m *Machine, _ *applyContext) Result {
+func (c *RecordSnapshot) apply(m *Machine, x *applyContext) Result {
+	if c.Name == "" && m.meta.version >= LastBackupVersion {
+		m.maintenance.lastBackup = max(m.maintenance.lastBackup, min(c.Run.Start, x.at))
+		return Result{}
+	}
 	s, ok := m.maintenance.schedules[c.Name]
 	if !ok {
 		return refuse(NotFound, "no automatic snapshots %q", c.Name)
@@ -243,10 +249,11 @@ func (m *Machine) Restored() (at token.Instant, foreign bool) {
 type maintenanceRows struct {
 	lastRestore []LastRestore // at most one
 	schedules   []Schedule
+	lastBackup  token.Instant
 }
 
 func (u *Maintenance) freeze() maintenanceRows {
-	r := maintenanceRows{schedules: sortedValues(u.schedules)}
+	r := maintenanceRows{schedules: sortedValues(u.schedules), lastBackup: u.lastBackup}
 	if u.lastRestore.StoreEpoch != 0 {
 		r.lastRestore = []LastRestore{u.lastRestore}
 	}
@@ -359,7 +366,7 @@ func (m *Machine) MergeConfiguration(now *Machine) RestoreReport {
 	m.meta.identity.ClusterID, m.meta.identity.ClusterName = now.meta.identity.ClusterID, now.meta.identity.ClusterName
 	m.dedup.sessions, m.membership, m.audit = maps.Clone(now.dedup.sessions), now.membership.clone(&m.meta), now.audit.afterRestore()
 	c.StoreEpoch = max(m.maintenance.lastRestore.StoreEpoch, now.maintenance.lastRestore.StoreEpoch) + 1
-	m.maintenance = Maintenance{schedules: maps.Clone(now.maintenance.schedules)}
+	m.maintenance = Maintenance{schedules: maps.Clone(now.maintenance.schedules), lastBackup: now.maintenance.lastBackup}
 	m.maintenance.lastRestore = LastRestore{StoreEpoch: c.StoreEpoch, Restored: m.meta.at, Snapshot: c.At, Cluster: c.Cluster}
 	m.keys.revokedPaths.AddLostRange(revokedpath.LostRange{From: from, To: m.StateVersion(), At: m.meta.at})
 	c.Effects = &RestoreEffects{Changes: m.keepProtections(now)}

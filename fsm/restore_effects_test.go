@@ -97,6 +97,21 @@ func TestRestoreKeepsProtections(t *testing.T) {
 	}
 }
 
+// TestRestoreLocksReturningDescendants checks that a kept lock of descendants covers the tokens of
+// the snapshot, not those for which it was compiled.
+func TestRestoreLocksReturningDescendants(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	team := b.createToken(b.root, func(r *token.Record) { r.Meta = map[string]string{"team": "a"} })
+	b.createToken(team, nil)
+	past := b.clone()
+	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: team}})
+	b.mustApply(&PutLock{Lock: Lock{Name: "a", Filter: `meta.team == "a"`, Dialect: b.m.FilterDialect(), Descendants: true}})
+	if got := b.restore(past, 10).Effects.Returned; len(got) != 2 || !got[0].Locked || !got[1].Locked {
+		t.Errorf("returned %+v, want the team's token and its child, both locked", got)
+	}
+}
+
 func TestRestorePrefersPresentLocksInAFullTable(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()

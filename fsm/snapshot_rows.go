@@ -263,7 +263,10 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.rules.settingRows(yield); err != nil {
 		return err
 	}
-	return yieldRows(RowRecentRevocation, f.tokens.recent, yield)
+	if err := yieldRows(RowRecentRevocation, f.tokens.recent, yield); err != nil {
+		return err
+	}
+	return f.maintenance.lastBackupRow(yield)
 }
 
 // unmarkedRows yields the revocations whose paths or tokens are not marked yet.
@@ -396,6 +399,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decodeRow(body, r.forest.Request)
 	case RowLastRestore:
 		return decodeRow(body, m.maintenance.setLastRestore)
+	case RowLastBackup:
+		return decMode.Unmarshal(body, &m.maintenance.lastBackup)
 	case RowSchedule:
 		return decodeRow(body, m.maintenance.restoreSchedule)
 	case RowCubbyhole:

@@ -50,6 +50,8 @@ type Operations struct {
 	Keys      Keys
 	Audit     *audit.Broker // nil disables auditing
 	Events    *event.Buffer // must be the event sink of the Store
+	// CertificateEnds returns the ends of the node's certificates by name, for the metrics.
+	CertificateEnds func() map[string]time.Time
 	// RootKeyFile receives the one-time key for root token generation. It must be protected like
 	// the node's data directory.
 	RootKeyFile string

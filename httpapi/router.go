@@ -57,7 +57,8 @@ func New(cfg Config) (http.Handler, error) {
 	cluster := &clusterapi.API{
 		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,
 		Genesis: cfg.Genesis, Version: cfg.Version, LoginRates: ro.limits.loginRates,
-		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile},
+		CertificateEnds: cfg.CertificateEnds,
+		RootGeneration:  clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile},
 	}
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) { cluster.CollectMetrics(node, yield) })
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)

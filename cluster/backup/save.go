@@ -28,6 +28,7 @@ import (
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
 )
 
@@ -85,13 +86,40 @@ func New(cfg Config) *Service {
 // changes meanwhile.
 const maxSaves = 2
 
-// Save freezes a state that contains every write acknowledged before the call. The export's Write
+// recordTimeout bounds the delay of a download's end by the record of the backup.
+const recordTimeout = 5 * time.Second
+
+// Save is export for an operator. It records the time of a backup that was written completely.
+func (svc *Service) Save(ctx context.Context) (fsm.SnapshotExport, error) {
+	run := fsm.SnapshotRun{Start: token.InstantOf(svc.cfg.Now())}
+	export, err := svc.export(ctx)
+	var version uint32
+	svc.cfg.Replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+	if err != nil || version < fsm.LastBackupVersion {
+		return export, err
+	}
+	write := export.Write
+	export.Write = func(w io.Writer) error {
+		if err := write(w); err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+		defer cancel()
+		if _, err := svc.cfg.Node.Propose(ctx, &fsm.RecordSnapshot{Run: run}); err != nil {
+			svc.cfg.Logger.Warn("failed to record the time of a backup", "error", err)
+		}
+		return nil
+	}
+	return export, nil
+}
+
+// export freezes a state that contains every write acknowledged before the call. The export's Write
 // may be called once, and its output is valid only if it returns nil. An unwritten export counts
 // against maxSaves until ctx ends.
 //
-// Save also proposes a Tick. A batch token records the index at which it was issued, so tokens
+// It also proposes a Tick. A batch token records the index at which it was issued, so tokens
 // issued after the call must get a later index than the snapshot.
-func (svc *Service) Save(ctx context.Context) (fsm.SnapshotExport, error) {
+func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return fsm.SnapshotExport{}, err
 	}

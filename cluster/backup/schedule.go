@@ -98,7 +98,7 @@ func (svc *Service) deleteOldSnapshots(files []string) {
 
 // saveAndVerify writes a snapshot to f through quota, reads it back, and sets run.Index.
 func (svc *Service) saveAndVerify(ctx context.Context, f *os.File, quota *quotaWriter, run *fsm.SnapshotRun) error {
-	image, err := svc.Save(ctx)
+	image, err := svc.export(ctx)
 	if err != nil {
 		return err
 	}

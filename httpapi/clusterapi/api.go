@@ -5,6 +5,7 @@ package clusterapi
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -14,15 +15,16 @@ import (
 // API holds the dependencies of the handlers. If Trust, Autopilot, Snapshots or
 // RootGeneration.KeyFile is unset, the corresponding routes respond with 404.
 type API struct {
-	Cluster        Cluster
-	Trust          Trust
-	Autopilot      Autopilot
-	Snapshots      Snapshots
-	Genesis        Genesis
-	Version        string
-	Metrics        *metric.Registry
-	RootGeneration RootGeneration
-	LoginRates     *limit.Rate // also limits root token generation
+	Cluster         Cluster
+	Trust           Trust
+	Autopilot       Autopilot
+	Snapshots       Snapshots
+	Genesis         Genesis
+	Version         string
+	Metrics         *metric.Registry
+	RootGeneration  RootGeneration
+	CertificateEnds func() map[string]time.Time // may be nil
+	LoginRates      *limit.Rate                 // also limits root token generation
 
 	tokenMetrics tokenMetrics
 }

@@ -63,6 +63,8 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	}
 	st := a.Cluster.Status()
 	collectVersions(n, st.Release, yield)
+	collectBackups(n, yield)
+	a.collectCertificates(yield)
 	leads := 0.0
 	if st.IsLeader {
 		leads = 1

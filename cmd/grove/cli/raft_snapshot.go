@@ -145,6 +145,7 @@ var kindNames = map[fsm.RowKind]string{
 	fsm.RowSchedule:              "automatic_snapshots",
 	fsm.RowLock:                  "locks",
 	fsm.RowUseTracking:           "use_tracking",
+	fsm.RowLastBackup:            "last_backup",
 	fsm.RowNotice:                "notices",
 	fsm.RowSentExpiry:            "sent_notices",
 	fsm.RowSetting:               "settings",

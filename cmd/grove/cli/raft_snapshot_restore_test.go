@@ -35,6 +35,12 @@ func TestRestoreAfterAnIncident(t *testing.T) {
 	run("write identity/oidc/key/main/rotate verification_ttl=0")
 	run("delete auth/approle/role/shop")
 	keys := publishedKeys()
+	_, metrics := callAPI(t, addr, s.root, "GET", "sys/metrics?format=prometheus", "")
+	for _, want := range []string{"\ngrove_backup_age_seconds ", `grove_certificate_expiry_timestamp_seconds{certificate="node"}`} {
+		if !strings.Contains(string(metrics), want) {
+			t.Errorf("the metrics lack %q", want)
+		}
+	}
 
 	wantReport := func(out string) {
 		t.Helper()

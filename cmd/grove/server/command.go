@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/hashicorp/go-hclog"
@@ -88,6 +89,7 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	if err := c.checkProtections(); err != nil {
 		return err
 	}
+	warnings = append(warnings, c.review(time.Now())...)
 	limitMemory(log)
 	nc.cluster.Now = clock(env, log)
 	nc.cluster.Advertise.Version = env.Version

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -88,10 +89,12 @@ type timeouts struct {
 // storageBlock is `storage "raft"`.
 type storageBlock struct {
 	Path, NodeID string
-	Joins        []joinBlock
-	Multiplier   float64
-	NonVoter     bool
-	Snapshots    snapshotOptions
+	// APIAddr and ClusterAddr are the defaults of the top-level options, as in Vault.
+	APIAddr, ClusterAddr string
+	Joins                []joinBlock
+	Multiplier           float64
+	NonVoter             bool
+	Snapshots            snapshotOptions
 	// ClockSkew is the tolerated error of the leader's clock. Zero selects the default.
 	ClockSkew time.Duration
 	// CheckInterval is how often the replicas are compared. Zero selects the default.
@@ -136,6 +139,9 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 				c.Process.Unsupported[i] = file + ":" + w
 			}
 		}
+	}
+	if s := c.Storage; s != nil {
+		c.APIAddr, c.ClusterAddr = cmp.Or(c.APIAddr, s.APIAddr), cmp.Or(c.ClusterAddr, s.ClusterAddr)
 	}
 	c.applyEnvironment(env)
 	if err := resolveTemplates(&c.APIAddr, &c.ClusterAddr); err != nil {

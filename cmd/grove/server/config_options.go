@@ -24,6 +24,8 @@ var (
 		"default_max_request_duration", "enable_post_unseal_trace", "post_unseal_trace_directory",
 		"request_limiter", "adaptive_overload_protection", "observations", "remove_irrevocable_lease_after",
 		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior", "plugin_oci_auth", "ha_backend", "cloud",
+		"sentinel", "replication", "kms_library", "enable_multiseal", "disable_ssc_tokens", "allow_unauthenticated_workflows",
+		"plugin", "plugin_auto_download", "plugin_auto_register", "plugin_download_max_size",
 	}
 	ignoredListener = []string{
 		// proxy_protocol_authorized_addrs has no effect without proxy_protocol_behavior.
@@ -36,12 +38,13 @@ var (
 		"tls_acme_key_type", "tls_acme_email", "tls_acme_domains", "tls_acme_disable_http_challenge", "tls_acme_disable_alpn_challenge",
 		"require_request_header", "telemetry", "profiling", "inflight_requests_logging", "custom_response_headers", "redact_version",
 		"redact_addresses", "redact_cluster_name", "disable_replication_status_endpoints", "disable_request_limiter", "chroot_namespace",
-		"purpose", "role", "type", "agent_api", "proxy_api",
+		"purpose", "role", "type", "agent_api", "proxy_api", "socket_mode", "socket_user", "socket_group",
+		"tls_auto_reload", "tls_auto_reload_interval", "tls_key_exchange_preferences",
 	}
 	ignoredStorage = []string{
 		"max_entry_size", "max_mount_and_namespace_table_entry_size",
 		"autopilot_reconcile_interval", "autopilot_update_interval", "autopilot_redundancy_zone", "autopilot_upgrade_version",
-		"raft_wal", "raft_log_verifier_enabled", "raft_log_verification_interval", "max_transaction_size",
+		"raft_wal", "raft_log_verifier_enabled", "raft_log_verification_interval", "max_transaction_size", "disable_clustering",
 	}
 	ignoredJoin = []string{"auto_join_scheme", "auto_join_port"}
 )
@@ -58,10 +61,11 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 	}}
 	storage := func(it item) error { return c.decodeStorage(it, warnings) }
 	d.blocks = map[string]func(item) error{
-		"listener": func(it item) error { return c.decodeListener(it, warnings) },
-		"storage":  storage,
-		"backend":  storage,
-		"audit":    func(it item) error { return c.Process.Audit.decodeAudit(it, warnings) },
+		"listener":  func(it item) error { return c.decodeListener(it, warnings) },
+		"storage":   storage,
+		"backend":   storage,
+		"autopilot": ignoreAutopilot(warnings),
+		"audit":     func(it item) error { return c.Process.Audit.decodeAudit(it, warnings) },
 		"user_lockout": func(it item) error {
 			c.Process.Lockouts = append(c.Process.Lockouts, it)
 			return decodeLockout(it, new(mount.Lockout), warnings)
@@ -148,6 +152,14 @@ func rejectProxyProtocol(it item) error {
 	return it.errorf("option %q: the PROXY protocol is not supported, have the load balancer send X-Forwarded-For (x_forwarded_for_authorized_addrs)", it.keys[0])
 }
 
+// ignoreAutopilot returns the decoder of an autopilot block, which Vault ignores as well.
+func ignoreAutopilot(warnings *[]string) func(item) error {
+	return func(it item) error {
+		*warnings = append(*warnings, it.errorf(`option "autopilot" has no effect: configure the whole cluster with "grove operator raft autopilot set-config"`).Error())
+		return nil
+	}
+}
+
 func (c *config) decodeStorage(it item, warnings *[]string) error {
 	if it.label() != "raft" {
 		return it.errorf("storage %q: only storage \"raft\" is supported", it.label())
@@ -160,8 +172,12 @@ func (c *config) decodeStorage(it item, warnings *[]string) error {
 		"path": &s.Path, "node_id": &s.NodeID, "performance_multiplier": &s.Multiplier, "retry_join_as_non_voter": &s.NonVoter, "non_voter": &s.NonVoter,
 		"snapshot_threshold": &s.Snapshots.Threshold, "trailing_logs": &s.Snapshots.Trailing, "snapshot_interval": &s.Snapshots.Interval,
 		"max_clock_skew": &s.ClockSkew, "state_check_interval": &s.CheckInterval,
+		"redirect_addr": &s.APIAddr, "advertise_addr": &s.APIAddr, "cluster_addr": &s.ClusterAddr,
 	}}
-	d.blocks = map[string]func(item) error{"retry_join": func(j item) error { return s.decodeRetryJoin(j, warnings) }}
+	d.blocks = map[string]func(item) error{
+		"retry_join": func(j item) error { return s.decodeRetryJoin(j, warnings) },
+		"autopilot":  ignoreAutopilot(warnings),
+	}
 	if err := d.decodeBlock(it); err != nil {
 		return err
 	}

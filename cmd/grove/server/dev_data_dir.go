@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
 // devLayout records the flags that created a cluster in -dev-data. A cluster of several nodes
@@ -27,6 +28,9 @@ func devDataDir(keep string, shape devLayout, env *process.Env) (string, func(),
 			return "", nil, fmt.Errorf("temporary folder: %w", err)
 		}
 		return dir, func() { os.RemoveAll(dir) }, nil
+	}
+	if hint := textfile.UnexpandedPath(keep); hint != "" {
+		fmt.Fprintf(env.Stderr, "Warning: -dev-data=%s: %s\n", keep, hint)
 	}
 	if err := os.MkdirAll(keep, 0o700); err != nil {
 		return "", nil, fmt.Errorf("-dev-data: %w", err)

@@ -105,6 +105,7 @@ func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEng
 	in.node.SetEventSink(in.events)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
+	c.api.CertificateEnds = in.certificateEnds
 	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
 	c.api.Engines.Methods, c.api.Engines.Secrets = registry.Methods(), secrets

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
@@ -14,7 +15,7 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "validate PATH...", Short: "Check the configuration of a server without starting it", Args: cobra.MinimumNArgs(1),
 		Long: "Read configuration files or folders as the server does, with the certificates and keys that they name. Nothing is started, written or sent. " +
-			"Options without an effect are shown; an error ends the command with exit code 1.",
+			"Options without an effect, and likely mistakes such as an expired certificate, are warnings; an error ends the command with exit code 1.",
 		Example: "  grove validate /etc/grove",
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, warnings, err := loadConfig(args, env)
@@ -24,13 +25,17 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			if err := c.refuseUnsupported(); err != nil {
 				return err
 			}
-			if _, err := c.nodeConfig(hclog.NewNullLogger()); err != nil {
+			nc, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{Output: env.Stderr, Level: hclog.Warn, DisableTime: true}))
+			if err != nil {
 				return err
+			}
+			if err := nc.cluster.Validate(); err != nil {
+				return fmt.Errorf("configuration: %w", err)
 			}
 			if _, err := newLogger(env, c.LogLevel, c.LogFormat); err != nil {
 				return err
 			}
-			for _, w := range warnings {
+			for _, w := range append(warnings, c.review(time.Now())...) {
 				if _, err := fmt.Fprintln(env.Stderr, "Warning:", w); err != nil {
 					return err
 				}

@@ -1,0 +1,58 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// review returns warnings about a valid configuration that will not work as its author expects.
+// They are no errors, because a node that ran before must still start.
+func (c *config) review(now time.Time) []string {
+	return slices.Concat(c.reviewPaths(), c.reviewAdmission(), c.reviewCertificates(now))
+}
+
+// reviewPaths warns of paths that are written for a shell.
+func (c *config) reviewPaths() (warnings []string) {
+	check := func(option, path string) {
+		if hint := textfile.UnexpandedPath(path); hint != "" {
+			warnings = append(warnings, fmt.Sprintf("%s = %q: %s", option, path, hint))
+		}
+	}
+	check("path", c.Storage.Path)
+	check("pid_file", c.Process.PIDFile)
+	check("cluster_key_file", c.Join.KeyFile)
+	check("seal_key_file", c.Join.SealKeyFile)
+	check("audit_directory", c.Process.Audit.Directory)
+	for _, d := range c.Process.Audit.Devices {
+		check("file_path", d.Options["file_path"])
+	}
+	for _, l := range c.Listeners {
+		check("tls_cert_file", l.TLS.CertFile)
+		check("tls_key_file", l.TLS.KeyFile)
+		check("tls_client_ca_file", l.TLS.ClientCAFile)
+	}
+	for _, j := range c.Storage.Joins {
+		check("leader_ca_cert_file", j.CAFile)
+		check("leader_client_cert_file", j.CertFile)
+		check("leader_client_key_file", j.KeyFile)
+	}
+	return warnings
+}
+
+// reviewAdmission warns of a node that looks for a cluster without any way to be admitted. A member
+// has its own credentials.
+func (c *config) reviewAdmission() []string {
+	if len(c.Storage.Joins) == 0 || c.Join.Key != "" || c.Join.KeyFile != "" || c.Join.Token != "" {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Join(c.Storage.Path, "credentials.json")); err == nil {
+		return nil
+	}
+	return []string{"retry_join cannot admit this node without cluster_key, cluster_key_file or join_token: " +
+		"set one of them, or run `grove operator raft join -join-token=…` or `grove operator init` after the start"}
+}
