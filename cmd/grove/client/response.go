@@ -98,6 +98,18 @@ func (a *Response) WrapInfo() map[string]any {
 	return info
 }
 
+// leavesOutcomeOpen reports whether the response is an error of a proxy that a user could take for
+// proof that nothing happened: any 503, or a 502 or 504 for a write.
+func (a *Response) leavesOutcomeOpen(method string) bool {
+	switch a.status {
+	case http.StatusServiceUnavailable:
+		return !a.noEffect
+	case http.StatusBadGateway, http.StatusGatewayTimeout:
+		return method != http.MethodGet
+	}
+	return false
+}
+
 const proxyErrorHint = "This answer seems to come from a proxy, so whether the request was applied is unknown. " +
 	"Check that before you repeat it; -idempotency-key makes a repetition safe."
 
@@ -114,7 +126,7 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 	isJSON := a.decode()
 	a.noEffect = client.IsGroveUnavailable(resp, a.Body)
 	switch {
-	case a.status >= http.StatusBadGateway && a.status <= http.StatusGatewayTimeout && !a.noEffect:
+	case a.leavesOutcomeOpen(method):
 		return a, process.Exit(2, fmt.Errorf("%w\n\n%s", a.apiError(method, target), proxyErrorHint))
 	case a.status >= 400:
 		return a, process.Exit(2, a.apiError(method, target))
