@@ -24,7 +24,7 @@ func TestShortRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	code := run(t.Context(), []string{"-target=process", "-duration=20s", "-seed=4", "-clients=12", "-rate=200", "-without=P10", "-quiet", "-binary=" + bin}, &out, &out)
+	code := run(t.Context(), []string{"-target=process", "-duration=20s", "-seed=4", "-clients=12", "-rate=200", "-restore-interval=8s", "-idle-every=0", "-without=P10", "-quiet", "-binary=" + bin}, &out, &out)
 	t.Log(out.String())
 	if code != 0 {
 		t.Errorf("exit code %d, want 0", code)
@@ -67,6 +67,10 @@ func TestArguments(t *testing.T) {
 		"want more than 0":   {"-duration=0s"},
 		"unexpected":         {"now"},
 		"needs -nodes=5":     {"-nodes=3", "-faults=ring"},
+		"no planted bug":     {"-planted", "-only=free-read,free-lunch"},
+		"needs -planted":     {"-only=free-read"},
+		"no restores":        {"-restore-interval=-1s"},
+		"no idle phases":     {"-idle-every=-1"},
 		"no such file":       {"-judge=/nowhere"},
 		"not defined: -what": {"-what"},
 	} {

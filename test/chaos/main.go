@@ -3,6 +3,7 @@
 //
 //	go run ./test/chaos -target=process -duration=1m -seed=7
 //	go run ./test/chaos -planted                 checks that every planted bug is found
+//	go run ./test/chaos -planted -only=A,B       the same for the bugs A and B
 //	go run ./test/chaos -judge=FILE              checks a recorded history again
 //
 // The exit code is 0 if every promise was kept, 1 if one was broken, and 2 if the run itself
@@ -24,18 +25,20 @@ import (
 
 // options are the command-line flags.
 type options struct {
-	target   string
-	duration time.Duration
-	seed     uint64
-	clients  int
-	rate     int
-	skew     time.Duration
-	out      string // folder for histories and logs
-	binary   string // "" to build it from this module
-	planted  plantedOptions
-	judge    judgeOptions
-	compose  composeOptions
-	quiet    bool
+	target          string
+	duration        time.Duration
+	seed            uint64
+	clients         int
+	rate            int
+	skew            time.Duration
+	restoreInterval time.Duration // 0 for no restores
+	idleEvery       int           // number of faults from one idle phase to the next; 0 for none
+	out             string        // folder for histories and logs
+	binary          string        // "" to build it from this module
+	planted         plantedOptions
+	judge           judgeOptions
+	compose         composeOptions
+	quiet           bool
 }
 
 // judgeOptions select the history and the promises to check.
@@ -47,7 +50,7 @@ type judgeOptions struct {
 // plantedOptions select the planted bugs to run.
 type plantedOptions struct {
 	run  bool
-	only string // "" for all
+	only string // names, with commas; "" for all
 }
 
 func (o *options) parse(args []string, stderr io.Writer) error {
@@ -66,8 +69,12 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 		return fmt.Errorf("-rate=%d: want 0 (no bound) or more", o.rate)
 	case o.duration <= 0:
 		return fmt.Errorf("-duration=%s: want more than 0", o.duration)
+	case o.restoreInterval < 0:
+		return fmt.Errorf("-restore-interval=%s: want 0 (no restores) or more", o.restoreInterval)
+	case o.idleEvery < 0:
+		return fmt.Errorf("-idle-every=%d: want 0 (no idle phases) or more", o.idleEvery)
 	}
-	if err := o.compose.check(); err != nil {
+	if err := errors.Join(o.compose.check(), o.planted.check()); err != nil {
 		return err
 	}
 	if o.seed == 0 {
@@ -86,10 +93,12 @@ func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
 	f.IntVar(&o.clients, "clients", 18, "number of clients, spread over all nodes")
 	f.IntVar(&o.rate, "rate", 600, "steps per second of all clients, each of one or a few requests; 0: no bound")
 	f.DurationVar(&o.skew, "skew", 0, "maximum clock difference between nodes; 0: the target's default")
+	f.DurationVar(&o.restoreInterval, "restore-interval", 30*time.Second, "pause between two restores of a backup; 0: no restores")
+	f.IntVar(&o.idleEvery, "idle-every", 12, "number of faults from one idle phase to the next; 0: no idle phases")
 	f.StringVar(&o.out, "out", "", "folder for the history and the logs; default: a new one, removed after a good run")
 	f.StringVar(&o.binary, "binary", "", "path of the server binary; default: built from this module")
 	f.BoolVar(&o.planted.run, "planted", false, "run every planted bug, on processes")
-	f.StringVar(&o.planted.only, "only", "", "with -planted: run only the bug with this name")
+	f.StringVar(&o.planted.only, "only", "", "with -planted: run only the bugs with these names, with commas")
 	f.StringVar(&o.judge.file, "judge", "", "check this recorded history instead of running a cluster")
 	f.StringVar(&o.judge.without, "without", "", "promises to ignore, for example P10,lost")
 	o.compose.flags(f)

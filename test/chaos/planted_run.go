@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -30,18 +31,36 @@ type found struct {
 	failure    error
 }
 
+// check refuses a selection with an unknown name, which would pass without running anything.
+func (o *plantedOptions) check() error {
+	var names []string
+	for _, b := range bugs {
+		names = append(names, b.name)
+	}
+	if o.only != "" && (!o.run || len(list(o.only)) == 0) {
+		return errors.New("-only needs -planted and the names of bugs")
+	}
+	for _, name := range list(o.only) {
+		if !slices.Contains(names, name) {
+			return fmt.Errorf("-only: no planted bug %q; want some of %s", name, strings.Join(names, ", "))
+		}
+	}
+	return nil
+}
+
 // plant runs every planted bug and prints a table. It returns false if a bug was not found.
 func plant(ctx context.Context, o options, out io.Writer) (bool, error) {
 	dir, remove, err := folder(o)
 	if err != nil {
 		return false, err
 	}
-	o.target, o.quiet = "process", true
+	// Idle phases would take most of a short try.
+	o.target, o.quiet, o.idleEvery = "process", true, 0
 	good := true
 	fmt.Fprintln(out, "| planted bug | found by | violations | operations until proven | seconds | faults |")
 	fmt.Fprintln(out, "|---|---|---|---|---|---|")
 	for _, b := range bugs {
-		if o.planted.only != "" && o.planted.only != b.name {
+		if o.planted.only != "" && !slices.Contains(list(o.planted.only), b.name) {
 			continue
 		}
 		f, err := b.hunt(ctx, o, filepath.Join(dir, b.name))
@@ -77,6 +96,7 @@ func (b bug) hunt(ctx context.Context, o options, dir string) (found, error) {
 		}
 		try := o
 		try.binary, try.duration, try.seed = bin, d, o.seed+uint64(i)
+		try.restoreInterval = min(o.restoreInterval, d)
 		if i > 0 {
 			// Some bugs need a write in flight when the leader fails, which is rare at a low rate.
 			try.rate *= 5

@@ -71,6 +71,10 @@ func coverage(out io.Writer, h *history.History, r *check.Report) {
 		fmt.Fprintln(out, "audit       none: the run did not get that far")
 	}
 	fmt.Fprintf(out, "porcupine   %d trees judged, %d not within its bounds, %d undecided in time\n", r.Trees, r.Skipped, r.Undecided)
+	fmt.Fprintln(out, "\njudged")
+	for _, c := range r.Judged {
+		fmt.Fprintf(out, "  %8d  %s\n", c.Count, c.Case)
+	}
 }
 
 func counts(m map[string]int) string {
@@ -112,7 +116,21 @@ func timeline(out io.Writer, h *history.History) {
 	fmt.Fprintf(out, "\ntimeline: a column is %s; answers (a full block: %d/s), failures, faults by kind (# from injection to recovery)\n",
 		step, int(float64(slices.Max(done))/step.Seconds()))
 	fmt.Fprintf(out, "  %-16s %s\n  %-16s %s\n", "answers", bars(done), "failures", bars(failed))
-	faultRows(out, h.Events, step, n)
+	faultRows(out, slices.Concat(h.Events, phases(h)), step, n)
+}
+
+// phases returns the idle phases and the restores in the form of faults, for the timeline.
+func phases(h *history.History) []history.Event {
+	var all []history.Event
+	for _, p := range h.IdlePhases {
+		all = append(all, history.Event{Kind: "(idle)", From: p.From, To: p.To})
+	}
+	for i := range h.Operations {
+		if o := &h.Operations[i]; o.Kind == history.Restore {
+			all = append(all, history.Event{Kind: "(restore)", From: o.Invoke, To: o.Return})
+		}
+	}
+	return all
 }
 
 // lastReturn returns the time at which the last operation returned.

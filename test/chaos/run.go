@@ -69,7 +69,7 @@ func record(ctx context.Context, o options, dir string, out io.Writer) (h *histo
 	if err != nil {
 		return nil, fmt.Errorf("starting the cluster: %w", err)
 	}
-	head := history.Header{Target: o.target, Seed: o.seed, Duration: o.duration, Skew: max(o.skew, targets[o.target].skew)}
+	head := history.Header{Target: o.target, Seed: o.seed, Duration: o.duration, Skew: max(o.skew, targets[o.target].skew), StaleAge: target.StaleAge}
 	for _, n := range t.Nodes() {
 		head.Nodes = append(head.Nodes, n.Name)
 	}
@@ -86,7 +86,9 @@ func record(ctx context.Context, o options, dir string, out io.Writer) (h *histo
 // disturb runs the load and the faults concurrently, heals all faults, and audits the cluster.
 func disturb(ctx context.Context, o options, t target.Target, root string, w *history.Writer, out io.Writer) (*history.Audit, error) {
 	clock := target.NewClock()
-	l, err := load.New(ctx, load.Config{Nodes: t.Nodes(), Root: root, Clients: o.clients, Rate: o.rate, Seed: o.seed, Clock: clock, Writer: w})
+	l, err := load.New(ctx, load.Config{
+		Nodes: t.Nodes(), Root: root, Clients: o.clients, Rate: o.rate, RestoreInterval: o.restoreInterval, Seed: o.seed, Clock: clock, Writer: w,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +102,9 @@ func disturb(ctx context.Context, o options, t target.Target, root string, w *hi
 	breaking, stopBreaking := context.WithTimeout(ctx, o.duration)
 	defer stopBreaking()
 	log := target.NewLog(clock, w)
-	failure := t.Disturb(breaking, o.seed, log)
+	idle := &idlePhases{load: l, every: o.idleEvery}
+	failure := t.Disturb(breaking, o.seed, log, func() { idle.beforeFault(breaking) })
+	idle.ending.Wait()
 	if failure == nil {
 		failure = t.Heal(ctx)
 	}
@@ -175,7 +179,8 @@ func chaos(ctx context.Context, o options, out io.Writer) (bool, error) {
 // command returns the command line that repeats the faults of a run. The timing of the clients
 // differs between runs.
 func command(o options) string {
-	return fmt.Sprintf("go run ./test/chaos -target=%s -duration=%s -seed=%d -clients=%d -rate=%d%s", o.target, o.duration, o.seed, o.clients, o.rate, o.compose.arguments(o.target))
+	return fmt.Sprintf("go run ./test/chaos -target=%s -duration=%s -seed=%d -clients=%d -rate=%d -restore-interval=%s -idle-every=%d%s",
+		o.target, o.duration, o.seed, o.clients, o.rate, o.restoreInterval, o.idleEvery, o.compose.arguments(o.target))
 }
 
 // judge checks a recorded history.

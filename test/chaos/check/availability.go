@@ -41,6 +41,18 @@ func FromEvents(events []history.Event, n int) Availability {
 	return all
 }
 
+// outsideRestores returns the availability of a node 0 that is cut off during each attempt at a
+// restore.
+func outsideRestores(h *history.History) Availability {
+	var events []history.Event
+	for i := range h.Operations {
+		if o := &h.Operations[i]; o.Kind == history.Restore {
+			events = append(events, history.Event{Cut: []int{0}, From: o.Invoke, To: o.Return})
+		}
+	}
+	return FromEvents(events, 1)
+}
+
 // Available implements Availability.
 func (o downtimes) Available(node int, from, to time.Duration) bool {
 	s := o[node]

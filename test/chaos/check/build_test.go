@@ -12,10 +12,13 @@ import (
 const budget = time.Hour
 
 // historyBuilder builds a history by hand. Times are in milliseconds.
-type historyBuilder struct{ h history.History }
+type historyBuilder struct {
+	h       history.History
+	backups uint64
+}
 
 func newHistory() *historyBuilder {
-	return &historyBuilder{history.History{Header: history.Header{Nodes: []string{"a", "b", "c"}, Skew: time.Second}}}
+	return &historyBuilder{h: history.History{Header: history.Header{Nodes: []string{"a", "b", "c"}, Skew: time.Second, StaleAge: time.Second}}}
 }
 
 func (s *historyBuilder) add(o history.Operation, from, to int) *historyBuilder {

@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -37,21 +38,43 @@ type Report struct {
 	// the search, and Undecided ones its time limit.
 	Trees, Skipped, Undecided int
 	Tokens                    int
+	// Judged counts the operations to which each rule about locks, stale reads, gateways, restores
+	// and idle phases applied.
+	Judged []CaseCount
 }
 
 // checkers are all checkers of single promises. porcupine runs separately.
-var checkers = []func(*World) []Violation{usesOfDeadTokens, useCounts, duplicateCreations, changedReplays, lostTokens, nodeDifferences}
+var checkers = []func(*World) []Violation{
+	usesOfDeadTokens, useCounts, duplicateCreations, changedReplays, lostTokens, nodeDifferences, staleReads, gatewayRepeats,
+}
 
 // Run checks a history. budget is the time limit of porcupine.
 func Run(h *history.History, s Availability, budget time.Duration) *Report {
-	w := NewWorld(h)
-	r := &Report{Tokens: len(w.tokens) - 1}
-	for _, c := range checkers {
-		r.Violations = append(r.Violations, c(w)...)
+	deadline := time.Now().Add(budget)
+	run := newIndex(h)
+	r := &Report{Tokens: len(run.parents) - 1}
+	r.Violations = slices.Concat(run.unfinishedRestores(), run.lockViolations(), unexplainedErrors(h, s))
+	for b := range run.branches() {
+		w := newWorld(run, b)
+		for _, c := range checkers {
+			r.Violations = append(r.Violations, c(w)...)
+		}
+		w.linearize(r, deadline)
+		w.countRestoreCases()
 	}
-	r.Violations = append(r.Violations, unexplainedErrors(h, s)...)
-	w.linearize(r, budget)
+	run.countIdleCases()
+	r.Violations, r.Judged = withoutDuplicates(r.Violations), run.judged.counts()
 	return r
+}
+
+// withoutDuplicates removes the violations that another branch has reported before.
+func withoutDuplicates(all []Violation) []Violation {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(all, func(v Violation) bool {
+		duplicate := seen[v.String()]
+		seen[v.String()] = true
+		return duplicate
+	})
 }
 
 // FirstOfEachThenRest returns all violations, beginning with the first one of each promise.
@@ -167,9 +190,11 @@ func (w *World) liveAtEnd() map[string]bool {
 	return live
 }
 
-// unexplainedErrors checks P10: a healthy node must not answer with an error.
+// unexplainedErrors checks P10: a healthy node must not answer with an error. A restore stops all
+// writes for a moment, and fails if the leader changes, so errors are excused meanwhile.
 func unexplainedErrors(h *history.History, s Availability) []Violation {
 	var found []Violation
+	noRestore := outsideRestores(h)
 	for i := range h.Operations {
 		o := &h.Operations[i]
 		if o.Request.Sent > 1 && o.Answer.Status >= 400 && o.Answer.Status < 500 {
@@ -177,7 +202,7 @@ func unexplainedErrors(h *history.History, s Availability) []Violation {
 			// another node.
 			continue
 		}
-		if o.Failed() && s.Available(int(o.Node), o.Invoke, o.Return) {
+		if o.Failed() && s.Available(int(o.Node), o.Invoke, o.Return) && noRestore.Available(0, o.Invoke, o.Return) {
 			found = append(found, Violation{"P10", o.Token, fmt.Sprintf("a %s got an error from node %d, which was well, after %s: %d %s",
 				o.Kind, o.Node, o.Return-o.Invoke, o.Answer.Status, o.Answer.Error), proof(o)})
 		}

@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -115,8 +116,30 @@ func (s *historyBuilder) refusedChild(t, by history.Token, from, to int) *histor
 	return s.add(history.Operation{Kind: history.Create, Token: t, By: by, Outcome: no, Request: history.Request{TTL: time.Hour}, Answer: history.Answer{Status: 400}}, from, to)
 }
 
-func promisesOf(s *historyBuilder) []string {
-	r := Run(&s.h, FromEvents(s.h.Events, len(s.h.Header.Nodes)), budget)
+// judgedHistory is a history with its verdict.
+type judgedHistory struct {
+	history *historyBuilder
+	broken  string // all broken promises, sorted and with commas
+	counted Case   // a case that the report must count, if any
+}
+
+// checkHistories compares the verdicts. Errors of node 0, the default, are excused.
+func checkHistories(t *testing.T, histories map[string]judgedHistory) {
+	for name, c := range histories {
+		t.Run(name, func(t *testing.T) {
+			h := &c.history.h
+			r := Run(h, FromEvents(append(h.Events, history.Event{Cut: []int{0}, To: time.Hour}), 3), budget)
+			if got := strings.Join(promisesOf(r), ", "); got != c.broken {
+				t.Errorf("broken promises: %q, want %q\n%v", got, c.broken, r.Violations)
+			}
+			if c.counted != "" && slices.Contains(r.Judged, CaseCount{c.counted, 0}) {
+				t.Errorf("the report does not count %q", c.counted)
+			}
+		})
+	}
+}
+
+func promisesOf(r *Report) []string {
 	var all []string
 	for _, v := range r.Violations {
 		if !slices.Contains(all, v.Promise) {
@@ -131,7 +154,8 @@ func TestBrokenHistories(t *testing.T) {
 	t.Parallel()
 	for name, c := range brokenHistories {
 		t.Run(name, func(t *testing.T) {
-			got := promisesOf(c.historyBuilder)
+			h := &c.historyBuilder.h
+			got := promisesOf(Run(h, FromEvents(h.Events, 3), budget))
 			for _, p := range c.want {
 				if !slices.Contains(got, p) {
 					t.Errorf("found %v broken, want %s too", got, p)
@@ -159,7 +183,7 @@ func TestValidHistories(t *testing.T) {
 	}
 }
 
-// TestAllPromisesCanBreak checks that brokenHistories covers every promise.
+// TestAllPromisesCanBreak checks that brokenHistories covers every promise about plain tokens.
 func TestAllPromisesCanBreak(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}

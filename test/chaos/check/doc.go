@@ -2,8 +2,8 @@
 //
 // Contract: no violation is reported if some order of the overlapping operations explains all
 // answers. An operation with unknown outcome may have taken effect at any time after its start, or
-// never. The checkers, except for porcupine, take linear time in the number of operations, apart
-// from sorting the operations of each token.
+// never. The checkers, except for porcupine, take linear time in the number of operations for each
+// branch, apart from sorting and comparing the operations of each token.
 //
 //	P1   a limited token served more requests than it had uses, or one use served two
 //	P2   more uses are gone than requests can have consumed
@@ -14,6 +14,18 @@
 //	P8   the nodes hold different tokens after all faults are healed
 //	P9   a token was served after its deadline plus the clock tolerance
 //	P10  a healthy node answered with an error
-//	lost an acknowledged token is dead without a cause
-//	lin  no order of a tree's operations explains the answers (porcupine)
+//
+// Further promises have names:
+//
+//	lock     a locked token was served, or a token was refused for a lock that was not in force
+//	stale    a stale read missed a revocation or a lock that is older than max_stale_age
+//	repeat   a gateway's repeat of a paid check was refused without a cause
+//	restore  a token outlived the restore of an earlier backup, or a restore never succeeded
+//	lost     an acknowledged token is dead without a cause
+//	lin      no order of a tree's operations explains the answers (porcupine)
+//
+// A restore undoes the operations since its backup, except those on locks. The rules about tokens
+// therefore apply to each branch of a history: a sequence of operations without the undone ones.
+// A restore that brings back too much breaks P1 or P3, and one that brings back too little loses
+// tokens or uses.
 package check

@@ -47,8 +47,7 @@ type step struct {
 // linearize checks each tree with porcupine. It searches for an order of all operations on the tree
 // that respects their times and explains all answers. Operations on different trees are
 // independent, except for revocations of a path, which are added to each tree at that path.
-func (w *World) linearize(r *Report, budget time.Duration) {
-	deadline := time.Now().Add(budget)
+func (w *World) linearize(r *Report, deadline time.Time) {
 	work := make(chan *tokenTree)
 	var mu sync.Mutex
 	var running sync.WaitGroup
@@ -138,7 +137,7 @@ func (k *tokenTree) trim() {
 	first := k.world.tokens[k.token[0]].create.Invoke
 	keep := k.ops[:0]
 	for _, o := range k.ops {
-		outside := o.Kind == history.RevokePrefix && (o.Invoke > last || o.Outcome == history.Applied && o.Return < first)
+		outside := o.Kind == history.RevokePrefix && (o.Invoke > last || o.Outcome == history.Applied && o.Return < first || o.Invoke < first-2*maxEffectDelay)
 		if o.Outcome != history.Not && !outside {
 			keep = append(keep, o)
 		}

@@ -21,11 +21,12 @@ type simulatedCluster struct {
 
 // simulatedToken is a token of a simulatedCluster.
 type simulatedToken struct {
-	parent history.Token
-	limit  int32
-	left   int32
-	dead   bool
-	known  bool // the creation was acknowledged
+	parent  history.Token
+	limit   int32
+	left    int32
+	dead    bool
+	revoked bool // dead for another reason than its last use
+	known   bool // the creation was acknowledged
 }
 
 func (w *simulatedCluster) alive(t history.Token) bool {

@@ -20,9 +20,15 @@ type token struct {
 	create *history.Operation
 	parent history.Token // 0 if the parent is the root token or the token is an orphan
 	ops    []*history.Operation
-	rows   []*history.Row
-	dead   death         // the latest possible time of death
-	mayDie time.Duration // the earliest possible time of death
+	// staleUses and checks are the operations StaleUse and Authorize. ops has their effects.
+	staleUses, checks []*history.Operation
+	requests          []gatewayRequest
+	rows              []*history.Row
+	dead              death         // the latest possible time of death
+	mayDie            time.Duration // the earliest possible time of death
+	// revoked and mayBeRevoked are dead and mayDie without the end of the token's own uses.
+	revoked      death
+	mayBeRevoked time.Duration
 	// expires is the latest possible deadline, mayExpire the earliest.
 	expires, mayExpire time.Duration
 }
@@ -42,27 +48,28 @@ func (d *death) earlier(o death) {
 	}
 }
 
-// World is a history indexed by tokens.
+// World is one branch of a history, indexed by tokens.
 type World struct {
-	h      *history.History
+	run    *index
+	h      *branch
 	tokens []token // by number; 0 is the root token
 	prefix map[string][]*history.Operation
 }
 
-// NewWorld indexes a history.
-func NewWorld(h *history.History) *World {
-	w := &World{h: h, prefix: map[string][]*history.Operation{}}
-	most := history.Token(0)
-	for i := range h.Operations {
-		most = max(most, h.Operations[i].Token)
-	}
-	w.tokens = make([]token, most+1)
+// newWorld indexes a branch of a run.
+func newWorld(run *index, h *branch) *World {
+	w := &World{run: run, h: h, prefix: map[string][]*history.Operation{}, tokens: make([]token, len(run.parents))}
 	for i := range w.tokens {
+		w.tokens[i].revoked.at, w.tokens[i].mayBeRevoked = never, never
 		w.tokens[i].dead.at, w.tokens[i].mayDie = never, never
 		w.tokens[i].expires, w.tokens[i].mayExpire = never, never
 	}
 	for i := range h.Operations {
 		w.add(&h.Operations[i])
+	}
+	for i := range w.tokens {
+		w.tokens[i].addStaleUses()
+		w.addChecks(&w.tokens[i])
 	}
 	if h.Audit != nil {
 		for i := range h.Audit.Rows {
@@ -79,9 +86,16 @@ func NewWorld(h *history.History) *World {
 }
 
 func (w *World) add(o *history.Operation) {
+	if o.Answer.Locked && o.Outcome == history.Refused {
+		o = withOutcome(o, history.Not) // a locked token keeps its uses, and is not seen dead
+	}
 	switch o.Kind {
-	case history.Attempt, history.Replay:
+	case history.Attempt, history.Replay, history.Lock, history.Unlock, history.Save, history.Restore:
 		return
+	case history.StaleUse:
+		w.tokens[o.Token].staleUses = append(w.tokens[o.Token].staleUses, o)
+	case history.Authorize:
+		w.tokens[o.Token].checks = append(w.tokens[o.Token].checks, o)
 	case history.RevokePrefix:
 		w.prefix[o.Request.Path] = append(w.prefix[o.Request.Path], o)
 		return
@@ -97,6 +111,13 @@ func (w *World) add(o *history.Operation) {
 	if o.By != 0 && o.By != o.Token {
 		w.tokens[o.By].ops = append(w.tokens[o.By].ops, o)
 	}
+}
+
+// withOutcome returns a copy of o with another outcome.
+func withOutcome(o *history.Operation, outcome history.Outcome) *history.Operation {
+	changed := *o
+	changed.Outcome = outcome
+	return &changed
 }
 
 // created reports whether the creation was acknowledged.
@@ -139,15 +160,17 @@ func (w *World) deaths() {
 		if t.create == nil {
 			continue
 		}
+		if restore := w.h.undone[id]; restore != nil {
+			t.dead.earlier(death{0, "restore", "it was created after the backup that was restored", restore})
+		}
 		if o := t.create.Outcome; o == history.Refused || o == history.Not {
 			t.dead.earlier(death{0, "P5", "its creation did not happen", t.create})
 		}
 		w.expiry(t)
 		for _, o := range t.ops {
-			w.deathBy(t, id, o)
+			t.deathByRevocation(id, o)
 		}
 		w.deathByPrefix(t)
-		w.exhaustion(t, id)
 		t.mayDie = min(t.mayDie, t.mayExpire)
 		if t.parent != 0 {
 			p := &w.tokens[t.parent]
@@ -159,16 +182,26 @@ func (w *World) deaths() {
 			d.why = "an ancestor: " + d.why
 			t.dead.earlier(d)
 		}
+		t.revoked, t.mayBeRevoked = t.dead, t.mayDie
+		for _, o := range t.ops {
+			t.deathByAnswer(id, o)
+		}
+		w.exhaustion(t, id)
 	}
 }
 
-func (w *World) deathBy(t *token, id history.Token, o *history.Operation) {
+// deathByRevocation applies o if it revokes the token.
+func (t *token) deathByRevocation(id history.Token, o *history.Operation) {
 	if o.Kind == history.Revoke && o.Token == id && o.Outcome != history.Not && o.Outcome != history.Refused {
 		t.mayDie = min(t.mayDie, o.Invoke)
 		if o.Outcome == history.Applied {
 			t.dead.earlier(death{o.Return, "P3", "it was revoked", o})
 		}
 	}
+}
+
+// deathByAnswer applies o if its answer shows that the token is dead.
+func (t *token) deathByAnswer(id history.Token, o *history.Operation) {
 	// Around its deadline, nodes may disagree about a token because of their clocks. P9 covers that
 	// case.
 	if denies(o, id) && o.Return < t.mayExpire {

@@ -123,8 +123,8 @@ func (c *Cluster) Nodes() []target.Node {
 func (n *node) url() string { return fmt.Sprintf("http://127.0.0.1:%d", n.port) }
 
 // Disturb implements target.Target.
-func (c *Cluster) Disturb(ctx context.Context, seed uint64, log *target.Log) error {
-	return fault.Run(ctx, fault.New(seed, len(c.nodes), c.cfg.Kinds...), (*faultTarget)(c), log)
+func (c *Cluster) Disturb(ctx context.Context, seed uint64, log *target.Log, beforeFault func()) error {
+	return fault.Run(ctx, fault.New(seed, len(c.nodes), c.cfg.Kinds...), (*faultTarget)(c), log, beforeFault)
 }
 
 // Heal implements target.Target.

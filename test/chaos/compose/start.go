@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/test/chaos/target"
 )
 
 // groveUser is the user ID in docker-compose.yml.
@@ -31,7 +33,8 @@ storage "raft" {
   trailing_logs      = 1000
   snapshot_interval  = "5s"
 %s}
-log_level = "info"
+log_level     = "info"
+max_stale_age = %q
 `
 
 // makeFolders creates the folders that the containers mount: a small tmpfs for the state, and a
@@ -50,7 +53,7 @@ func (c *Cluster) makeFolders(ctx context.Context) error {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(c.dir, "grove.hcl"), fmt.Appendf(nil, configuration, joins.String()), 0o644)
+	return os.WriteFile(filepath.Join(c.dir, "grove.hcl"), fmt.Appendf(nil, configuration, joins.String(), target.StaleAge), 0o644)
 }
 
 func (n *node) data() string     { return filepath.Join(n.dir, "data") }

@@ -29,11 +29,11 @@ type Cluster interface {
 	Await(ctx context.Context, nodes []int) error
 }
 
-// Run executes a schedule until ctx ends, and then completes the current slot. An error means that
-// the test itself failed, or that nodes did not recover.
-func Run(ctx context.Context, s *Schedule, c Cluster, log *target.Log) error {
+// Run executes a schedule until ctx ends, and then completes the current slot. It calls beforeFault
+// before each slot. An error means that the test itself failed, or that nodes did not recover.
+func Run(ctx context.Context, s *Schedule, c Cluster, log *target.Log, beforeFault func()) error {
 	r := &runner{cluster: c, log: log, state: &state{nodes: s.nodes, steps: map[int]Step{}}}
-	for ctx.Err() == nil {
+	for beforeFault(); ctx.Err() == nil; beforeFault() {
 		slot := s.Next()
 		if err := r.slot(ctx, slot); err != nil {
 			return err

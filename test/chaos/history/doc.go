@@ -1,5 +1,5 @@
-// Package history records a chaos run: all operations of all clients, all faults, and the final
-// audit, in one file.
+// Package history records a chaos run: all operations of all clients, all faults and idle phases,
+// and the final audit, in one file.
 //
 // Contract: all times are measured from the start of the run on the monotonic clock of the test
 // process. Tokens are identified by numbers that only the run knows. A history never contains a

@@ -16,6 +16,14 @@ type Event struct {
 	Detail string        `json:"detail,omitempty"`
 }
 
+// IdlePhase is a time in which the clients send no requests.
+type IdlePhase struct {
+	From time.Duration `json:"from"`
+	To   time.Duration `json:"to"`
+	// Quiesced is set if the log stood still for longer than a leader waits before it quiesces.
+	Quiesced bool `json:"quiesced,omitempty"`
+}
+
 // Row is one live token that the audit found after all faults were healed.
 type Row struct {
 	Node     int    `json:"node"` // the node that was queried
@@ -47,6 +55,8 @@ type Header struct {
 	Duration time.Duration `json:"duration"`
 	// Skew is the maximum difference between the clocks of two nodes in this run.
 	Skew time.Duration `json:"skew"`
+	// StaleAge is the max_stale_age of the nodes.
+	StaleAge time.Duration `json:"stale_age"`
 }
 
 // History is the record of a run. Operations are ordered by their return.
@@ -54,5 +64,6 @@ type History struct {
 	Header     Header
 	Operations []Operation
 	Events     []Event
+	IdlePhases []IdlePhase
 	Audit      *Audit // nil if the run ended before the audit
 }

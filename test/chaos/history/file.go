@@ -17,6 +17,7 @@ type line struct {
 	Header    *Header    `json:"header,omitempty"`
 	Operation *Operation `json:"op,omitempty"`
 	Event     *Event     `json:"fault,omitempty"`
+	IdlePhase *IdlePhase `json:"idle,omitempty"`
 	Audit     *Audit     `json:"audit,omitempty"`
 }
 
@@ -70,6 +71,14 @@ func (w *Writer) Event(e Event) {
 	w.write(line{Event: &e})
 }
 
+// IdlePhase records an idle phase that has ended.
+func (w *Writer) IdlePhase(p IdlePhase) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.all.IdlePhases = append(w.all.IdlePhases, p)
+	w.write(line{IdlePhase: &p})
+}
+
 // Close records the audit unless it is nil, closes the file and returns the history. No entry may
 // be added afterwards.
 func (w *Writer) Close(a *Audit) (*History, error) {
@@ -116,6 +125,8 @@ func (h *History) take(l line) {
 		h.Operations = append(h.Operations, *l.Operation)
 	case l.Event != nil:
 		h.Events = append(h.Events, *l.Event)
+	case l.IdlePhase != nil:
+		h.IdlePhases = append(h.IdlePhases, *l.IdlePhase)
 	case l.Audit != nil:
 		h.Audit = l.Audit
 	}

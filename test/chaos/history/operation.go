@@ -31,9 +31,39 @@ const (
 	// Attempt is a request of a Create with an Idempotency-Key that got no answer and was repeated.
 	// It records the failure of its node; its effect is part of the Create.
 	Attempt Kind = 8
+	// StaleUse is a Use that accepts a stale answer.
+	StaleUse Kind = 9
+	// Authorize is a check of Token by a gateway or a service. It consumes one use of a limited
+	// token, unless it repeats a recent check with the same Request.ID.
+	Authorize Kind = 10
+	// Lock creates the lock Request.ID, which suspends the tokens in Request.Scope of Token.
+	Lock Kind = 11
+	// Unlock deletes the lock Request.ID. The status is 404 if it does not exist.
+	Unlock Kind = 12
+	// Save saves the backup Request.ID.
+	Save Kind = 13
+	// Restore restores the backup Request.ID. It is repeated until it succeeds, and only then does
+	// the next Save begin.
+	Restore Kind = 14
 )
 
-var kinds = []string{"", "create", "use", "lookup", "renew", "revoke", "revoke-prefix", "replay", "attempt"}
+var kinds = []string{
+	"", "create", "use", "lookup", "renew", "revoke", "revoke-prefix", "replay", "attempt", "stale-use", "authorize",
+	"lock", "unlock", "save", "restore",
+}
+
+// Scope selects the tokens that a lock covers, relative to one token.
+type Scope string
+
+// The scopes.
+const (
+	// TokenOnly covers the token.
+	TokenOnly Scope = "token"
+	// DescendantsOnly covers the descendants of the token, by a filter on their ancestors.
+	DescendantsOnly Scope = "descendants"
+	// WholeTree covers the token, and its descendants by the lock's option.
+	WholeTree Scope = "tree"
+)
 
 // String returns the name of k.
 func (k Kind) String() string { return nameOf(kinds, uint8(k)) }
@@ -118,12 +148,17 @@ type Request struct {
 	Orphan bool   `json:"orphan,omitempty"`
 	// Sent is the number of requests, if more than one.
 	Sent int32 `json:"sent,omitempty"`
+	// ID numbers a lock, a backup, or a request that a gateway checks, from 1.
+	ID    uint64 `json:"id,omitempty"`
+	Scope Scope  `json:"scope,omitempty"` // of a lock
 }
 
 // Answer is the response of the server.
 type Answer struct {
 	Status int32  `json:"status,omitempty"` // 0: no answer
 	Error  string `json:"error,omitempty"`
+	// Locked is set if the reason of a refusal is a lock.
+	Locked bool `json:"locked,omitempty"`
 	// Left is num_uses: the remaining uses after this operation.
 	Left     int32         `json:"left,omitempty"`
 	TTL      time.Duration `json:"ttl,omitempty"`

@@ -81,7 +81,7 @@ func (l *Load) useRevokedTokens() {
 func (l *Load) sendUntilAnswered(ctx context.Context, node int, a request) (response, error) {
 	for deadline := time.Now().Add(time.Minute); ; {
 		r := l.transport.send(ctx, node, a)
-		if r.outcome == history.Applied || r.outcome == history.Refused {
+		if r.answered() {
 			return r, nil
 		}
 		if time.Now().After(deadline) || ctx.Err() != nil {

@@ -50,8 +50,16 @@ func (c *client) randomRequest(s *poolToken) {
 	switch n := c.rand.IntN(100); {
 	case n < 28 && s.uses == 0 && !c.pool.isFull(s.tree):
 		c.createChild(s, c.home)
-	case n < 70:
+	case n == 28:
+		c.lockBriefly(s)
+	case n < 50:
 		c.use(s, c.home)
+	case n < 56:
+		c.useStale(s, c.anyNode())
+	case n < 66:
+		c.passGateway(s)
+	case n < 70:
+		c.repeatLastCheck(s)
 	case n < 80:
 		c.lookup(s, c.home)
 	case n < 90:
@@ -130,11 +138,13 @@ func (c *client) createChild(s *poolToken, node int) {
 	if !c.create(child, request{method: "POST", path: "auth/token/create", token: s.id}, node) {
 		return
 	}
-	switch c.rand.IntN(4) {
+	switch c.rand.IntN(6) {
 	case 0:
 		c.renew(child, c.anyNode())
 	case 1:
 		c.use(child, c.anyNode())
+	case 2:
+		c.passGateway(child)
 	}
 }
 
@@ -150,18 +160,38 @@ func (c *client) create(s *poolToken, a request, node int) bool {
 	o.Request = history.Request{Uses: s.uses, TTL: c.ttl(s.tree), Path: path, Orphan: path == "auth/token/create-orphan"}
 	a.body = createBody(s.number, o.Request)
 	var r response
-	if s.idempotent = c.idempotent && (s.parent != nil || s.number <= maxRootKeys); s.idempotent {
+	if c.idempotent && (s.parent != nil || s.number <= maxRootKeys) {
 		a.key = c.key(s.number)
+		epoch := c.backupEpoch.Load()
 		r = c.createWithRetries(o, a, node)
+		// A restore forgets the keys since its backup, so a replay would create a second token.
+		s.replayable = epoch%2 == 0 && epoch == c.backupEpoch.Load()
 	} else {
 		r = c.moveOnFailure(node, c.record(o, a, node))
 	}
 	if r.outcome != history.Applied || r.body.Auth == nil {
 		return false
 	}
-	s.id = r.body.Auth.ClientToken
-	c.pool.add(s, r.answer.Accessor)
+	s.id, s.accessor = r.body.Auth.ClientToken, r.answer.Accessor
+	c.pool.add(s)
 	return true
+}
+
+// createPrivateTree creates the root of a tree that no other client uses. It returns nil if that
+// fails.
+func (c *client) createPrivateTree() *poolToken {
+	s := &poolToken{tree: &tree{private: true, path: "auth/token/create"}}
+	if !c.create(s, request{method: "POST", path: s.tree.path, token: c.cfg.Root}, c.home) {
+		return nil
+	}
+	return s
+}
+
+// revoke revokes s with the root token.
+func (c *client) revoke(s *poolToken) response {
+	c.pool.markRevoked(s)
+	o := history.Operation{Client: c.index, Kind: history.Revoke, Token: s.number}
+	return c.moveOnFailure(c.home, c.record(o, request{method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": s.id}}, c.home))
 }
 
 func (l *Load) key(n history.Token) string { return fmt.Sprintf("%s%d", l.keyPrefix, n) }
@@ -218,6 +248,7 @@ func (c *client) useRevoked(s *poolToken) {
 	for range 2 {
 		c.use(c.pool.descendant(s, c.rand), c.anyNode())
 	}
+	c.repeatLastCheck(c.pool.descendant(s, c.rand))
 }
 
 // revokeTree revokes a whole tree, either by its root or by its source path. The source path also

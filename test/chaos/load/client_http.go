@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"strings"
@@ -50,7 +51,9 @@ type request struct {
 	method, path string
 	token        string
 	key          string // Idempotency-Key
+	header       http.Header
 	body         map[string]any
+	file         []byte // sent instead of body
 }
 
 // response is the outcome of a request and its decoded answer.
@@ -58,6 +61,7 @@ type response struct {
 	outcome history.Outcome
 	answer  history.Answer
 	body    body
+	raw     []byte // the body of a success that is not JSON
 }
 
 // body contains the fields of an answer that the load reads.
@@ -85,6 +89,9 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 	if err != nil {
 		return failed(history.Not, 0, err.Error())
 	}
+	if a.file != nil {
+		text = a.file
+	}
 	// net/http repeats requests on broken connections only if it can rewind their body. This body
 	// cannot be rewound: a hidden second request would consume a use that the history lacks.
 	rd := struct{ io.Reader }{bytes.NewReader(text)}
@@ -93,6 +100,7 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 		return failed(history.Not, 0, err.Error())
 	}
 	req.ContentLength = int64(len(text))
+	maps.Copy(req.Header, a.header)
 	req.Header.Set("X-Vault-Token", a.token)
 	req.Header.Set("X-Vault-Request", "true")
 	if a.key != "" {
@@ -110,7 +118,15 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 	if err != nil {
 		return failed(history.Unknown, 0, "reading the response:  "+err.Error())
 	}
+	if resp.StatusCode == http.StatusOK && !strings.HasPrefix(resp.Header.Get("Content-Type"), "application/json") {
+		return response{outcome: history.Applied, answer: history.Answer{Status: http.StatusOK}, raw: text}
+	}
 	return parseResponse(resp.StatusCode, text)
+}
+
+// answered reports whether the server has applied or refused the request.
+func (r *response) answered() bool {
+	return r.outcome == history.Applied || r.outcome == history.Refused
 }
 
 func failed(o history.Outcome, status int32, text string) response {
@@ -142,6 +158,7 @@ func parseResponse(status int, text []byte) response {
 	default:
 		r.outcome = history.Unknown
 	}
+	r.answer.Locked = r.outcome == history.Refused && strings.Contains(r.answer.Error, "is locked")
 	r.answer.Left = r.body.Data.NumUses
 	r.answer.TTL = time.Duration(r.body.Data.TTL) * time.Second
 	if a := r.body.Auth; a != nil {

@@ -18,10 +18,12 @@ type Config struct {
 	Root    string // the root token
 	Clients int
 	// Rate is the maximum number of steps per second of all clients together; 0 for no limit.
-	Rate   int
-	Seed   uint64
-	Clock  target.Clock
-	Writer *history.Writer
+	Rate int
+	// RestoreInterval is the pause between two restores of a backup; 0 for no restores.
+	RestoreInterval time.Duration
+	Seed            uint64
+	Clock           target.Clock
+	Writer          *history.Writer
 }
 
 // Progress counts the operations so far.
@@ -37,18 +39,30 @@ type Load struct {
 	permits    chan struct{} // permits to send, issued at Config.Rate; nil for no limit
 	idempotent bool          // the servers support Idempotency-Key
 	keyPrefix  string
+	lastID     atomic.Uint64 // of a lock, a backup, or a gateway's request
+	heldLocks  sync.Map      // has the IDs of the locks that a client is going to delete
+	// backupEpoch increases before a backup is saved and after it is restored. While it is odd,
+	// writes are going to be undone.
+	backupEpoch atomic.Uint64
+	// gate is shared by the requests in progress, and held exclusively by an idle phase.
+	gate sync.RWMutex
 }
 
-// policyText allows tokens to create and revoke tokens.
-const policyText = `path "auth/token/*" { capabilities = ["create", "read", "update"] }`
+// policyText allows tokens to create and revoke tokens, and to pass the gateway.
+const policyText = `
+path "auth/token/*" { capabilities = ["create", "read", "update"] }
+path "app/chaos/*"  { capabilities = ["read"] }`
 
-// New prepares the servers with a policy, and with a role for each source path.
+// New prepares the servers with a policy, a gateway, and a role for each source path.
 func New(ctx context.Context, cfg Config) (*Load, error) {
 	l := &Load{cfg: cfg, transport: newTransport(cfg.Nodes), pool: newTokenPool(cfg.Clients), keyPrefix: fmt.Sprintf("chaos-%d-", cfg.Seed)}
 	if cfg.Rate > 0 {
 		l.permits = make(chan struct{}, cfg.Clients)
 	}
-	requests := []request{{method: "PUT", path: "sys/policies/acl/chaos", body: map[string]any{"policy": policyText}}}
+	requests := []request{
+		{method: "PUT", path: "sys/policies/acl/chaos", body: map[string]any{"policy": policyText}},
+		{method: "PUT", path: "sys/grove/gateways/chaos", body: map[string]any{"preset": "nginx", "charge": true, "request_id_header": requestIDHeader}},
+	}
 	for i := range paths {
 		requests = append(requests, request{method: "POST", path: "auth/token/roles/" + role(i), body: map[string]any{"allowed_policies": "chaos", "renewable": true}})
 	}
@@ -101,8 +115,23 @@ func (l *Load) Run(ctx context.Context) {
 	if l.permits != nil {
 		running.Go(func() { l.pace(ctx) })
 	}
-	for i := range l.cfg.Clients {
-		running.Go(func() { l.newClient(i).run(ctx) })
+	clients := 0
+	start := func(run func(*client, context.Context)) {
+		c := l.newClient(clients)
+		clients++
+		running.Go(func() { run(c, ctx) })
+	}
+	for range l.cfg.Clients {
+		start((*client).run)
+	}
+	var revoked revokedCanaries
+	for node := range l.cfg.Nodes {
+		start(func(c *client, ctx context.Context) { c.revokeCanaries(ctx, &revoked) })
+		running.Go(func() { l.readCanaries(ctx, node, &revoked) })
+	}
+	start((*client).holdLocks)
+	if l.cfg.RestoreInterval > 0 {
+		start((*client).restoreBackups)
 	}
 	running.Wait()
 }
@@ -134,6 +163,8 @@ func (l *Load) pace(ctx context.Context) {
 // record sends a request and records it as o. It ignores the run's context, so the answer arrives
 // even if the run ends.
 func (l *Load) record(o history.Operation, a request, node int) response {
+	l.gate.RLock()
+	defer l.gate.RUnlock()
 	o.Number = l.number.Add(1)
 	o.Node = int32(node)
 	o.Invoke = l.cfg.Clock.Now()

@@ -7,8 +7,11 @@ import (
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
-// retryTimeout is the time during which a creation with an Idempotency-Key is repeated.
+// retryTimeout is the time during which a request is repeated until it is answered.
 const retryTimeout = 60 * time.Second
+
+// retryPause is the time between two attempts.
+const retryPause = 50 * time.Millisecond
 
 // maxRootKeys is the maximum number of Idempotency-Keys used with the root token. A server
 // remembers 1,000 keys for each token.
@@ -17,6 +20,8 @@ const maxRootKeys = 800
 // createWithRetries sends a request with an Idempotency-Key to one node after the other until it is
 // answered. It records one operation, because the key makes all attempts one creation.
 func (c *client) createWithRetries(o history.Operation, a request, node int) response {
+	c.gate.RLock()
+	defer c.gate.RUnlock()
 	o.Number = c.number.Add(1)
 	o.Node = int32(node)
 	o.Invoke = c.cfg.Clock.Now()
@@ -27,13 +32,13 @@ func (c *client) createWithRetries(o history.Operation, a request, node int) res
 		r = c.transport.send(context.Background(), node, a)
 		maybe = maybe || r.outcome == history.Unknown
 		o.Request.Sent, o.Node = sent, int32(node)
-		if r.outcome == history.Applied || r.outcome == history.Refused || c.cfg.Clock.Now()-o.Invoke > retryTimeout {
+		if r.answered() || c.cfg.Clock.Now()-o.Invoke > retryTimeout {
 			break
 		}
 		c.recordAttempt(r, begin, node)
 		c.moveOnFailure(node, r)
 		node = (node + 1) % len(c.cfg.Nodes)
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(retryPause)
 	}
 	// An earlier attempt may have succeeded although the last one was refused, for example because
 	// the parent was revoked in between.
@@ -57,7 +62,7 @@ func (c *client) recordAttempt(r response, begin time.Duration, node int) {
 
 // replay repeats the creation of s. The answer must be the same as before.
 func (c *client) replay(s *poolToken) {
-	if !s.idempotent {
+	if !s.replayable {
 		return
 	}
 	a := request{method: "POST", path: "auth/token/create", token: c.cfg.Root, key: c.key(s.number)}

@@ -3,6 +3,7 @@ package load
 import (
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tokengrove/grove/test/chaos/history"
 )
@@ -23,9 +24,11 @@ const (
 
 // poolToken is a token that the servers have acknowledged.
 type poolToken struct {
-	idempotent bool // created with an Idempotency-Key
+	replayable bool // the servers remember the Idempotency-Key of its creation
 	number     history.Token
 	id         string // the secret
+	accessor   string
+	lastCheck  atomic.Uint64 // ID of the last request that a gateway has checked; 0 for none
 	tree       *tree
 	parent     *poolToken // nil for the root of the tree
 	uses       int32      // num_uses
@@ -40,6 +43,7 @@ type tree struct {
 	lifetime int    // the tree is revoked after this number of requests
 	shortTTL bool   // its tokens have a short TTL
 	revoked  bool   // a client revokes the tree
+	private  bool   // only its creator uses the tree
 }
 
 // tokenPool holds the trees that all clients share.
@@ -49,12 +53,11 @@ type tokenPool struct {
 	revokedTrees []*tree // ring buffer
 	nextRevoked  int
 	lastNumber   history.Token
-	known        map[string]history.Token // token numbers by accessor
 	all          []*poolToken
 }
 
 func newTokenPool(clients int) *tokenPool {
-	return &tokenPool{active: make([]*tree, treesPerClient*clients), revokedTrees: make([]*tree, keptRevokedTrees), known: map[string]history.Token{}}
+	return &tokenPool{active: make([]*tree, treesPerClient*clients), revokedTrees: make([]*tree, keptRevokedTrees)}
 }
 
 // number returns the number for a new token.
@@ -66,10 +69,9 @@ func (g *tokenPool) number() history.Token {
 }
 
 // add adds a new token to its tree. A new tree takes a free slot, if there is one.
-func (g *tokenPool) add(s *poolToken, accessor string) {
+func (g *tokenPool) add(s *poolToken) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.known[accessor] = s.number
 	g.all = append(g.all, s)
 	s.tree.tokens = append(s.tree.tokens, s)
 	if s.parent != nil {
@@ -77,7 +79,7 @@ func (g *tokenPool) add(s *poolToken, accessor string) {
 		return
 	}
 	for i, t := range g.active {
-		if t == nil {
+		if t == nil && !s.tree.private {
 			g.active[i] = s.tree
 			return
 		}
@@ -154,6 +156,19 @@ func (g *tokenPool) descendant(s *poolToken, r *rand.Rand) *poolToken {
 		}
 	}
 	return s
+}
+
+// currentTokens returns the tokens of the current trees, dead or alive, parents first.
+func (g *tokenPool) currentTokens() []*poolToken {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var all []*poolToken
+	for _, t := range g.active {
+		if t != nil {
+			all = append(all, t.tokens...)
+		}
+	}
+	return all
 }
 
 // treesAtPath returns the current trees whose root was issued at path, and marks them as revoked.

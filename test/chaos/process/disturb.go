@@ -54,13 +54,13 @@ func Kinds() []string {
 }
 
 // Disturb implements target.Target.
-func (c *Cluster) Disturb(ctx context.Context, seed uint64, log *target.Log) error {
+func (c *Cluster) Disturb(ctx context.Context, seed uint64, log *target.Log, beforeFault func()) error {
 	r := rand.New(rand.NewPCG(seed, 0))
 	for ctx.Err() == nil {
 		task.Sleep(ctx, time.Duration(500+r.IntN(1500))*time.Millisecond)
 		f := draw(r)
 		victim, hold := r.IntN(size), time.Duration(200+r.IntN(2500))*time.Millisecond
-		if ctx.Err() != nil {
+		if beforeFault(); ctx.Err() != nil {
 			return nil
 		}
 		if err := c.inject(f, victim, hold, log); err != nil {

@@ -7,6 +7,7 @@ package process
 
 import (
 	"context"
+	"fmt"
 	"syscall"
 
 	"github.com/tokengrove/grove/test/chaos/target"
@@ -24,6 +25,7 @@ type Cluster struct{ cluster *grovetest.Cluster }
 func New(bin, dir string) (*Cluster, error) {
 	c, err := grovetest.New(bin, dir, size, grovetest.Options{
 		Storage: []string{"snapshot_threshold = 400", `snapshot_interval = "2s"`, "trailing_logs = 100"},
+		Server:  []string{fmt.Sprintf("max_stale_age = %q", target.StaleAge)},
 	})
 	return &Cluster{c}, err
 }

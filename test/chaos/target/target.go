@@ -13,6 +13,10 @@ import (
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
+// StaleAge is the max_stale_age of every node. It is shorter than most faults, so that they make a
+// node's state too old for stale reads.
+const StaleAge = time.Second
+
 // Node is the address of a node for clients.
 type Node struct {
 	Name string
@@ -32,7 +36,10 @@ type Target interface {
 	// Disturb injects the faults of the seed's schedule and records each in log, until ctx ends. It
 	// completes the current fault before it returns. Equal seeds give equal schedules. An error
 	// means that the test itself failed, or that a node is in a state that no fault explains.
-	Disturb(ctx context.Context, seed uint64, log *Log) error
+	//
+	// Disturb calls beforeFault whenever no fault is in progress and the next one is due. It sends
+	// no request to the cluster during that call.
+	Disturb(ctx context.Context, seed uint64, log *Log, beforeFault func()) error
 	// Heal ends all remaining faults. It returns when all nodes answer and know a leader.
 	Heal(ctx context.Context) error
 	// Stop ends all processes of the target and may remove its files. It is safe at any time.

@@ -1,0 +1,50 @@
+package check
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/test/chaos/history"
+)
+
+// index holds the facts about a run that no restore changes.
+type index struct {
+	h *history.History
+	// parents has the parent of each token, by number: 0 for the root of a tree.
+	parents  []history.Token
+	restores []*restore // in their order
+	locks    lockTable
+	judged   tally
+}
+
+func newIndex(h *history.History) *index {
+	most := history.Token(0)
+	for i := range h.Operations {
+		most = max(most, h.Operations[i].Token)
+	}
+	x := &index{h: h, parents: make([]history.Token, most+1), restores: findRestores(h), judged: tally{}}
+	for i := range h.Operations {
+		if o := &h.Operations[i]; o.Kind == history.Create && !o.Request.Orphan {
+			x.parents[o.Token] = o.By
+		}
+	}
+	x.locks = newLockTable(h, x.restores)
+	return x
+}
+
+// root returns the root of the token's tree.
+func (x *index) root(t history.Token) history.Token {
+	for x.parents[t] != 0 {
+		t = x.parents[t]
+	}
+	return t
+}
+
+// faultDuring reports whether a fault that satisfies match overlaps an interval.
+func (x *index) faultDuring(from, to time.Duration, match func(*history.Event) bool) bool {
+	for i := range x.h.Events {
+		if e := &x.h.Events[i]; e.From <= to && e.To >= from && match(e) {
+			return true
+		}
+	}
+	return false
+}

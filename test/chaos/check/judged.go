@@ -1,0 +1,67 @@
+package check
+
+// Case is a situation in which a rule allows only one answer, or in which a run must be seen to
+// mean something. A run without operations of a case has not tested its rule.
+type Case string
+
+// The cases.
+const (
+	caseUnderLock          Case = "lock: requests of a token that was certainly locked"
+	caseUnderTreeLock      Case = "lock:   of them, covered as a descendant by the lock's option"
+	caseAfterUnlock        Case = "lock: requests after the token's locks were certainly deleted"
+	caseStaleOverdue       Case = "stale: reads of a token that was dead for longer than max_stale_age"
+	caseStaleAfterFault    Case = "stale:   of them, at a node that a fault had hit"
+	caseStaleUnderLock     Case = "stale: reads of a token that was locked for longer than max_stale_age"
+	caseStaleAllowed       Case = "stale: reads that accepted a dead token within max_stale_age"
+	caseCharged            Case = "gateway: requests that a limited token paid for"
+	caseFreeRepeat         Case = "gateway: repeats that had to be free"
+	caseRepeatAfterFailure Case = "gateway:   of them, after a check with an unknown outcome"
+	caseRepeatOfLastUse    Case = "gateway:   of them, when the token had no use left"
+	caseRepeatRevoked      Case = "gateway: repeats after a revocation"
+	caseRestore            Case = "restore: backups restored"
+	caseRestoreInFault     Case = "restore:   of them, during a fault"
+	caseGone               Case = "restore: requests about a token that was created after the backup"
+	caseReturned           Case = "restore: requests about a token that was revoked after the backup"
+	caseStillDead          Case = "restore: requests about a token that was dead before the backup"
+	caseLockSurvived       Case = "restore: requests under a lock that was created after the backup"
+	caseLockReturned       Case = "restore: requests under a lock that only the backup had"
+	caseIdle               Case = "idle: phases long enough for the leader to quiesce"
+	caseFaultInIdle        Case = "idle: faults that began in such a phase"
+	caseFaultAfterIdle     Case = "idle: faults that began right after such a phase"
+	caseRequestAfterIdle   Case = "idle: requests in the first second after such a phase"
+)
+
+// cases lists the cases in the order of a report.
+var cases = []Case{
+	caseUnderLock, caseUnderTreeLock, caseAfterUnlock,
+	caseStaleOverdue, caseStaleAfterFault, caseStaleUnderLock, caseStaleAllowed,
+	caseCharged, caseFreeRepeat, caseRepeatAfterFailure, caseRepeatOfLastUse, caseRepeatRevoked,
+	caseRestore, caseRestoreInFault, caseGone, caseReturned, caseStillDead, caseLockSurvived, caseLockReturned,
+	caseIdle, caseFaultInIdle, caseFaultAfterIdle, caseRequestAfterIdle,
+}
+
+// CaseCount is the number of answered operations, or of faults or phases, of a case.
+type CaseCount struct {
+	Case  Case
+	Count int
+}
+
+// tally holds the numbers of the operations of each case. An operation counts once, although it may
+// be part of several branches.
+type tally map[Case]map[uint64]bool
+
+// add counts the operation, fault or phase with the given number.
+func (t tally) add(c Case, number uint64) {
+	if t[c] == nil {
+		t[c] = map[uint64]bool{}
+	}
+	t[c][number] = true
+}
+
+func (t tally) counts() []CaseCount {
+	var all []CaseCount
+	for _, c := range cases {
+		all = append(all, CaseCount{c, len(t[c])})
+	}
+	return all
+}
