@@ -84,7 +84,7 @@ func startPreviousRelease(t *testing.T) *cluster {
 		t.Fatal(err)
 	}
 	c.Cluster, err = grovetest.New(c.previous, t.TempDir(), 3, grovetest.Options{Storage: []string{
-		"performance_multiplier = 5", "snapshot_threshold = 300", "trailing_logs = 50", `snapshot_interval = "1s"`, `state_check_interval = "2s"`,
+		"performance_multiplier = 5", "snapshot_threshold = 100", "trailing_logs = 50", `snapshot_interval = "1s"`, `state_check_interval = "2s"`,
 	}})
 	if err != nil {
 		t.Fatal(err)

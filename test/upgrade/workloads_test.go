@@ -45,10 +45,17 @@ func tokenTrees(l *load, name string, _ int) {
 	l.expectToken("the child of a revoked token", grandchild, 403)
 
 	middle := l.create(parent, fields{"meta": fields{"job": name}})
-	orphan := l.create(middle, fields{"meta": fields{"team": "other"}})
+	orphan := l.create(middle, fields{"meta": fields{"step": "1"}})
 	l.write("auth/token/revoke-orphan", fields{"token": middle})
 	l.expect(expectation{"an orphan", get("auth/token/lookup-self", orphan), 200, map[string]string{"orphan": "true"}})
 	l.create(parent, fields{"ttl": "1s"}) // expires during the test
+
+	// Until the cluster version has risen, a release may refuse to make an orphan of a child whose
+	// metadata contradicts that of its parent.
+	parent = l.team(name)
+	child = l.create(parent, fields{"meta": fields{"team": "other"}})
+	l.send(post("auth/token/revoke-orphan", l.root, fields{"token": parent}), 200, 204, 400)
+	l.expectToken("a contradicting child after the revocation of only its parent", child, 200)
 }
 
 // expectUses expects the remaining uses of a token.
@@ -96,7 +103,7 @@ func locks(l *load, name string, round int) {
 	token, path := l.team(name), "sys/grove/locks/"+name
 	l.write(path, fields{"filter": fmt.Sprintf("meta.team == %q", name), "reason": "upgrade", "ttl": "2h"})
 	l.send(post("auth/token/create", token, fields{}), 403)
-	const every, kept = 10, 30
+	const every, kept = 10, 20
 	switch {
 	case round < every*kept && round%every == 0:
 		l.expectToken("a locked token", token, 403)
@@ -105,6 +112,16 @@ func locks(l *load, name string, round int) {
 		// A release may refuse this filter until the cluster version has risen.
 		l.send(post(path, l.root, fields{"filter": missingKeyFilter(name)}), 200, 400)
 		l.expectUnchanged("a token under a lock on a missing key", token)
+		return
+	case round < every*kept && round%every == 1:
+		// The option is refused until the cluster version has risen. It is never ignored.
+		child := l.create(l.team(name+"-tree"), fields{})
+		tree := fields{"filter": fmt.Sprintf("meta.team == %q", name+"-tree"), "descendants": true}
+		status := 200
+		if l.send(post(path, l.root, tree), 200, 400).Status == 200 {
+			status = 403
+		}
+		l.expectToken("a child after a lock with descendants", child, status)
 		return
 	}
 	l.send(request{method: http.MethodDelete, path: path, token: l.root}, 204)
