@@ -90,6 +90,36 @@ var bugs = []bug{
 	{"no-patience", "a node without a leader refuses at once", []string{"P10"}, []edit{
 		{"cluster/leadership/wait.go", "l.cfg.Replica.Err() != nil || l.IsRemoved()", "true"},
 	}},
+	{"stale-after-restart", "a restarted follower takes a heartbeat for a current state, and waits for its entries", []string{"stale"}, []edit{
+		{"cluster/freshness.go", "\treturn n.freshness.age(time.Now())\n", `	if r := n.raft.Get(); r != nil && !r.LastContact().IsZero() {
+		return time.Since(r.LastContact())
+	}
+	return n.freshness.age(time.Now())
+`},
+		{"cluster/rafttransport/reconnect.go", "\tfor w.replicating(id, term) {\n", "\tfor false {\n"},
+	}},
+	{"lock-only-at-the-edge", "apply accepts the write of a locked token from a node that does not know the lock yet", []string{"lock"}, []edit{
+		{"fsm/token_lock.go", "len(locks) > 0 && c.Kind() != KindDeleteLock", "false"},
+	}},
+	{"lock-spares-descendants", "a lock ignores its option to cover descendants", []string{"lock"}, []edit{
+		{"httpapi/searchapi/lock.go", `rq.Fields.Boolean("descendants")`, "false"},
+	}},
+	{"repeat-charged", "a gateway's repeat of a check consumes another use", []string{"P2", "lin", "lost"}, []edit{
+		{"fsm/token_commands.go", "case ts.receipts.Has(c.Key, x.at):", "case false:"},
+	}},
+	{"repeat-ended-by-others", "the revocation of any path ends a gateway's repeats of a last use", []string{"repeat"}, []edit{
+		{"fsm/token_revoke.go", "m.tokens.revokeUsedUp(RecentRevocation{Prefix: path})", "m.tokens.receipts.RevokeAll()"},
+	}},
+	{"restore-lifts-locks", "a restore deletes the locks that were created after its backup", []string{"lock"}, []edit{
+		{"fsm/restore_protections.go", "\tm.tokens.keepLocks(&now.tokens, &kept)\n", ""},
+	}},
+	{"restore-keeps-tokens", "a restore reports success and leaves the tokens as they are", []string{"restore"}, []edit{
+		{"cluster/backup/restore.go", "\tc, image, err := svc.mergeRestored(m, force)\n", `	c, image, err := svc.mergeRestored(m, force)
+	if err == nil {
+		return c, nil
+	}
+`},
+	}},
 }
 
 // overlay writes the changed files to dir. It returns the file for `go build -overlay`, which
