@@ -12,10 +12,14 @@ import (
 )
 
 const (
+	// receiptLifetime is the time for which the servers remember a charge.
+	receiptLifetime = 30 * time.Second
 	// freeRepeatTime is the time after a request's first check in which its repeats must be free.
-	// The servers promise 30 s. The other half is for a check without an answer that takes effect
-	// late.
-	freeRepeatTime = 15 * time.Second
+	// The other half is for a check without an answer that takes effect late.
+	freeRepeatTime = receiptLifetime / 2
+	// maxMassRevocations is the number of revocations by filter or path within receiptLifetime
+	// beyond which the servers end the repeats of all last uses.
+	maxMassRevocations = 1024
 	// clockRecovery is the time after a wrong clock was corrected in which a node may still rely on
 	// the difference that it had measured.
 	clockRecovery = 30 * time.Second
@@ -129,9 +133,21 @@ func (w *World) checkRepeat(t *token, id history.Token, r *gatewayRequest, o *hi
 		return nil
 	case w.run.mayBeLocked(o) || t.mayBeChargedAfter(id, r.payment, o.Return):
 		return nil
+	case w.run.massRevocations(r.payment.Invoke-receiptLifetime-w.h.Header.Skew, o.Return) > maxMassRevocations:
+		return nil
 	}
 	text := fmt.Sprintf("the repeat of a paid check was refused on node %d (%s), and nothing had begun that could revoke the token", o.Node, o.Answer.Error)
 	return []Violation{{"repeat", id, text, proof(r.payment, o)}}
+}
+
+// massRevocations returns the number of revocations by filter or path that overlap an interval.
+func (x *index) massRevocations(from, to time.Duration) (n int) {
+	for i := range x.h.Operations {
+		if o := &x.h.Operations[i]; (o.Kind == history.RevokePrefix || o.Request.ByFilter) && o.Invoke <= to && o.Return >= from {
+			n++
+		}
+	}
+	return n
 }
 
 // mayBeChargedAfter reports whether another operation may have consumed a use after the payment and

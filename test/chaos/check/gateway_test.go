@@ -30,6 +30,10 @@ func TestGatewayCharges(t *testing.T) {
 		return family().use(3, 2, yes, 6, 7).use(3, 1, yes, 8, 9).check(3, 1, yes, 10, 20)
 	}
 	unanswered := func() *historyBuilder { return family().check(3, 1, maybe, 10, 20) }
+	flooded := usedUp()
+	for range maxMassRevocations + 1 {
+		flooded.prefix(rolePath, yes, 21, 29)
+	}
 	checkHistories(t, map[string]judgedHistory{
 		"a check takes a use":            {paid().lookup(3, 2, yes, 30, 40), "", caseCharged},
 		"a check is free":                {paid().lookup(3, 3, yes, 30, 40), "P1, lin", caseCharged},
@@ -54,6 +58,7 @@ func TestGatewayCharges(t *testing.T) {
 		"the last use is repeated":            {usedUp().use(3, 0, no, 21, 29).check(3, 1, yes, 30, 40), "", caseRepeatOfLastUse},
 		"the repeat of the last use fails":    {usedUp().check(3, 1, no, 30, 40), "repeat", caseCharged},
 		"another path ends the repeats":       {usedUp().prefix(rolePath, yes, 21, 29).check(3, 1, no, 30, 40), "repeat", caseCharged},
+		"very many paths end the repeats":     {flooded.check(3, 1, no, 30, 40), "", caseCharged},
 		"a late repeat of the last use fails": {usedUp().check(3, 1, no, 31000, 31010), "", ""},
 		"other requests take the last use":    {paid().use(3, 1, yes, 21, 22).use(3, 0, yes, 23, 24).check(3, 1, no, 30, 40), "", ""},
 		"a lock ends the repeats":             {usedUp().lock(3, history.TokenOnly, yes, 21, 29).check(3, 1, no, 30, 40), "", ""},

@@ -99,8 +99,8 @@ func (c *restoringCluster) request(o *history.Operation) {
 	}
 	o.Token = c.known[max(0, len(c.known)-1-c.rand.IntN(recent))]
 	lockIDs := slices.Sorted(maps.Keys(c.state.locks))
-	if len(lockIDs) > 0 && c.rand.IntN(20) == 0 {
-		o.Token = c.state.locks[lockIDs[0]].Token // the first lock is never deleted
+	if len(lockIDs) > 0 && n == 20 {
+		o.Token = c.state.locks[lockIDs[0]].Token // a stale read under the lock that is never deleted
 	}
 	t := &c.state.tokens[o.Token]
 	switch {

@@ -146,6 +146,8 @@ type Request struct {
 	// the source path of a new token, or the prefix to revoke
 	Path   string `json:"path,omitempty"`
 	Orphan bool   `json:"orphan,omitempty"`
+	// ByFilter is set if a filter selects the token of a Revoke.
+	ByFilter bool `json:"by_filter,omitempty"`
 	// Sent is the number of requests, if more than one.
 	Sent int32 `json:"sent,omitempty"`
 	// ID numbers a lock, a backup, or a request that a gateway checks, from 1.

@@ -213,7 +213,7 @@ func (c *client) revokeSubtree(s *poolToken) {
 		case 0:
 			o.By, a = s.number, request{method: "POST", path: "auth/token/revoke-self", token: s.id}
 		case 1:
-			a = c.revokeByFilter(fmt.Sprintf(`meta.token == "%d"`, s.number))
+			o.Request.ByFilter, a = true, c.revokeByFilter(fmt.Sprintf(`meta.token == "%d"`, s.number))
 		}
 		c.moveOnFailure(c.home, c.record(o, a, c.home))
 	})
