@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// roundInterval is the shortest time between two rounds of a workload.
+	// roundInterval is the shortest time between two rounds.
 	roundInterval = 300 * time.Millisecond
 	// requestTimeout is longer than the time limit of the server.
 	requestTimeout = 40 * time.Second
@@ -78,45 +78,43 @@ type load struct {
 	root     string
 	balancer *balancer
 	requests atomic.Int64
-	rounds   []atomic.Int64 // completed by each workload
+	rounds   atomic.Int64 // that are complete
+	inRound  sync.Mutex   // held during a round, and to pause the load
 
 	mu           sync.Mutex
 	expectations []expectation
 }
 
-// start runs each workload in a goroutine until stop is called.
+// start runs rounds until stop is called. In each round, all workloads run once, concurrently.
 func (l *load) start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	l.rounds = make([]atomic.Int64, len(workloads))
 	var running sync.WaitGroup
-	for i, run := range workloads {
-		running.Go(func() {
-			tick := time.NewTicker(roundInterval)
-			defer tick.Stop()
-			for round := 0; ctx.Err() == nil && !l.t.Failed(); round++ {
-				run(l, fmt.Sprintf("w%d-r%d", i, round), round)
-				l.rounds[i].Add(1)
-				<-tick.C
-			}
-		})
-	}
+	running.Go(func() {
+		tick := time.NewTicker(roundInterval)
+		defer tick.Stop()
+		for round := 0; ctx.Err() == nil && !l.t.Failed(); round++ {
+			l.runRound(round)
+			<-tick.C
+		}
+	})
 	return func() { cancel(); running.Wait() }
 }
 
-// awaitRounds waits until every workload has completed n more rounds.
-func (l *load) awaitRounds(n int64) error {
-	goals := make([]int64, len(l.rounds))
-	for i := range goals {
-		goals[i] = l.rounds[i].Load() + n
+func (l *load) runRound(round int) {
+	l.inRound.Lock()
+	defer l.inRound.Unlock()
+	var running sync.WaitGroup
+	for i, run := range workloads {
+		running.Go(func() { run(l, fmt.Sprintf("w%d-r%d", i, round), round) })
 	}
-	return grovetest.Await(l.t.Context(), "the workloads complete their rounds", func() bool {
-		for i, goal := range goals {
-			if l.rounds[i].Load() < goal {
-				return l.t.Failed()
-			}
-		}
-		return true
-	})
+	running.Wait()
+	l.rounds.Add(1)
+}
+
+// awaitRounds waits until n more rounds are complete.
+func (l *load) awaitRounds(n int64) error {
+	goal := l.rounds.Load() + n
+	return grovetest.Await(l.t.Context(), "the load completes its rounds", func() bool { return l.rounds.Load() >= goal || l.t.Failed() })
 }
 
 // send sends a request to any node. The answer must have one of the statuses.

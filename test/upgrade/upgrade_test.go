@@ -17,8 +17,7 @@ import (
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
-// roundsPerStage is the number of rounds that each workload completes between two changes of the
-// cluster.
+// roundsPerStage is the number of rounds of the load between two changes of the cluster.
 const roundsPerStage = 6
 
 // TestRollingUpgrade upgrades two of three nodes, rolls them back, and then upgrades all three.
@@ -84,7 +83,7 @@ func startPreviousRelease(t *testing.T) *cluster {
 		t.Fatal(err)
 	}
 	c.Cluster, err = grovetest.New(c.previous, t.TempDir(), 3, grovetest.Options{Storage: []string{
-		"performance_multiplier = 5", "snapshot_threshold = 100", "trailing_logs = 50", `snapshot_interval = "1s"`, `state_check_interval = "2s"`,
+		"performance_multiplier = 5", "snapshot_threshold = 100", "trailing_logs = 50", `snapshot_interval = "2s"`, `state_check_interval = "3s"`,
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -226,9 +225,12 @@ func (c *cluster) verifyReplicas() {
 	}
 }
 
-// verifyExpectations sends the read of each expectation to every node.
+// verifyExpectations sends the read of each expectation to every node. The load pauses meanwhile:
+// on a slow machine, it would add expectations faster than they are verified.
 func (c *cluster) verifyExpectations(expected []expectation) {
 	c.t.Helper()
+	c.load.inRound.Lock()
+	defer c.load.inRound.Unlock()
 	var running sync.WaitGroup
 	for _, n := range c.Nodes {
 		running.Go(func() {

@@ -99,8 +99,8 @@ func (c *restoringCluster) request(o *history.Operation) {
 	}
 	o.Token = c.known[max(0, len(c.known)-1-c.rand.IntN(recent))]
 	lockIDs := slices.Sorted(maps.Keys(c.state.locks))
-	if len(lockIDs) > 0 && n == 20 {
-		o.Token = c.state.locks[lockIDs[0]].Token // a stale read under the lock that is never deleted
+	if n == 20 {
+		o.Token = c.lockedToken()
 	}
 	t := &c.state.tokens[o.Token]
 	switch {
@@ -125,14 +125,19 @@ func (c *restoringCluster) request(o *history.Operation) {
 		}
 	case n < 37:
 		o.Kind, t.dead, t.revoked = history.Revoke, true, true
-	case len(lockIDs) < 4:
+	case len(lockIDs) < 8:
 		scopes := []history.Scope{history.TokenOnly, history.DescendantsOnly, history.WholeTree}
 		o.Kind, o.Request = history.Lock, history.Request{ID: c.lastID, Scope: scopes[c.rand.IntN(len(scopes))]}
 		c.state.locks[c.lastID] = *o
 	default:
-		o.Kind, o.Token, o.Request.ID = history.Unlock, 0, lockIDs[1+c.rand.IntN(len(lockIDs)-1)]
+		o.Kind, o.Token, o.Request.ID = history.Unlock, 0, lockIDs[4+c.rand.IntN(len(lockIDs)-4)] // the first locks stay
 		delete(c.state.locks, o.Request.ID)
 	}
+}
+
+// lockedToken returns the oldest known token that is alive and locked, or else the oldest one.
+func (c *restoringCluster) lockedToken() history.Token {
+	return c.known[max(0, slices.IndexFunc(c.known, func(t history.Token) bool { return c.state.alive(t) && c.state.locked(t) }))]
 }
 
 // admit refuses a dead or locked caller.
