@@ -31,7 +31,10 @@ func Missing(format string, args ...any) error { return fsm.Errorf(fsm.NotFound,
 // there and in errors.
 type InData struct{ Err error }
 
+// Error implements error.
 func (e *InData) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
 func (e *InData) Unwrap() error { return e.Err }
 
 // Unreachable returns a 503 error for an external service that did not respond in time. The message
