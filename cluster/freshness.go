@@ -15,8 +15,9 @@ import (
 // nothing: heartbeats also reach a follower that gets no entries, they wait in the socket of a
 // paused process, and a paused leader still believes that it leads.
 
-// refreshInterval is how often a node without linearizable reads confirms its state.
-const refreshInterval = time.Second
+// refreshInterval is how often a node without linearizable reads confirms its state. The
+// wake-ups are a noticeable part of an idle node's CPU time.
+const refreshInterval = 2 * time.Second
 
 // freshness records when the replica was last known to be current.
 type freshness struct {
@@ -65,7 +66,7 @@ func (n *Node) stateAge() time.Duration {
 func (n *Node) keepFresh() {
 	for n.tasks.Context().Err() == nil {
 		_, known, leaderCtx := n.leader.Current()
-		if known && n.stateAge() > refreshInterval/2 {
+		if known && n.stateAge() > refreshInterval/4 {
 			if err := n.refresh(leaderCtx); err != nil {
 				n.cfg.Logger.Trace("failed to confirm that the state is current", "error", err)
 			}
