@@ -148,3 +148,16 @@ func TestLockUnlockAndRevokeInTheBrowser(t *testing.T) {
 	b.follow("#confirm")
 	b.waitText("Revoked 7 tokens and 1 lease.")
 }
+
+func TestLockDescendants(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	f := s.createTeams()
+	u := s.signIn(s.Root)
+	alone := u.get("/ui/tokens/lock?accessor="+f.deploy.accessor).want(200, "Lock 1 token", "keep working").wantNo("signs you out")
+	tree := alone.linkTo("Lock all descendants")
+	u.get(tree).want(200, "Lock 4 tokens")
+	u.post(tree, url.Values{"expect": {"4"}, "name": {"tree"}}).want(200, "Locked 4 tokens.")
+	u.get("/ui/locks").want(200, "With descendants")
+	s.wantMatches("locked == true", 4)
+}

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -113,5 +114,32 @@ func TestTokenPagesShowHostileText(t *testing.T) {
 		b.open(path)
 		b.waitFor(`main.innerText.includes("<img src") && !main.innerText.includes("\u202e") && !main.querySelector("img")`)
 		b.audit("hostile-" + name)
+	}
+}
+
+func TestPastedTokenIsFoundByPost(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	f := s.createTeams()
+	u := s.signIn(s.Root)
+	u.get("/ui/tokens").want(200, `role="search" method="post"`)
+	for _, path := range []string{"/ui/tokens", "/ui/trees", "/ui/tokens/revoke", "/ui/tokens/lock", "/ui/tokens/renew"} {
+		for _, text := range []string{f.deploy.id, f.deploy.accessor, `accessor == "` + f.deploy.id + `"`} {
+			u.post(path, url.Values{"filter": {text}}).want(200, `accessor == "`+f.deploy.accessor).wantNo(f.deploy.id)
+		}
+		u.post(path, url.Values{"filter": {f.deploy.id + "x"}}).want(404, "No live token").wantNo(f.deploy.id)
+		u.post(path, url.Values{"filter": {`color == "red"`}}).want(400, "unknown field")
+	}
+}
+
+// TestFilterIsNotParsedForAnEndedSession: an error of the parser would show that it has run.
+func TestFilterIsNotParsedForAnEndedSession(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	ended := s.createChild(s.Root, obj{})
+	u := s.signIn(ended.id)
+	s.api("POST", "auth/token/revoke", obj{"token": ended.id})
+	for _, path := range []string{"/ui/tokens", "/ui/trees", "/ui/tokens/revoke", "/ui/tokens/lock", "/ui/tokens/renew"} {
+		u.get(withFilter(path, `color == "red"`)).want(200, "Sign in again").wantNo("unknown field")
 	}
 }

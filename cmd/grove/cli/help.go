@@ -110,7 +110,7 @@ var examples = map[string]string{
 	"token capabilities": "grove token capabilities auth/token/create",
 	"token create":       "grove token create -policy=ci -ttl=1h -use-limit=3 -metadata=owner=team-a",
 	"token list":         `grove token list -filter='meta.owner=="team-a"' -sort=expires`,
-	"token lock":         `grove token lock team-a -filter='meta.owner=="team-a"' -until=monday -reason=audit`,
+	"token lock":         `grove token lock team-a -filter='meta.owner=="team-a"' -descendants -until=monday -reason=audit`,
 	"token locks":        "grove token locks",
 	"token unlock":       "grove token unlock team-a",
 	"token lookup":       "grove token lookup -accessor fSFDDbwrfN8BL0mbLMd8Evxl",

@@ -72,7 +72,7 @@ func TestPasswordIsNotShown(t *testing.T) {
 // TestRevokeAsksOnATerminal checks that only a yes revokes, and only the number that was shown.
 func TestRevokeAsksOnATerminal(t *testing.T) {
 	t.Parallel()
-	const preview, revocation = `{"dry_run":true,"filter":"f"}`, `{"expect":7,"filter":"f"}`
+	const preview, revocation = `{"dry_run":true,"filter":"role==f"}`, `{"expect":7,"filter":"role==f"}`
 	for answer, want := range map[string]string{"y": revocation, "": preview, "no": preview} {
 		f := newFakeServer(t, respondWith(200, `{"data":{"dry_run":true,"matched":2,"tokens":7},"warnings":["your own token"]}`))
 		keyboard, program := newTerminal(t)
@@ -82,7 +82,7 @@ func TestRevokeAsksOnATerminal(t *testing.T) {
 		var shown bytes.Buffer
 		env := cmdtest.Env(map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"})
 		env.Stdin, env.Stderr = program, &shown
-		code := Run(t.Context(), []string{"token", "revoke", "-filter=f", "-format=json"}, env)
+		code := Run(t.Context(), []string{"token", "revoke", "-filter=role==f", "-format=json"}, env)
 		if last, _ := f.requests(); last.body != want || (code == 0) != (want == revocation) {
 			t.Errorf("answer %q: got code %d after %s, want %s", answer, code, last.body, want)
 		}

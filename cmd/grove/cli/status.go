@@ -132,6 +132,10 @@ func orNone(v any) any {
 func newEvents(env *process.Env) *cobra.Command {
 	var filter, types, after string
 	c := clientCommand(env, "events", "Follow the events of tokens, leases and leaders", cobra.NoArgs, func(s *session, _ []string) error {
+		filter, err := s.withoutTokens(filter)
+		if err != nil {
+			return err
+		}
 		return s.client.Subscribe(s.ctx, client.Subscription{
 			Query:   queryOf(map[string]string{"filter": filter, "types": types, "after": after}),
 			OnEvent: s.printEvent,
@@ -164,7 +168,10 @@ func (s *session) printEvent(e client.Event) error {
 
 func newTop(env *process.Env) *cobra.Command {
 	var cfg top.Config
-	c := clientCommand(env, "top", "Watch nodes, rates, queues and events", cobra.NoArgs, func(s *session, _ []string) error {
+	c := clientCommand(env, "top", "Watch nodes, rates, queues and events", cobra.NoArgs, func(s *session, _ []string) (err error) {
+		if cfg.Filter, err = s.withoutTokens(cfg.Filter); err != nil {
+			return err
+		}
 		if s.print.Width == 0 || !s.print.ForHumans() {
 			return top.PrintOnce(s.ctx, s.client, cfg, s.print)
 		}

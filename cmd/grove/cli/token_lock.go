@@ -49,7 +49,7 @@ func (f *lockFlags) run(s *session, args []string) error {
 	if f.filter == "" {
 		return errors.New("-filter is needed: it selects the tokens to lock")
 	}
-	body := map[string]any{"filter": f.filter, "reason": f.reason}
+	body := map[string]any{"reason": f.reason}
 	if f.descendants { // earlier releases refuse the field
 		body["descendants"] = true
 	}
@@ -62,6 +62,10 @@ func (f *lockFlags) run(s *session, args []string) error {
 			return err
 		}
 		body["until"] = until.Format(time.RFC3339)
+	}
+	var err error
+	if body["filter"], err = s.withoutTokens(f.filter); err != nil {
+		return err
 	}
 	outcome := "Success! Locked"
 	if f.dryRun {

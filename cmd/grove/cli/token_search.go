@@ -64,6 +64,8 @@ func filterHelp() string {
 
   "ci" in policies and meta.owner == "team-a" and not expires < "24h"
 
+A token or an accessor alone selects that token.
+
 Operators: == != < <= > >= in, contains, matches, is empty; and, or, not. Fields:
 `)
 	for _, f := range filter.Fields() {
@@ -102,7 +104,11 @@ func (f *listFlags) run(s *session, _ []string) error {
 
 // readPages returns one page or, with -all, the last page with the tokens of all pages.
 func (f *listFlags) readPages(s *session) (*client.Response, error) {
-	query := queryOf(map[string]string{"filter": f.filter, "sort": f.sort, "after": f.after, "limit": strconv.Itoa(f.limit)})
+	text, err := s.withoutTokens(f.filter)
+	if err != nil {
+		return nil, err
+	}
+	query := queryOf(map[string]string{"filter": text, "sort": f.sort, "after": f.after, "limit": strconv.Itoa(f.limit)})
 	if f.all {
 		query.Set("limit", strconv.Itoa(maxPageSize))
 	}
@@ -128,10 +134,6 @@ func (f *listFlags) readPages(s *session) (*client.Response, error) {
 
 // revokeByFilter runs `grove token revoke -filter`.
 func (f *revokeFlags) revokeByFilter(s *session, args []string) error {
-	body := map[string]any{"filter": f.filter}
-	if f.changed("expect") {
-		body["expect"] = f.expect
-	}
 	switch {
 	case len(args) > 0 || f.self || f.accessor || f.mode != "":
 		return errors.New("-filter cannot be combined with an argument, -self, -accessor or -mode; is the filter in quotes?")
@@ -139,6 +141,18 @@ func (f *revokeFlags) revokeByFilter(s *session, args []string) error {
 		return errors.New("-filter is empty")
 	case f.changed("expect") && !f.yes:
 		return errors.New("-expect needs -yes")
+	case !f.dryRun && !f.yes && !s.canConfirm():
+		return errors.New("cannot ask for confirmation without a terminal: preview with -dry-run, and revoke with -yes")
+	}
+	text, err := s.withoutTokens(f.filter)
+	if err != nil {
+		return err
+	}
+	body := map[string]any{"filter": text}
+	if f.changed("expect") {
+		body["expect"] = f.expect
+	}
+	switch {
 	case f.dryRun:
 		return s.printDryRun(revokeByFilterPath, body)
 	case !f.yes:
@@ -157,9 +171,6 @@ func (f *revokeFlags) revokeByFilter(s *session, args []string) error {
 
 // confirmRevocation shows a dry run, and returns the number of tokens that the user confirmed.
 func (s *session) confirmRevocation(body map[string]any) (int64, error) {
-	if !s.canConfirm() {
-		return 0, errors.New("cannot ask for confirmation without a terminal: preview with -dry-run, and revoke with -yes")
-	}
 	a, err := s.client.DryRun(s.ctx, revokeByFilterPath, body)
 	if err != nil {
 		return 0, err

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -153,6 +154,33 @@ func TestSearchCommandsOnAServer(t *testing.T) {
 	} {
 		if got := run(c.args); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got\n%s\nwant %q in it", c.args, got, c.want)
+		}
+	}
+}
+
+func TestPastedTokenStaysOutOfURLs(t *testing.T) {
+	t.Parallel()
+	const id = "hvs.0123456789abcdefghijKLMN"
+	for _, command := range []string{"token list", "token tree", "events", "top", "token lock l", "token revoke -yes"} {
+		var resolved atomic.Bool
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			switch sent := r.RequestURI + string(body); {
+			case r.RequestURI == "/v1/auth/token/lookup":
+				io.WriteString(w, `{"data":{"accessor":"FOUND"}}`)
+			case strings.Contains(sent, id):
+				t.Errorf("%s has sent %s", command, sent)
+				fallthrough
+			case strings.Contains(sent, "FOUND"):
+				resolved.Store(true)
+				http.Error(w, `{"errors":["enough"]}`, http.StatusBadRequest)
+			default:
+				io.WriteString(w, `{"data":{}}`)
+			}
+		}))
+		defer s.Close()
+		if r := runAt(t, s.URL, append(strings.Fields(command), "-filter="+id)...); !resolved.Load() {
+			t.Errorf("%s: got %+v, want a request with the accessor", command, r)
 		}
 	}
 }

@@ -113,7 +113,11 @@ func (f *treeFlags) query(s *session, args []string) (url.Values, error) {
 	case f.filter != "" && (f.path != "" || tokenArg(args) != ""):
 		return nil, errors.New("-filter cannot be combined with -path or an accessor")
 	case f.filter != "":
-		query.Set("filter", f.filter)
+		text, err := s.withoutTokens(f.filter)
+		if err != nil {
+			return nil, err
+		}
+		query.Set("filter", text)
 	case f.path != "" && tokenArg(args) != "":
 		return nil, errors.New("-path cannot be combined with an accessor")
 	case f.path != "":

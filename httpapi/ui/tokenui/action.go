@@ -94,17 +94,19 @@ type actionPage struct {
 	Form    url.Values // of a refused confirmation
 	Err     error
 	Changed bool // the confirmed number of tokens was out of date
+	// Descendants is set if a lock is to cover the descendants of the target.
+	Descendants bool
 }
 
 var errChanged = page.Errorf(http.StatusConflict, "The number of tokens has changed since the dry run, so nothing was done. Review the new numbers.")
 
 func serveAction(a action) func(*page.Context) error {
 	return func(c *page.Context) (err error) {
-		p := &actionPage{Form: c.Request.PostForm}
+		p := &actionPage{Form: c.Request.PostForm, Descendants: locksDescendants(c)}
 		if p.Target, err = readTarget(c); err != nil {
 			return explainEnded(c, err)
 		}
-		if f := p.Target.Filter; f.Text == "" || f.Error != nil {
+		if p.Target.Filter.Text == "" {
 			return p.render(c, a.verb())
 		}
 		if expect, confirmed := readConfirmation(c); confirmed {
@@ -116,6 +118,10 @@ func serveAction(a action) func(*page.Context) error {
 			p.Err = errChanged
 		}
 		p.Effect, err = a.dryRun(c, p.Target)
+		if isInvalidFilter(err) {
+			p.Target.Filter.refuse(err)
+			p.Err, err = nil, nil
+		}
 		if p.Err = cmp.Or(p.Err, err); page.Status(p.Err) >= http.StatusInternalServerError {
 			return p.Err
 		}
@@ -152,6 +158,7 @@ type effect struct {
 	ByEngine                counts `json:"leases_by_engine"`
 	Sample                  []token
 	Warnings                []string
+	IncludesCaller          bool `json:"includes_caller"` // only in the report of a lock
 }
 
 func postForEffect(c *page.Context, path page.APIPath, body map[string]any) (*effect, error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
 // filterBox is the input field for a filter.
@@ -24,15 +25,19 @@ type filterError struct {
 	Before, Wrong, After string
 }
 
-func newFilterBox(text string) filterBox {
-	box := filterBox{Text: strings.TrimSpace(text)}
-	if _, err := filter.Parse(box.Text); err != nil {
-		box.Error = &filterError{Message: err.Error()}
-		if at := locateError(box.Text, err.Error()); at != nil {
-			box.Error.Before, box.Error.Wrong, box.Error.After = box.Text[:at[0]], box.Text[at[0]:at[1]], box.Text[at[1]:]
-		}
+// newFilterBox does not parse the text. The API does, after it has checked the user's token.
+func newFilterBox(text string) filterBox { return filterBox{Text: strings.TrimSpace(text)} }
+
+// refuse marks the part of the text that a message of the API refers to.
+func (b *filterBox) refuse(err error) {
+	b.Error = &filterError{Message: err.Error()}
+	if at := locateError(b.Text, err.Error()); at != nil {
+		b.Error.Before, b.Error.Wrong, b.Error.After = b.Text[:at[0]], b.Text[at[0]:at[1]], b.Text[at[1]:]
 	}
-	return box
+}
+
+func isInvalidFilter(err error) bool {
+	return page.Status(err) == http.StatusBadRequest && strings.HasPrefix(err.Error(), "invalid filter: ")
 }
 
 // status returns the HTTP status of a page with the box.

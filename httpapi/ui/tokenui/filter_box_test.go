@@ -3,7 +3,18 @@ package tokenui
 import (
 	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/fsm/filter"
 )
+
+// parsedBox returns the box after the API has parsed its text.
+func parsedBox(text string) filterBox {
+	box := newFilterBox(text)
+	if _, err := filter.Parse(box.Text); err != nil {
+		box.refuse(err)
+	}
+	return box
+}
 
 func TestFilterErrorsHaveAPosition(t *testing.T) {
 	for _, want := range []string{
@@ -17,7 +28,7 @@ func TestFilterErrorsHaveAPosition(t *testing.T) {
 		`«(»role == ")" or (path == "a")`,
 		`role == "a"«)» or path == "a"`,
 	} {
-		e := newFilterBox(strings.NewReplacer("«", "", "»", "").Replace(want)).Error
+		e := parsedBox(strings.NewReplacer("«", "", "»", "").Replace(want)).Error
 		if got := e.Before + "«" + e.Wrong + "»" + e.After; got != want {
 			t.Errorf("got %s, want %s; the message is %s", got, want, e.Message)
 		}
@@ -28,7 +39,7 @@ func FuzzFilterBox(f *testing.F) {
 	f.Add(`(meta.ä == "\"" ö`)
 	f.Add("\xff ==")
 	f.Fuzz(func(t *testing.T, text string) {
-		box := newFilterBox(text)
+		box := parsedBox(text)
 		if e := box.Error; e != nil && e.Wrong != "" && e.Before+e.Wrong+e.After != box.Text {
 			t.Errorf("got the parts %+v, want those of %q", e, box.Text)
 		}

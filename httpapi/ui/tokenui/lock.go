@@ -20,6 +20,7 @@ var needCreateLock = page.Need(locksPath+placeholderLock, "update", "sudo")
 // lock is a lock as the API describes it.
 type lock struct {
 	Name, Filter, Reason string
+	Descendants          bool
 	Created              time.Time
 	Expires              *time.Time `json:"expire_time"`
 	Tokens               int        // 0 in a list
@@ -85,9 +86,20 @@ type lockCreation struct{}
 
 func (lockCreation) verb() string { return "Lock" }
 
+// locksDescendants reads the choice from the address, because the dry run depends on it.
+func locksDescendants(c *page.Context) bool { return c.Query("descendants") == "true" }
+
+// ToggleDescendantsURL returns the address of the dry run with the other choice.
+func (p *actionPage) ToggleDescendantsURL() string {
+	if p.Descendants {
+		return p.Target.ActionURL("lock")
+	}
+	return p.Target.ActionURL("lock") + "&descendants=true"
+}
+
 func (lockCreation) dryRun(c *page.Context, t target) (*effect, error) {
 	name := cmp.Or(strings.TrimSpace(c.Form("name")), placeholderLock)
-	return postForEffect(c, lockPath(name), map[string]any{"filter": t.Filter.Text, "dry_run": true, "summary": true})
+	return postForEffect(c, lockPath(name), map[string]any{"filter": t.Filter.Text, "descendants": locksDescendants(c), "dry_run": true, "summary": true})
 }
 
 func (lockCreation) apply(c *page.Context, t target, expect *int) error {
@@ -95,7 +107,9 @@ func (lockCreation) apply(c *page.Context, t target, expect *int) error {
 	if err := checkLockName(c, name); err != nil {
 		return err
 	}
-	body := map[string]any{"filter": t.Filter.Text, "reason": c.Form("reason"), "ttl": strings.TrimSpace(c.Form("ttl"))}
+	body := map[string]any{
+		"filter": t.Filter.Text, "descendants": locksDescendants(c), "reason": c.Form("reason"), "ttl": strings.TrimSpace(c.Form("ttl")),
+	}
 	if expect != nil {
 		body["expect"] = *expect
 	}

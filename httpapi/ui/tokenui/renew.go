@@ -24,9 +24,17 @@ type renewal struct{}
 
 func (renewal) verb() string { return "Renew" }
 
-// renewable selects those tokens of a target that can be renewed.
-func renewable(t target) string {
-	return "(" + t.Filter.Text + ") and renewable == true and expires is not empty"
+// listRenewable lists those tokens of a target that can be renewed. It parses the user's filter
+// alone first, because a text with unmatched parentheses could escape the added conditions.
+func listRenewable(c *page.Context, t target, q listQuery) (tokenList, error) {
+	if !c.Can(needSearch) {
+		return tokenList{}, page.Errorf(http.StatusForbidden, "%s", needSearch.Explain())
+	}
+	if _, err := filter.Parse(t.Filter.Text); err != nil {
+		return tokenList{}, page.Errorf(http.StatusBadRequest, "%v", err)
+	}
+	q.filter = "(" + t.Filter.Text + ") and renewable == true and expires is not empty"
+	return listTokens(c, q)
 }
 
 func (renewal) dryRun(c *page.Context, t target) (*effect, error) {
@@ -39,7 +47,7 @@ func (renewal) dryRun(c *page.Context, t target) (*effect, error) {
 	case t.Token != nil:
 		return &effect{}, nil
 	}
-	list, err := listTokens(c, listQuery{filter: renewable(t), sort: "expires", limit: renewalSample})
+	list, err := listRenewable(c, t, listQuery{sort: "expires", limit: renewalSample})
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +89,7 @@ type renewalProgress struct {
 // renewBatch renews the next tokens of a filter. It starts with the newest, so that tokens that are
 // created after the confirmation are never included.
 func renewBatch(c *page.Context, t target, increment time.Duration, expect *int) error {
-	list, err := listTokens(c, listQuery{filter: renewable(t), sort: "-created", limit: renewalBatch, after: c.Form("after")})
+	list, err := listRenewable(c, t, listQuery{sort: "-created", limit: renewalBatch, after: c.Form("after")})
 	switch {
 	case err != nil:
 		return err

@@ -36,12 +36,10 @@ type search struct {
 // newSearch lists the tokens that the address selects. A refused filter is part of the result.
 func newSearch(c *page.Context, sort string, limit int) (s *search, err error) {
 	s = &search{Filter: newFilterBox(c.Query("filter")), Sort: sort, URL: c.Request.URL.Path}
-	if s.Filter.Error != nil {
-		return s, nil
-	}
 	s.List, err = listTokens(c, listQuery{filter: s.Filter.Text, sort: sort, limit: limit, after: c.Query("after"), before: c.Query("before")})
 	if page.Status(err) == http.StatusBadRequest {
-		s.Filter.Error, err = &filterError{Message: err.Error()}, nil
+		s.Filter.refuse(err)
+		return s, nil
 	}
 	if s.Filter.Text != "" && s.List.Count > 0 {
 		s.Offers = offersFor(c, target{Filter: s.Filter})

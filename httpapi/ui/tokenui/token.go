@@ -19,6 +19,9 @@ type token struct {
 	Accessor string `json:"accessor"`
 	Parent   string `json:"parent"`
 	Children int    `json:"children"`
+	// If an ancestor ends first, lists and lineages show that end as ExpireTime.
+	EndsWithAncestor bool       `json:"ends_with_ancestor"`
+	OwnExpireTime    *time.Time `json:"own_expire_time"`
 }
 
 // Name returns a text for links and titles.
@@ -30,8 +33,16 @@ func (t token) ShortAccessor() string { return t.Accessor[:min(len(t.Accessor), 
 // Created returns the time of the creation.
 func (t token) Created() time.Time { return time.Unix(t.CreationTime, 0) }
 
+// ownExpiry returns the deadline that a renewal moves, nil if there is none.
+func (t token) ownExpiry() *time.Time {
+	if t.EndsWithAncestor {
+		return t.OwnExpireTime
+	}
+	return t.ExpireTime
+}
+
 // CanRenew reports whether a renewal can move the expiry.
-func (t token) CanRenew() bool { return t.Renewable != nil && *t.Renewable && t.ExpireTime != nil }
+func (t token) CanRenew() bool { return t.Renewable != nil && *t.Renewable && t.ownExpiry() != nil }
 
 // ownPolicies omits the policy "default" if the token has others.
 func (t token) ownPolicies() []string {

@@ -80,16 +80,9 @@ func (l lineage) Complete() bool {
 	return l.Token.Orphan || len(l.Ancestors) > 0 && l.Ancestors[0].Orphan
 }
 
-// End returns the earliest expiry in the lineage, which ends the token. It is nil if there is none.
-func (l lineage) End() *time.Time {
-	end := l.Token.ExpireTime
-	for _, a := range l.Ancestors {
-		if a.ExpireTime != nil && (end == nil || a.ExpireTime.Before(*end)) {
-			end = a.ExpireTime
-		}
-	}
-	return end
-}
+// End returns the earliest expiry of the token and its ancestors, nil if there is none. Without the
+// permission to read the lineage, it is the token's own.
+func (l lineage) End() *time.Time { return l.Token.ExpireTime }
 
 // moment is an entry of a time line.
 type moment struct {
@@ -109,9 +102,9 @@ func (l lineage) Timeline() (moments []moment) {
 	add("Created", new(t.Created()), false)
 	add("Last renewed", t.LastRenewal, false)
 	add("Last used", &t.LastUsed, false)
-	add("Expires", t.ExpireTime, true)
-	if end := l.End(); end != t.ExpireTime {
-		add("Ends with an ancestor", end, true)
+	add("Expires", t.ownExpiry(), true)
+	if t.EndsWithAncestor {
+		add("Ends with an ancestor", l.End(), true)
 	}
 	if t.ExplicitMaxTTL > 0 {
 		add("Limit of renewals", new(t.Created().Add(time.Duration(t.ExplicitMaxTTL)*time.Second)), true)

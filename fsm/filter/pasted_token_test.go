@@ -1,0 +1,28 @@
+package filter
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+func TestReplaceTokens(t *testing.T) {
+	const id, unknown = "hvs.0123456789abcdefghijKLMN", "hvb.0123456789abcdefghij-_MN"
+	accessorOf := func(pasted token.ID) (token.Accessor, error) {
+		if pasted == id || pasted == "custom+id==" {
+			return "A", nil
+		}
+		return "", errors.New("unknown")
+	}
+	for text, want := range map[string]string{
+		" " + id + "\n": `accessor == "A"`, `"` + id + `"`: `accessor == "A"`, "custom+id==": `accessor == "A"`,
+		`ancestor == "` + id + `" or parent==` + id: `ancestor == "A" or parent==A`,
+		`role==ci`: `role==ci`, `ttl<1h`: `ttl<1h`, `path contains "hvs."`: `path contains "hvs."`, " ": " ",
+		unknown: "", `accessor == "` + unknown + `" or accessor == ` + id: "",
+	} {
+		if got, err := ReplaceTokens(text, accessorOf); got != want || (err != nil) != (want == "") {
+			t.Errorf("%q: got %q, error %v, want %q", text, got, err, want)
+		}
+	}
+}
