@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -214,10 +215,7 @@ func (v *faultTarget) transfer(ctx context.Context, s fault.Step) error {
 	for range 1 + s.Level%3 {
 		if l := v.Leader(ctx); l >= 0 {
 			err := v.nodes[l].call(ctx, http.MethodPut, "sys/step-down", v.token, nil, nil)
-			// These errors are expected while other faults are active: the node may have lost
-			// leadership, may have no successor, or may have been killed.
-			var gone *url.Error
-			if err != nil && !errors.As(err, &gone) && !strings.Contains(err.Error(), "503") && !strings.Contains(err.Error(), "leadership was not transferred") {
+			if err != nil && !isExpectedTransferError(err) {
 				return err
 			}
 		}
@@ -226,6 +224,15 @@ func (v *faultTarget) transfer(ctx context.Context, s fault.Step) error {
 		}
 	}
 	return nil
+}
+
+// isExpectedTransferError reports whether other faults or the load explain a failed step-down. The
+// node may have been killed, may have lost leadership, may have no successor, or may be restoring a
+// backup.
+func isExpectedTransferError(err error) bool {
+	var gone *url.Error
+	return errors.As(err, &gone) || slices.ContainsFunc([]string{"503", "leadership was not transferred", "leadership is being transferred"},
+		func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 
 // undo brings a node back to normal: running, with a free disk and the correct clock.
