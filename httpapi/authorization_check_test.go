@@ -166,6 +166,7 @@ func TestCheckRefusesARepeatAfterAccessHasEnded(t *testing.T) {
 			{teamLockPath, `{"filter":"accessor == \"ACCESSOR\""}`},
 			{}, // expiry
 		} {
+			s.clock = s.clock.Add(time.Second) // a revocation by filter also covers last uses at its own instant
 			parent := s.token(obj{})
 			created := s.post(parent, "auth/token/create", obj{"policies": arr{"shop"}, "num_uses": uses, "ttl": 5})
 			id := created.text("auth.client_token")
