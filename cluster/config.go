@@ -32,6 +32,9 @@ type Config struct {
 	Advertise Advertise
 	// Join configures how the node finds and joins a cluster.
 	Join Join
+	// Memory is the memory of the node in bytes. The memory budget derives from that of the
+	// smallest voter. 0 means unknown.
+	Memory int64
 	// Multiplier scales the election and leader timeouts. The default, 1, suits a LAN.
 	Multiplier float64
 	Logger     hclog.Logger

@@ -91,6 +91,7 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.clusterID(), Incarnation: ir.identity.incarnation()},
 		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
 		Clock: ir.cfg.Now().UnixNano(), ClusterVersion: fsm.ClusterVersion,
+		Memory: ir.cfg.Memory,
 	}
 	if s := ir.peers.tls.Current(); s != nil {
 		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}

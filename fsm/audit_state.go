@@ -11,6 +11,7 @@ import (
 type auditState struct {
 	table *audit.Table // never nil
 	purge PurgeProgress
+	bytes int // auditFootprint of table
 }
 
 // PurgeProgress counts the reclaim steps that PurgeDead has taken, each after the deaths were
@@ -45,6 +46,7 @@ func (a *auditState) rows(yield func(RowKind, any) error) error {
 
 // restore adds a row that rows has yielded.
 func (a *auditState) restore(kind RowKind, body []byte) error {
+	defer func() { a.bytes = auditFootprint(a.table) }()
 	switch kind {
 	case RowAuditDevice:
 		return decodeRow(body, func(d audit.Device) error {
@@ -68,7 +70,7 @@ func (a *auditState) restore(kind RowKind, body []byte) error {
 
 // setAudit replaces the table of audit devices. All earlier authorisations become stale.
 func (m *Machine) setAudit(t *audit.Table) Result {
-	m.audit.table = t
+	m.audit.table, m.audit.bytes = t, auditFootprint(t)
 	return m.rules.bumpEpoch(auditKey)
 }
 

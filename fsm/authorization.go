@@ -67,7 +67,7 @@ func (c *PutPolicy) apply(m *Machine, _ *applyContext) Result {
 	case policy.Root:
 		return refuse(Invalid, "cannot update %q policy", policy.Root)
 	}
-	m.rules.policies = m.rules.policies.Put(c.Policy.Name, c.Policy, 0)
+	putCounted(&m.rules.policies, c.Policy.Name, c.Policy, policyFootprint)
 	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Policy.Name}})
 	return m.rules.bumpEpoch(policyKey(c.Policy.Name))
 }
@@ -115,7 +115,7 @@ func (c *PutRole) apply(m *Machine, _ *applyContext) Result {
 	if c.Role.Name == "" {
 		return refuse(Invalid, "a role needs a name")
 	}
-	m.rules.roles = m.rules.roles.Put(c.Role.Name, c.Role, 0)
+	putCounted(&m.rules.roles, c.Role.Name, c.Role, roleFootprint)
 	return m.rules.bumpEpoch(roleKey(c.Role.Name))
 }
 

@@ -242,5 +242,5 @@ func (c *ByBatch) apply(m *Machine, x *applyContext) Result {
 	if readsChanged(m, c.command) || isSuspended(c.command, m.tokens.BatchLocks(&c.Token, m.meta.at)) {
 		return Result{Stale: true}
 	}
-	return c.command.apply(m, &applyContext{index: x.index, at: x.at})
+	return m.applyEffect(c.command, &applyContext{index: x.index, at: x.at})
 }

@@ -53,6 +53,8 @@ func checkRest(m *Machine) error {
 		m.leases.check,
 		func() error { return m.keys.check(m.StateVersion()) },
 		m.membership.check,
+		m.checkMemory,
+		func() error { return m.budget.check(m.meta.version) },
 	} {
 		if err := check(); err != nil {
 			return err

@@ -46,10 +46,10 @@ func (c *Initialize) apply(m *Machine, x *applyContext) Result {
 	}
 	m.meta.identity = Identity{ClusterID: c.ClusterID, ClusterName: c.ClusterName, Salt: c.Salt}
 	for _, p := range c.Policies {
-		m.rules.policies = m.rules.policies.Put(p.Name, p, 0)
+		putCounted(&m.rules.policies, p.Name, p, policyFootprint)
 	}
 	for _, mt := range c.Mounts {
-		m.mounts.byPath = m.mounts.byPath.Put(mt.Path, mt, 0)
+		putCounted(&m.mounts.byPath, mt.Path, mt, mountFootprint)
 	}
 	m.rules.epoch++
 	return Result{Token: &root}

@@ -221,6 +221,9 @@ const (
 
 	KindPutSetting Kind = 165
 
+	KindDeriveMemoryBudget Kind = 170
+	KindPutMemoryBudget    Kind = 171
+
 	KindSettleTokens Kind = 190
 )
 
@@ -306,6 +309,9 @@ var commandTypes = map[Kind]func() Command{
 	KindChargeToken: func() Command { return new(ChargeToken) },
 
 	KindPutSetting: func() Command { return new(PutSetting) },
+
+	KindDeriveMemoryBudget: func() Command { return new(DeriveMemoryBudget) },
+	KindPutMemoryBudget:    func() Command { return new(PutMemoryBudget) },
 
 	KindSettleTokens: func() Command { return new(SettleTokens) },
 }

@@ -149,6 +149,8 @@ var workCases = []workCase{
 		rec, _ := c.m.Lookup(nthHash(2), c.at)
 		return &SettleTokens{Tokens: []token.Accessor{rec.Accessor}, Inherited: token.Inherited{DisplayName: "token-creator"}}
 	}},
+	{KindDeriveMemoryBudget, func(*largeState) Command { return &DeriveMemoryBudget{Bytes: MaxMemoryBudget, Node: "n1"} }},
+	{KindPutMemoryBudget, func(c *largeState) Command { return &PutMemoryBudget{Caller: c.as(c.root)} }},
 	{KindPutSetting, func(c *largeState) Command {
 		return &PutSetting{Caller: c.as(c.root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
 	}},

@@ -334,7 +334,7 @@ func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) R
 	if refusal != nil {
 		r = *refusal
 	} else {
-		r = c.command.apply(m, &x)
+		r = m.applyEffect(c.command, &x)
 	}
 	if charged != nil && m.tokens.refund(ref, &r) {
 		charged = nil

@@ -127,7 +127,7 @@ func (ls *Leases) revokeIssuedSince(now *Leases) {
 		if !ok {
 			mt = now.mounts.mountByUUID(uuid)
 		}
-		ls.mounts.disabled = ls.mounts.disabled.Put(uuid, mt, 0)
+		putCounted(&ls.mounts.disabled, uuid, mt, mountFootprint)
 		ls.mounts.setStorage(uuid, now.mounts.stores.At(uuid))
 	})
 }
@@ -203,7 +203,7 @@ func (ls *Leases) restore(kind RowKind, body []byte) error {
 	case RowLeasePrefixRevocation:
 		return decodeRow(body, func(c lease.PrefixRevocation) error { return ls.table.Restore(c) })
 	}
-	return decodeRow(body, func(mt mount.Mount) error { return putUnique(&ls.mounts.disabled, mt.UUID, mt) })
+	return decodeRow(body, func(mt mount.Mount) error { return putUnique(&ls.mounts.disabled, mt.UUID, mt, mountFootprint) })
 }
 
 // Get returns the live lease with that ID.

@@ -44,6 +44,12 @@
 // RevokeByFilter, and PutLock for descendants: without a usable Preselection, they read every token
 // once. Their writes are bounded like all others.
 //
+// # Memory budget
+//
+// One budget bounds the memory of the whole state. memoryAreas counts it, and applyEffect refuses
+// the commands that would enlarge a full state; see grower. The counts are estimates from lengths
+// and never read the allocator, so every replica decides alike.
+//
 // # Reclaiming
 //
 // Each entry unlinks a bounded number of dead tokens, in an order that depends on the logical state
@@ -143,6 +149,7 @@ type Machine struct {
 	maintenance  Maintenance
 	keys         keyState
 	audit        auditState
+	budget       MemoryBudget
 	decodeBuffer decodeBuffer
 }
 
@@ -270,8 +277,8 @@ func (m *Machine) applyGroup(g Group, cs []Command, out []Result) []Result {
 	return out
 }
 
-// applyCommand is the only path to the apply method of a command: check and charge the caller,
-// apply the effect, then revoke a caller that has no uses left.
+// applyCommand checks and charges the caller, applies the effect, and then revokes a caller that
+// has no uses left.
 func (m *Machine) applyCommand(c Command) Result {
 	x := applyContext{index: m.meta.index, at: m.meta.at}
 	charged, refusal := m.authorizeCaller(c, &x)
@@ -279,7 +286,7 @@ func (m *Machine) applyCommand(c Command) Result {
 	if refusal != nil {
 		r = *refusal
 	} else {
-		r = c.apply(m, &x)
+		r = m.applyEffect(c, &x)
 	}
 	r.Index, r.At = m.meta.index, m.meta.at
 	if charged != nil && !m.tokens.refund(x.caller, &r) {

@@ -336,7 +336,7 @@ func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
 //   - the identity, members, trusted authorities and autopilot configuration;
 //   - the join tokens, because old ones would be valid again;
 //   - the audit devices, because an old list would interrupt the audit log;
-//   - the schedules of automatic snapshots, and the cluster version;
+//   - the schedules of automatic snapshots, the memory budget and the cluster version;
 //   - the sessions with their results, so that no proposal is applied twice.
 //
 // Index and time never go back, so expired tokens stay dead. The authorisation epoch increases, so
@@ -371,6 +371,8 @@ func (m *Machine) MergeConfiguration(now *Machine) RestoreReport {
 	m.keys.revokedPaths.AddLostRange(revokedpath.LostRange{From: from, To: m.StateVersion(), At: m.meta.at})
 	c.Effects = &RestoreEffects{Changes: m.keepProtections(now)}
 	m.tokens.coverDescendants()
+	m.budget = now.budget
+	m.budget.ReserveStart = 0 // the reserves start anew above the restored state
 	return c
 }
 
@@ -398,5 +400,6 @@ func (f *Frozen) Portable() *Frozen {
 	p.forest, p.tokens.trackedSince = f.forest.WithoutUses(), 0
 	p.header = HeaderRow{Salt: f.header.Salt, Forest: f.header.Forest}
 	p.dedup.sessions, p.membership, p.rules.changes, p.maintenance, p.audit, p.keys = nil, memberRows{}, nil, maintenanceRows{}, auditState{table: &audit.Table{}}, newKeyState()
+	p.budget = MemoryBudget{}
 	return &p
 }

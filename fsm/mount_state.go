@@ -65,7 +65,7 @@ func (t *MountTable) setStorage(uuid string, s storage.Store) {
 	if s.Len() == 0 {
 		t.stores = t.stores.Delete(uuid)
 	} else {
-		t.stores = t.stores.Put(uuid, s, 0)
+		putCounted(&t.stores, uuid, s, storageFootprint)
 	}
 }
 
@@ -90,7 +90,7 @@ func (t *MountTable) listingSum(uuid, prefix string) storage.Sum {
 // capVersions lowers the versions of storage entries that are above index.
 func (t *MountTable) capVersions(index uint64) {
 	for uuid, s := range t.stores.All {
-		t.stores = t.stores.Put(uuid, s.CapVersions(index), 0)
+		putCounted(&t.stores, uuid, s.CapVersions(index), storageFootprint)
 	}
 }
 
@@ -99,7 +99,7 @@ func (t *MountTable) capVersions(index uint64) {
 func (t *MountTable) remove(mt *mount.Mount, hasLeases bool) {
 	t.byPath = t.byPath.Delete(mt.Path)
 	if hasLeases {
-		t.disabled = t.disabled.Put(mt.UUID, *mt, 0)
+		putCounted(&t.disabled, mt.UUID, *mt, mountFootprint)
 	} else {
 		t.setStorage(mt.UUID, storage.Store{})
 	}
@@ -221,7 +221,7 @@ func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
 	if m.mounts.byPath.Len()+m.mounts.disabled.Len() >= MaxMounts {
 		return refuse(Invalid, "%d mounts are there, and no more are allowed: disable some first", MaxMounts)
 	}
-	m.mounts.byPath = m.mounts.byPath.Put(c.Mount.Path, c.Mount, 0)
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
@@ -269,7 +269,7 @@ func (c *TuneMount) apply(m *Machine, _ *applyContext) Result {
 	if old.Type != c.Mount.Type || old.Accessor != c.Mount.Accessor {
 		return refuse(Invalid, "type and accessor of a mount do not change")
 	}
-	m.mounts.byPath = m.mounts.byPath.Put(c.Mount.Path, c.Mount, 0)
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
@@ -326,7 +326,7 @@ func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
 	m.leases.revokeBelow(strings.TrimSuffix(c.From, "/"), false)
 	m.mounts.byPath = m.mounts.byPath.Delete(c.From)
 	mt.Path = c.To
-	m.mounts.byPath = m.mounts.byPath.Put(c.To, mt, 0)
+	putCounted(&m.mounts.byPath, c.To, mt, mountFootprint)
 	m.rules.bumpEpoch(mountKey(c.From))
 	r := m.rules.bumpEpoch(mountKey(c.To))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.From, "/"))
@@ -358,7 +358,7 @@ func (c *PutMount) apply(m *Machine, _ *applyContext) Result {
 			return r
 		}
 	}
-	m.mounts.byPath = m.mounts.byPath.Put(c.Mount.Path, c.Mount, 0)
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
@@ -407,6 +407,6 @@ func (t *MountTable) restoreStorage(row StorageRow) error {
 	if s.Find(row.Key).Version != 0 || row.Version == 0 {
 		return fmt.Errorf("entry %q of mount %s of version %d, after one of version %d", row.Key, row.Mount, row.Version, s.Find(row.Key).Version)
 	}
-	t.stores = t.stores.Put(row.Mount, s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version}), 0)
+	putCounted(&t.stores, row.Mount, s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version}), storageFootprint)
 	return nil
 }

@@ -68,6 +68,8 @@ const (
 	RowReceipt    RowKind = 160
 
 	RowSetting RowKind = 165
+
+	RowMemoryBudget RowKind = 170
 )
 
 // HeaderRow is the first row. It holds the identity, time and counters.
@@ -123,6 +125,7 @@ type Frozen struct {
 	maintenance maintenanceRows
 	keys        keyState
 	audit       auditState
+	budget      MemoryBudget
 }
 
 // Freeze returns an immutable copy. It must run on the machine's writer, and every search, scrape
@@ -146,6 +149,7 @@ func (m *Machine) Freeze() *Frozen {
 		audit:       m.audit,
 		tokens:      m.tokens.freeze(),
 		keys:        m.keys,
+		budget:      m.budget,
 		dedup:       frozenDeduplication{m.dedup.freezeSessions(), m.dedup.answers.Freeze()},
 	}
 	f.header.Forest = f.forest.Header()
@@ -263,6 +267,9 @@ func (f *Frozen) rows(yield func(RowKind, any) error, tokens func(forest.TokenRo
 	if err := f.rules.settingRows(yield); err != nil {
 		return err
 	}
+	if err := f.budget.rows(yield); err != nil {
+		return err
+	}
 	if err := yieldRows(RowRecentRevocation, f.tokens.recent, yield); err != nil {
 		return err
 	}
@@ -370,11 +377,11 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 	case RowSession:
 		return decodeRow(body, m.dedup.restoreSession)
 	case RowPolicy:
-		return decodeRow(body, func(p policy.Policy) error { return putUnique(&m.rules.policies, p.Name, p) })
+		return decodeRow(body, func(p policy.Policy) error { return putUnique(&m.rules.policies, p.Name, p, policyFootprint) })
 	case RowRole:
-		return decodeRow(body, func(ro role.Role) error { return putUnique(&m.rules.roles, ro.Name, ro) })
+		return decodeRow(body, func(ro role.Role) error { return putUnique(&m.rules.roles, ro.Name, ro, roleFootprint) })
 	case RowMount:
-		return decodeRow(body, func(mt mount.Mount) error { return putUnique(&m.mounts.byPath, mt.Path, mt) })
+		return decodeRow(body, func(mt mount.Mount) error { return putUnique(&m.mounts.byPath, mt.Path, mt, mountFootprint) })
 	case RowMember:
 		return decodeRow(body, func(mb Member) error { return insertUnique(m.membership.members, mb.ID, mb) })
 	case RowChange:
@@ -431,6 +438,8 @@ func (r *Restorer) add(kind RowKind, body []byte) error {
 		return decodeRow(body, m.tokens.recent.restore)
 	case RowSetting:
 		return decodeRow(body, m.rules.putSetting)
+	case RowMemoryBudget:
+		return decodeRow(body, m.budget.restore)
 	case RowSessionResult:
 		return decodeRow(body, m.dedup.restoreSessionResult)
 	}
@@ -454,11 +463,11 @@ func insertUnique[K comparable, V any](dst map[K]V, k K, v V) error {
 }
 
 // putUnique is insertUnique for an ordered map.
-func putUnique[V any](dst *ordered.Map[V], key string, v V) error {
+func putUnique[V any](dst *ordered.Map[V], key string, v V, size func(V) int) error {
 	if _, ok := dst.Get(key); ok {
 		return fmt.Errorf("duplicate key %v", key)
 	}
-	*dst = dst.Put(key, v, 0)
+	putCounted(dst, key, v, size)
 	return nil
 }
 

@@ -242,6 +242,7 @@ func (c *ChargeToken) apply(m *Machine, x *applyContext) Result {
 	}
 	r := m.applyCommand(&UseToken{Caller: c.Caller})
 	if r.Caller != nil {
+		ts.receipts.Trim(m.budget.evictingLimit())
 		ts.receipts.Add(c.Key, x.at, usedUp)
 	}
 	return r

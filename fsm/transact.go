@@ -236,6 +236,7 @@ func (c *RecordLoginFailure) apply(m *Machine, x *applyContext) Result {
 	rule, on := lockoutRule(&mt)
 	if on && m.meta.version >= 1 && !m.mounts.lockouts.failures.Has(user) {
 		m.mounts.lockouts.failures.MakeRoom()
+		m.mounts.lockouts.failures.Trim(m.budget.evictingLimit())
 	}
 	if on && !m.mounts.lockouts.failures.Fail(user, rule, x.at) {
 		return refuse(Forbidden, "permission denied")

@@ -130,7 +130,7 @@ func TestTransactFullMount(t *testing.T) {
 	for i := range storage.MaxBytes/storage.MaxValue - 1 {
 		full = full.Put(fmt.Sprintf("0/%d", i), storage.Entry{Value: shared, Version: 1})
 	}
-	b.m.mounts.stores = b.m.mounts.stores.Put(mt.UUID, full, 0)
+	b.m.mounts.setStorage(mt.UUID, full)
 	b.wantRefused(Invalid, "is full", b.transaction(mt, put("x", string(shared))))
 	b.mustApply(b.transaction(mt, put("x", "fits")))
 	b.mustApply(b.transaction(mt, Write{Kind: WriteDeletePrefix, Key: "0/"}))

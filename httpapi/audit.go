@@ -38,6 +38,7 @@ type auditTrail struct {
 	usesLeft           uint32        // of the caller, before this request was charged
 	declaredErr        error         // of enableDeclaredDevices; final for this request
 
+	route *request.Route    // nil until it is known
 	check *gatewayapi.Check // nil unless the request is an authorization check
 }
 
@@ -133,7 +134,7 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	mt := rq.Node.MountOf(rq.Path)
 	r := &audit.Record{
 		Headers: rq.Input.HTTP.Header, PlainRequest: mt.Tuning.AuditRequestKeys,
-		PlainResponse: mt.Tuning.AuditResponseKeys,
+		PlainResponse: mt.Tuning.AuditResponseKeys, KnownField: t.route.HasField,
 	}
 	r.Error, _ = auditError(err)
 	r.Auth = t.auditAuth(err)

@@ -25,8 +25,11 @@ type Limits struct {
 	Waiting int
 	// Wait is the longest time in the queue. The default, 2 s, outlasts a leader election.
 	Wait time.Duration
-	// BodyBytes is the total memory for large request bodies. Default: 256 MiB.
+	// BodyBytes is the total memory for large request bodies. Default: a quarter of Memory, from
+	// 32 to 256 MiB.
 	BodyBytes int64
+	// Memory is the memory of the node, which sizes BodyBytes and the caches. Default: 1 GiB.
+	Memory int64
 	// LoginRate is the sustained number of logins per second for one address and mount. Default:
 	// 100. A negative value means unlimited.
 	LoginRate int
@@ -40,8 +43,16 @@ const (
 	defaultRequests  = 1024
 	defaultWaiting   = 16384
 	defaultWait      = 2 * time.Second
+	defaultMemory    = 1 << 30
 	defaultBodyBytes = 256 << 20
 	defaultStaleAge  = 10 * time.Second
+	// Compiled policies may use this part of the memory, up to maxACLCache.
+	aclCacheShare = 16
+	maxACLCache   = 256 << 20
+
+	// maxConcurrentPages limits pages, which hold the responses of several calls and their HTML.
+	maxConcurrentPages = 64
+
 	// maxConcurrentLists limits concurrent responses that grow with the number of tokens.
 	maxConcurrentLists = 4
 	// maxWaitingDryRuns is small, because a waiting dry run holds a request slot.
@@ -51,7 +62,7 @@ const (
 )
 
 func (l *Limits) validate() error {
-	if l.Requests < 0 || l.Waiting < 0 || l.Wait < 0 || l.BodyBytes < 0 {
+	if l.Requests < 0 || l.Waiting < 0 || l.Wait < 0 || l.BodyBytes < 0 || l.Memory < 0 {
 		return errors.New("limits of requests cannot be negative")
 	}
 	if l.BodyBytes != 0 && l.BodyBytes < field.MaxBody {
@@ -60,7 +71,8 @@ func (l *Limits) validate() error {
 	l.Requests = cmp.Or(l.Requests, defaultRequests)
 	l.Waiting = cmp.Or(l.Waiting, defaultWaiting)
 	l.Wait = cmp.Or(l.Wait, defaultWait)
-	l.BodyBytes = cmp.Or(l.BodyBytes, defaultBodyBytes)
+	l.Memory = cmp.Or(l.Memory, defaultMemory)
+	l.BodyBytes = cmp.Or(l.BodyBytes, min(max(l.Memory/4, field.MaxBody), defaultBodyBytes))
 	l.LoginRate = cmp.Or(l.LoginRate, defaultLoginRate)
 	l.StaleAge = cmp.Or(l.StaleAge, defaultStaleAge)
 	return nil
@@ -75,6 +87,8 @@ type limits struct {
 	listSlots       *limit.Concurrency // responses that grow with the number of tokens
 	dryRunSlots     *limit.Concurrency // of callers without sudo
 	sudoDryRunSlots *limit.Concurrency
+	pageSlots       *limit.Concurrency // pages of the web interface with a valid token
+	publicPageSlots *limit.Concurrency
 	bodyMemory      *limit.BodyMemory
 	loginRates      *limit.Rate
 	staleAge        time.Duration
@@ -89,6 +103,8 @@ func newLimits(l Limits) limits {
 		listSlots:       limit.NewConcurrency(maxConcurrentLists, l.Waiting, maxListWait),
 		dryRunSlots:     limit.NewConcurrency(1, maxWaitingDryRuns, maxListWait),
 		sudoDryRunSlots: limit.NewConcurrency(2, maxWaitingDryRuns, maxListWait),
+		pageSlots:       limit.NewConcurrency(min(l.Requests, maxConcurrentPages), l.Waiting, l.Wait),
+		publicPageSlots: limit.NewConcurrency(min(l.Requests, maxConcurrentPages), l.Waiting, l.Wait),
 		bodyMemory:      limit.NewBodyMemory(l.BodyBytes),
 		loginRates:      limit.NewRate(l.LoginRate),
 		staleAge:        l.StaleAge,

@@ -153,7 +153,7 @@ func TestLimitsValidate(t *testing.T) {
 		}
 	}
 	var l Limits
-	if err := l.validate(); err != nil || l != (Limits{defaultRequests, defaultWaiting, defaultWait, defaultBodyBytes, defaultLoginRate, defaultStaleAge}) {
+	if err := l.validate(); err != nil || l != (Limits{defaultRequests, defaultWaiting, defaultWait, defaultBodyBytes, defaultMemory, defaultLoginRate, defaultStaleAge}) {
 		t.Errorf("zero values: %+v, %v", l, err)
 	}
 }

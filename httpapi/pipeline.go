@@ -121,6 +121,7 @@ func (p *pipeline) authorizeAndHandle() (*wire.Response, error) {
 			return p.login() // the replica did not have the mount when the request arrived
 		}
 	}
+	p.audit.route = rt
 	if rq.Idempotency != nil {
 		if rs, done, err := replayResponse(rq, rt); done {
 			return rs, err
@@ -194,6 +195,7 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	if err := p.countLogin(); err != nil {
 		return nil, err
 	}
+	p.audit.route = rt
 	op, err := rt.Resolve(rq)
 	if err != nil {
 		return nil, err

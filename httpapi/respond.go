@@ -15,6 +15,7 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 	rq := p.rq
 	writeHeaders(w, rq)
 	if err == nil {
+		rq.WarnOfLowMemory(rs)
 		rq.WriteResponse(w, rs)
 		return statusCode(rs, rq)
 	}

@@ -161,6 +161,8 @@ var accesses = []access{
 	{"GET sys/grove/locks/x", ``, 403, 403, 403},
 	{"POST sys/grove/locks/x", `{}`, 403, 403, 403},
 	{"DELETE sys/grove/locks/x", ``, 403, 403, 403},
+	{"GET sys/grove/memory", ``, 403, 403, 403},
+	{"POST sys/grove/memory", `{"budget":"auto"}`, 403, 403, 403},
 	{"GET sys/grove/stats", ``, 403, 403, 403},
 	{"GET sys/grove/check", ``, 403, 403, 403},
 	{"POST sys/grove/check", ``, 403, 403, 403},

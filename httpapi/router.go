@@ -44,7 +44,7 @@ type staticRoute struct {
 	unauthenticated, streamed bool
 }
 
-// New returns the handler of the whole API.
+// New returns the handler of the whole API, which is a Handler.
 func New(cfg Config) (http.Handler, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -54,6 +54,7 @@ func New(cfg Config) (http.Handler, error) {
 		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL,
 	}
 	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits)}
+	node.LimitACLCache(int(min(cfg.Limits.Memory/aclCacheShare, maxACLCache)))
 	cluster := &clusterapi.API{
 		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,
 		Genesis: cfg.Genesis, Version: cfg.Version, LoginRates: ro.limits.loginRates,
@@ -69,7 +70,7 @@ func New(cfg Config) (http.Handler, error) {
 	routes := routeTable(cluster, search, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
 	ro.register(routes, cluster.Metrics)
-	return ro.limitBodyMemory(ro), nil
+	return Handler{ro.limitBodyMemory(ro), ro}, nil
 }
 
 // routeTable returns all routes except those of mounted engines, in matching order.
@@ -151,7 +152,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
 		rq := newContext(ro.node, w, r)
-		p := pipeline{router: ro, rq: rq, route: rt, audit: auditTrail{rq: rq}}
+		p := pipeline{router: ro, rq: rq, route: rt, audit: auditTrail{rq: rq, route: rt}}
 		defer p.releaseListSlot()
 		if mounts.HasDotDot(rq.Path) {
 			p.route = nil

@@ -23,6 +23,7 @@ const (
 // afterPoll with the reports of each round, and starts the autopilot after the first.
 func (svc *Service) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info)) {
 	svc.reports.reset()
+	memoryLevel := fsm.MemoryOK
 	for first := true; ctx.Err() == nil; first = false {
 		servers := r.GetConfiguration().Configuration().Servers
 		reported := map[raft.ServerID]nodeinfo.Info{}
@@ -35,6 +36,8 @@ func (svc *Service) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(co
 			}
 		}
 		svc.forgetRemoved(ctx, servers)
+		svc.updateMemoryBudget(ctx, servers)
+		memoryLevel = svc.logMemoryLevel(memoryLevel)
 		afterPoll(ctx, r, reported)
 		if first {
 			svc.cfg.Tasks.Go(func() { svc.runAutopilot(ctx, r) })

@@ -27,6 +27,8 @@ type Info struct {
 	Trust            Trust    `json:"trust"`
 	// ClusterVersion is the newest cluster version that the node's build supports.
 	ClusterVersion uint32 `json:"cluster_version"`
+	// Memory is the memory of the node in bytes, 0 if it is unknown.
+	Memory int64 `json:"memory,omitempty"`
 	JoinInfo
 }
 

@@ -9,7 +9,7 @@ import (
 const (
 	// cachedEntries and cachedBytes bound the size of a logCache.
 	cachedEntries = 512
-	cachedBytes   = 32 << 20
+	cachedBytes   = 8 << 20
 )
 
 // logCache keeps the latest log entries in memory, so that replication does not read the disk. It

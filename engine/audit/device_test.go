@@ -249,7 +249,7 @@ func TestBlockedSocket(t *testing.T) {
 	broker := newBroker(t, Config{}, stuck, fileAt("f/", file))
 	big := sample("request")
 	big.PlainRequest = []string{"fill"}
-	big.Request.Data["fill"] = strings.Repeat("x", 1<<20)
+	big.Request.ID = strings.Repeat("x", 1<<20) // data would be shortened
 	wrote := 0
 	for end := time.Now().Add(30 * time.Second); ; wrote++ {
 		if err := broker.Write(big); err != nil {

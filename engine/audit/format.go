@@ -54,7 +54,7 @@ func (f *format) line(r *Record, hs []table.Header) ([]byte, error) {
 		response, err = json.Marshal(f.response(r))
 	}
 	if r.Error != "" && err == nil {
-		reason, err = json.Marshal(r.Error)
+		reason, err = json.Marshal(shortenText(r.Error, maxText))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("encoding an audit record: %w", err)
@@ -78,6 +78,7 @@ func (f *format) request(r *Record, hs []table.Header) *Request {
 	q := *r.Request
 	q.ClientToken, q.ClientTokenAccessor = f.text(q.ClientToken), f.accessor(q.ClientTokenAccessor)
 	q.Data, q.Headers = f.data(q.Data, r.PlainRequest), f.headers(hs, r.Headers)
+	boundRequest(&q, r)
 	return &q
 }
 
@@ -88,6 +89,7 @@ func (f *format) response(r *Record) *Response {
 		data = elideList(data)
 	}
 	p.Auth, p.Data, p.WrapInfo = f.auth(p.Auth), f.data(data, r.PlainResponse), f.wrapInfo(p.WrapInfo)
+	boundResponse(&p, r)
 	return &p
 }
 

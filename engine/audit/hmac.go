@@ -66,6 +66,7 @@ func (h *hasher) auth(a *Auth) *Auth {
 	}
 	out := *a
 	out.ClientToken, out.Accessor = h.text(a.ClientToken), h.accessor(a.Accessor)
+	boundAuth(&out)
 	return &out
 }
 

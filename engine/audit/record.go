@@ -135,6 +135,9 @@ type Record struct {
 	Headers map[string][]string
 	// PlainRequest and PlainResponse list the data keys that are not hashed.
 	PlainRequest, PlainResponse []string
+	// KnownField, if set, reports whether the operation uses a field of the request's data. Data
+	// that is too large loses the other fields first.
+	KnownField func(name string) bool
 
 	heads *heads // allocated on the first write
 }

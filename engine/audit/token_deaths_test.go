@@ -250,7 +250,7 @@ func TestDatagrams(t *testing.T) {
 	broker := newBroker(t, Config{Report: func(_ string, err error) { failed <- err }}, d)
 	long := map[string]string{"a": strings.Repeat("<", 20_000)} // JSON escapes "<" to six bytes
 	answer := sample("response")
-	answer.Response.Auth.Metadata = long
+	answer.Response.Auth.Locks = []string{long["a"]} // the server limits their names
 	mustWrite(t, broker, answer)
 	if err := broker.WriteAll([]*Record{deathRecord(&fsm.TokenDeath{Token: token.Record{Accessor: "new-accessor", Meta: long}}), sample("request")}); err != nil {
 		t.Fatal(err)
@@ -265,7 +265,7 @@ func TestDatagrams(t *testing.T) {
 		}
 		if path != nil {
 			auth := at(es[0], path...).(map[string]any)
-			if auth["accessor"] != Hash(d.Salt, "new-accessor") || at(auth, "metadata", "left_out") == nil {
+			if auth["accessor"] != Hash(d.Salt, "new-accessor") || !strings.Contains(fmt.Sprint(auth["metadata"]), "left") {
 				t.Errorf("got %v", auth)
 			}
 		}

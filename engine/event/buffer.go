@@ -23,8 +23,8 @@ import (
 const (
 	// DefaultCapacity is the number of events that a server keeps.
 	DefaultCapacity = 16384
-	// maxBytes bounds the texts of the buffered events.
-	maxBytes = 32 << 20
+	// DefaultBytes bounds the texts of the buffered events, unless LimitBytes sets another bound.
+	DefaultBytes = 32 << 20
 	// batchSize is the number of events that a reader takes under one lock.
 	batchSize = 128
 )
@@ -88,15 +88,23 @@ type Buffer struct {
 	ring         []slot
 	first, count int
 	bytes        int
+	maxBytes     int
 	floor, head  Position      // the ring has all events after floor, up to head
 	changed      chan struct{} // nil while no reader waits
 }
 
 // NewBuffer returns an empty buffer for capacity events.
 func NewBuffer(capacity int) *Buffer {
-	b := &Buffer{ring: make([]slot, capacity), floor: endOf(0), head: endOf(0)}
+	b := &Buffer{ring: make([]slot, capacity), maxBytes: DefaultBytes, floor: endOf(0), head: endOf(0)}
 	b.open, b.close = context.WithCancel(context.Background())
 	return b
+}
+
+// LimitBytes bounds the texts of the buffered events from the next Append on.
+func (b *Buffer) LimitBytes(n int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.maxBytes = n
 }
 
 // Close tells the readers to stop.
@@ -111,7 +119,7 @@ func (b *Buffer) Append(index uint64, at token.Instant, events []fsm.Event) {
 	defer b.mu.Unlock()
 	for i := range events {
 		b.bytes += events[i].Size()
-		for b.count == len(b.ring) || b.count > 0 && b.bytes > maxBytes {
+		for b.count == len(b.ring) || b.count > 0 && b.bytes > b.maxBytes {
 			b.dropOldest()
 		}
 		s := b.slot(b.count)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestBufferDropsTheOldestEvents(t *testing.T) {
-	large := fsm.Event{Detail: &fsm.EventDetail{Prefix: strings.Repeat("x", maxBytes/4)}}
+	large := fsm.Event{Detail: &fsm.EventDetail{Prefix: strings.Repeat("x", DefaultBytes/4)}}
 	for _, c := range []struct {
 		bound    string
 		capacity int

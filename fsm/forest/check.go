@@ -35,6 +35,7 @@ func (f *Forest) Checks() []func() error {
 		{"reclaim queue", f.queue.check},
 		{"revoked sets", f.SetRevocations().check},
 		{"requests", f.queue.checkRequests},
+		{"footprint", func() error { return checkFootprint(f) }},
 		{"memory", func() error { return checkMemory(f) }},
 	} {
 		checks = append(checks, func() error {

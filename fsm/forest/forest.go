@@ -31,7 +31,10 @@ type Forest struct {
 	deadlines  deadlines
 	queue      reclaimQueue
 	revoked    revokedSets
-	lastUses   lastUseTable
+	lastUses   sparseTable[UnixSeconds]
+	// ttlOffsets holds the initial TTL minus the lease TTL, if the properties omit the former. A
+	// renewal therefore never copies shared properties, which the memory budget could not refuse.
+	ttlOffsets sparseTable[time.Duration]
 	nextSeq    uint64
 	onRemove   func(token.Hash) // may be nil
 }
@@ -84,14 +87,21 @@ func checkInsert(f *Forest, rec *token.Record) error {
 // addNode creates a node without a parent and adds it to all indexes.
 func (f *Forest) addNode(rec *token.Record, seq uint64, state State, path uint32) Ref {
 	r := f.nodes.add(rec, seq, state)
-	n := f.nodes.mutable(r)
-	n.properties, n.flags.ttlOmitted = f.properties.acquire(rec)
+	f.setProperties(r, rec)
 	f.index.add(r)
 	f.paths.addToken(path, r)
 	if state == Active {
 		f.deadlines.set(r, rec.Deadline)
 	}
 	return r
+}
+
+// setProperties interns the properties of rec for r. The caller releases the former ones.
+func (f *Forest) setProperties(r Ref, rec *token.Record) {
+	n := f.nodes.mutable(r)
+	if n.properties, n.flags.ttlOmitted = f.properties.acquire(rec); n.flags.ttlOmitted {
+		f.ttlOffsets.set(r, rec.TTL-rec.LeaseTTL)
+	}
 }
 
 // remove deletes a token that has no children.
@@ -116,6 +126,7 @@ func (f *Forest) remove(r Ref) {
 	f.revoked.remove(r)
 	f.properties.release(n.properties)
 	f.lastUses.set(r, 0)
+	f.ttlOffsets.set(r, 0)
 	f.nodes.remove(r)
 }
 
@@ -149,13 +160,8 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 		return
 	}
 	n, d := f.nodes.mutable(r), f.nodes.mutableDetail(r)
-	if leaseTTL != d.terms.leaseTTL {
-		// Whether the properties omit the TTL depends on the lease TTL. They are interned again, so
-		// that they equal those of a replica that was restored from a snapshot.
-		rec, previous := f.Record(r), n.properties
-		rec.LeaseTTL = leaseTTL
-		n.properties, n.flags.ttlOmitted = f.properties.acquire(&rec)
-		f.properties.release(previous)
+	if n.flags.ttlOmitted {
+		f.ttlOffsets.set(r, sparseAt(f.ttlOffsets.pages, r)+d.terms.leaseTTL-leaseTTL)
 	}
 	n.deadline, d.terms.renewed, d.terms.leaseTTL = deadline, renewed, leaseTTL
 	f.deadlines.set(r, deadline)

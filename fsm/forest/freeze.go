@@ -3,6 +3,7 @@ package forest
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -37,6 +38,7 @@ type Frozen struct {
 	properties        frozenArena[properties]
 	paths             frozenArena[path]
 	lastUses          frozenArena[UnixSeconds]
+	ttlOffsets        frozenArena[time.Duration]
 	first             queueItem
 	requests          map[queueItem]string
 	prefixRevocations []PrefixRevocation
@@ -52,6 +54,7 @@ func (f *Forest) Freeze() *Frozen {
 		properties:        f.properties.freeze(),
 		paths:             f.paths.freeze(),
 		lastUses:          f.lastUses.freeze(),
+		ttlOffsets:        f.ttlOffsets.freeze(),
 		first:             f.queue.first,
 		requests:          f.queue.requests.freeze(),
 		prefixRevocations: f.paths.revocations,
@@ -128,7 +131,7 @@ func (z *rowBuilder) row(ref uint32) TokenRow {
 		z.properties, z.common = n.properties, token.Record{}
 		z.Frozen.properties.at(n.properties).copyTo(&z.common)
 	}
-	row := TokenRow{Seq: n.seq, State: n.state, Record: z.common, LastUsed: lastUse(z.lastUses.pages, Ref(ref))}
+	row := TokenRow{Seq: n.seq, State: n.state, Record: z.common, LastUsed: sparseAt(z.lastUses.pages, Ref(ref))}
 	if len(z.positions) > 0 {
 		row.PathQueuePosition = z.positions[pathItem(n.path)]
 	}
@@ -136,7 +139,7 @@ func (z *rowBuilder) row(ref uint32) TokenRow {
 		row.QueuePosition = z.positions[queueItem(ref)]
 	}
 	rec := &row.Record
-	n.copyTo(rec, z.detail(Ref(ref)), z.paths.at(n.path))
+	n.copyTo(rec, z.detail(Ref(ref)), z.paths.at(n.path), sparseAt(z.ttlOffsets.pages, Ref(ref)))
 	if n.parent != 0 {
 		if z.nodes.at(uint32(n.parent)).state == Orphaning {
 			row.FormerParent = z.Hash(n.parent)

@@ -61,8 +61,7 @@ func (t Token) UnsettledChildren(after Ref, limit int, visit func(Token) bool) (
 func (f *Forest) Settle(r Ref, inherited *token.Inherited) {
 	rec := f.Record(r)
 	rec.Settled, rec.Inherited = true, inherited
-	n := f.nodes.mutable(r)
-	former := n.properties
-	n.properties, n.flags.ttlOmitted = f.properties.acquire(&rec)
+	former := f.nodes.get(r).properties
+	f.setProperties(r, &rec)
 	f.properties.release(former)
 }

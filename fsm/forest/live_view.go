@@ -28,7 +28,7 @@ func (z *Frozen) LiveView(now token.Instant) *LiveView {
 func NewLiveView(f *Forest, now token.Instant) *LiveView {
 	z := &Frozen{first: f.queue.first, prefixRevocations: f.paths.revocations, revoked: f.revoked}
 	z.nodes.pages, z.nodes.details.pages, z.properties.pages = f.nodes.pages, f.nodes.details.pages, f.properties.pages
-	z.paths.pages, z.lastUses.pages = f.paths.pages, f.lastUses.pages
+	z.paths.pages, z.lastUses.pages, z.ttlOffsets.pages = f.paths.pages, f.lastUses.pages, f.ttlOffsets.pages
 	return z.LiveView(now)
 }
 

@@ -48,7 +48,7 @@ type detail struct {
 
 type nodeFlags struct {
 	limited    bool // created with a number of uses
-	ttlOmitted bool // the properties lack the initial TTL, because it equals terms.leaseTTL
+	ttlOmitted bool // the properties lack the initial TTL; see Forest.ttlOffsets
 }
 
 const longAccessor = 0xff
@@ -123,7 +123,7 @@ func (t *nodeTable) remove(r Ref) {
 }
 
 // copyTo is the inverse of nodeTable.add. It also sets the path.
-func (n *node) copyTo(rec *token.Record, d *detail, p *path) {
+func (n *node) copyTo(rec *token.Record, d *detail, p *path, ttlOffset time.Duration) {
 	rec.Hash = d.hash
 	rec.Path = p.name
 	rec.Created = d.terms.created
@@ -132,7 +132,7 @@ func (n *node) copyTo(rec *token.Record, d *detail, p *path) {
 	rec.Renewed = d.terms.renewed
 	rec.LeaseTTL = d.terms.leaseTTL
 	if n.flags.ttlOmitted {
-		rec.TTL = d.terms.leaseTTL
+		rec.TTL = d.terms.leaseTTL + ttlOffset
 	}
 	if n.accessLen != longAccessor {
 		rec.Accessor = token.Accessor(d.accessor[:n.accessLen])

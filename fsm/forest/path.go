@@ -27,6 +27,7 @@ type pathTable struct {
 	seed        maphash.Seed
 	revocations []PrefixRevocation // pending, oldest first; never changed in place
 	nodes       *nodeTable
+	textBytes   int // of all names
 }
 
 func (t *pathTable) init(nodes *nodeTable) {
@@ -47,11 +48,18 @@ func (t *pathTable) acquire(name string) uint32 {
 	if i := t.find(name); i != 0 {
 		return i
 	}
+	i := t.add(name)
+	t.byName.add(maphash.String(t.seed, name), i)
+	t.order.add(i)
+	return i
+}
+
+// add stores a path that is in no index.
+func (t *pathTable) add(name string) uint32 {
 	i := t.alloc()
 	// The caller's string may be part of a large log entry.
 	t.edit(i).name = strings.Clone(name)
-	t.byName.add(maphash.String(t.seed, name), i)
-	t.order.add(i)
+	t.textBytes += len(name)
 	return i
 }
 
@@ -67,6 +75,7 @@ func (t *pathTable) release(i uint32) {
 		t.byName.remove(maphash.String(t.seed, p.name), i)
 		t.order.remove(i)
 	}
+	t.textBytes -= len(t.at(i).name)
 	t.free(i)
 }
 

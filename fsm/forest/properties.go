@@ -39,10 +39,11 @@ const LargeProperties = 1024
 // propertyTable interns properties.
 type propertyTable struct {
 	arena[properties]
-	excess  int // see Forest.ExcessBytes
-	byText  index
-	seed    maphash.Seed
-	scratch []byte
+	excess    int // see Forest.ExcessBytes
+	textBytes int // of all texts and their indexes
+	byText    index
+	seed      maphash.Seed
+	scratch   []byte
 }
 
 // init prepares an empty table. The seed is random, like that of a Go map, so that an attacker
@@ -54,13 +55,12 @@ func (t *propertyTable) init() {
 	t.byText = newIndex(func(i uint32) uint64 { return maphash.String(t.seed, t.at(i).text) })
 }
 
-// acquire interns the properties of rec and increments their reference count. It omits a TTL that
-// equals the node's lease TTL, so tokens that differ only in their TTLs share their properties.
-// Large properties keep the TTL: omitting it would change ExcessBytes, on which replicated results
-// depend.
+// acquire interns the properties of rec and increments their reference count. It omits the TTL, so
+// tokens that differ only in their TTLs share their properties. Large properties keep the TTL:
+// omitting it would change ExcessBytes, on which replicated results depend.
 func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 	t.scratch = appendProperties(t.scratch[:0], rec, 0)
-	ttlOmitted = rec.TTL == rec.LeaseTTL && len(t.scratch)+binary.MaxVarintLen64 <= LargeProperties
+	ttlOmitted = len(t.scratch)+binary.MaxVarintLen64 <= LargeProperties
 	if !ttlOmitted {
 		t.scratch = appendProperties(t.scratch[:0], rec, rec.TTL)
 	}
@@ -71,6 +71,7 @@ func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 		p := t.edit(i)
 		*p = properties{text: string(t.scratch), labels: labelsOf(rec)}
 		p.index = newPropertyIndex(p)
+		t.textBytes += len(t.scratch) + p.index.size()
 		t.excess += excess(len(t.scratch))
 		t.byText.add(h, i)
 	}
@@ -84,6 +85,7 @@ func (t *propertyTable) release(i uint32) {
 	p.tokens--
 	if p.tokens == 0 {
 		t.byText.remove(maphash.String(t.seed, p.text), i)
+		t.textBytes -= len(p.text) + p.index.size()
 		t.excess -= excess(len(p.text))
 		t.free(i)
 	}

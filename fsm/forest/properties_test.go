@@ -15,8 +15,8 @@ func TestTokensWithDifferentTTLs(t *testing.T) {
 		wantSets    int
 	}{
 		{"share their properties", "a", nil, 1},
-		{"keep their TTLs through a renewal", "a", []time.Duration{time.Minute}, 2},
-		{"share again as after a restore", "a", []time.Duration{time.Minute, time.Hour}, 1},
+		{"keep their TTLs and share through a renewal", "a", []time.Duration{time.Minute}, 1},
+		{"share after two renewals", "a", []time.Duration{time.Minute, time.Hour}, 1},
 		{"count large properties separately", strings.Repeat("a", LargeProperties), nil, 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -3,7 +3,6 @@ package forest
 import (
 	"errors"
 	"fmt"
-	"strings"
 )
 
 // Builder restores a forest from the rows of a snapshot. The result behaves exactly like the
@@ -115,9 +114,8 @@ func (b *Builder) path(row *TokenRow) (uint32, error) {
 		}
 		return i, nil
 	}
-	i := b.forest.paths.alloc()
-	p := b.forest.paths.edit(i)
-	p.name, p.dead = strings.Clone(row.Record.Path), true
+	i := b.forest.paths.add(row.Record.Path)
+	b.forest.paths.edit(i).dead = true
 	b.dead[row.PathQueuePosition] = i
 	return i, b.setQueuePosition(row.PathQueuePosition, pathItem(i))
 }

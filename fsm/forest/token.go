@@ -60,7 +60,7 @@ func (f *Forest) Record(r Ref) token.Record {
 		rec.Parent = f.nodes.detail(parent).hash
 	}
 	f.properties.at(n.properties).copyTo(&rec)
-	n.copyTo(&rec, f.nodes.detail(r), f.paths.at(n.path))
+	n.copyTo(&rec, f.nodes.detail(r), f.paths.at(n.path), sparseAt(f.ttlOffsets.pages, r))
 	return rec
 }
 
@@ -84,34 +84,8 @@ func SecondsOf(t token.Instant) UnixSeconds {
 // Instant is the inverse of SecondsOf.
 func (s UnixSeconds) Instant() token.Instant { return token.Instant(s) * token.Instant(time.Second) }
 
-// lastUseTable holds the last use of each token, indexed by Ref. A field in detail would move the
-// pages to the next size class, which costs 16 bytes a token instead of 4. Pages without a used
-// token are not allocated.
-type lastUseTable struct{ arena[UnixSeconds] }
-
-func lastUse(pages []*[pageSize]UnixSeconds, r Ref) UnixSeconds {
-	if p := int(r / pageSize); p < len(pages) && pages[p] != nil {
-		return pages[p][r%pageSize]
-	}
-	return 0
-}
-
-func (t *lastUseTable) set(r Ref, at UnixSeconds) {
-	if lastUse(t.pages, r) == at {
-		return
-	}
-	p := int(r / pageSize)
-	for len(t.pages) <= p {
-		t.pages, t.meta = append(t.pages, nil), append(t.meta, pageMeta{})
-	}
-	if t.pages[p] == nil {
-		t.pages[p], t.meta[p].since = new([pageSize]UnixSeconds), t.round
-	}
-	*t.edit(uint32(r)) = at
-}
-
 // LastUsed returns the token's last recorded use, 0 if there is none.
-func (t Token) LastUsed() token.Instant { return lastUse(t.forest.lastUses.pages, t.ref).Instant() }
+func (t Token) LastUsed() token.Instant { return sparseAt(t.forest.lastUses.pages, t.ref).Instant() }
 
 // RecordUse sets the token's last use, unless a later one is recorded.
 func (t Token) RecordUse(at token.Instant) {
@@ -119,7 +93,7 @@ func (t Token) RecordUse(at token.Instant) {
 }
 
 // LastUsed returns the token's last recorded use, 0 if there is none.
-func (z *Frozen) LastUsed(r Ref) token.Instant { return lastUse(z.lastUses.pages, r).Instant() }
+func (z *Frozen) LastUsed(r Ref) token.Instant { return sparseAt(z.lastUses.pages, r).Instant() }
 
 // WithoutUses returns a copy in which no token has a recorded use.
 func (z *Frozen) WithoutUses() *Frozen {

@@ -1,6 +1,10 @@
 package forest
 
-import "github.com/tokengrove/grove/fsm/token"
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 // TokenCopy is an immutable copy of a token that outlives its removal. Unlike a Record, it needs no
 // allocation, because it shares the encoded properties. The zero value means no token.
@@ -9,6 +13,7 @@ type TokenCopy struct {
 	accessor, parent accessorCopy
 	deadline         token.Instant
 	terms            terms
+	ttlOffset        time.Duration
 	usesLeft         uint32
 	flags            nodeFlags
 }
@@ -42,6 +47,7 @@ func (t Token) Copy() TokenCopy {
 	c := TokenCopy{
 		properties: f.properties.at(n.properties).text, path: f.paths.at(n.path).name,
 		accessor: t.copyAccessor(), deadline: n.deadline, terms: d.terms, usesLeft: d.usesLeft, flags: n.flags,
+		ttlOffset: sparseAt(f.ttlOffsets.pages, t.ref),
 	}
 	if parent := f.Parent(t.ref); parent != 0 {
 		c.parent = f.Token(parent).copyAccessor()
@@ -66,7 +72,7 @@ func (c *TokenCopy) Parent() token.Accessor { return c.parent.accessor() }
 func (c *TokenCopy) Record() (rec token.Record) {
 	(&properties{text: c.properties}).copyTo(&rec)
 	n := node{deadline: c.deadline, flags: c.flags}
-	n.copyTo(&rec, &detail{terms: c.terms, usesLeft: c.usesLeft}, &path{name: c.path})
+	n.copyTo(&rec, &detail{terms: c.terms, usesLeft: c.usesLeft}, &path{name: c.path}, c.ttlOffset)
 	rec.Accessor = c.Accessor()
 	if c.parent.length != 0 {
 		rec.Parent = token.Hash{1}

@@ -1,6 +1,10 @@
 package lease
 
-import "maps"
+import (
+	"maps"
+
+	"github.com/tokengrove/grove/fsm/footprint"
+)
 
 // usage counts the rows of a Table, for its bounds and for metrics.
 type usage struct {
@@ -63,3 +67,9 @@ func (t *Table) RevocationCounts() RevocationCounts { return t.usage.revocations
 
 // OfMount returns how many rows a mount has.
 func (t *Table) OfMount(uuid string) int { return t.usage.byMount[uuid] }
+
+// Footprint returns the estimated memory of all rows and their index entries.
+func (t *Table) Footprint() int { return footprint.Text(t.usage.bytes) + t.Len()*indexBytes }
+
+// indexBytes is the memory that the radix trees need for a row beyond overhead.
+const indexBytes = 1024

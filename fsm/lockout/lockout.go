@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -64,9 +65,31 @@ func (t *Table) rank(e *entry) *list.List {
 // MakeRoom evicts one user if the table is full: the oldest of those with the fewest failures. A
 // flood of names that fail once therefore cannot unlock a locked-out user.
 func (t *Table) MakeRoom() {
-	if len(t.users) < MaxUsers {
-		return
+	if len(t.users) >= MaxUsers {
+		t.evict()
 	}
+}
+
+// userBytes is the estimated memory of a user's entry without its texts.
+const userBytes = 384
+
+// trimStep users are larger than the largest one, so Trim keeps up with Fail.
+const trimStep = 8
+
+// Footprint returns the estimated memory of the table.
+func (t *Table) Footprint() int { return len(t.users)*userBytes + footprint.Text(t.order.Weight()) }
+
+// Trim evicts users in the order of MakeRoom while Footprint exceeds limit, at most trimStep of
+// them. A limit of 0 evicts nobody.
+func (t *Table) Trim(limit int) {
+	for i := 0; i < trimStep && limit > 0 && t.Footprint() > limit; i++ {
+		t.evict()
+	}
+}
+
+func (u User) size() int { return len(u.Mount) + len(u.Alias) }
+
+func (t *Table) evict() {
 	for i := range t.ranks {
 		if first := t.ranks[i].Front(); first != nil {
 			t.Clear(first.Value.(*entry).User)
@@ -124,7 +147,7 @@ func (t *Table) Fail(u User, r Rule, at token.Instant) bool {
 func (t *Table) push(f Failures) {
 	e := &entry{Failures: f, key: string(binary.BigEndian.AppendUint64(nil, t.next))}
 	e.place = t.rank(e).PushBack(e)
-	t.users[f.User], t.order = e, t.order.Put(e.key, f, 0)
+	t.users[f.User], t.order = e, t.order.Put(e.key, f, f.User.size())
 	t.next, t.latest = t.next+1, f.Last
 }
 

@@ -81,6 +81,20 @@ func (t *Table) Add(k Key, at token.Instant, usedUp *UsedUp) {
 	}
 }
 
+// Footprint returns the estimated memory of all receipts.
+func (t *Table) Footprint() int { return t.bytes + len(t.queue)*receiptBytes } // with spare capacity
+
+// Trim evicts the oldest receipts while Footprint exceeds limit, at most trimStep of them. A limit
+// of 0 evicts nothing.
+func (t *Table) Trim(limit int) {
+	for i := 0; i < trimStep && limit > 0 && t.Footprint() > limit; i++ {
+		t.dropOldest()
+	}
+}
+
+// trimStep small receipts are larger than the largest one, so Trim keeps up with Add.
+const trimStep = 1 << 15
+
 // Restore adds the next receipt of a snapshot.
 func (t *Table) Restore(r Receipt) error {
 	if r.Bytes < receiptBytes || r.Bytes > maxBytes-t.bytes {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -66,6 +67,11 @@ type Table struct {
 // Len returns the number of entries.
 func (t *Table) Len() int { return t.entries.Len() }
 
+// Footprint returns the estimated memory of the entries.
+func (t *Table) Footprint() int {
+	return t.entries.Len()*2*footprint.TreeEntry + footprint.Text(t.entries.Weight())
+}
+
 // All returns the entries, oldest first.
 func (t *Table) All() []Entry {
 	all := make([]Entry, 0, t.entries.Len())
@@ -100,7 +106,7 @@ func (t *Table) put(n Entry) {
 }
 
 func (t *Table) set(number string, n Entry) {
-	t.entries, t.byPrefix = t.entries.Put(number, n, 0), t.byPrefix.Put(n.Prefix, number, 0)
+	t.entries, t.byPrefix = t.entries.Put(number, n, len(n.Prefix)), t.byPrefix.Put(n.Prefix, number, 0)
 }
 
 func (t *Table) remove(number, prefix string) {

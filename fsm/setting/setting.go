@@ -12,6 +12,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
@@ -44,6 +45,11 @@ type versionedValue struct {
 
 // Table maps keys to values. The zero Table is empty.
 type Table struct{ entries ordered.Map[versionedValue] }
+
+// Footprint returns the estimated memory of all entries.
+func (t Table) Footprint() int {
+	return t.entries.Len()*(footprint.TreeEntry+MaxKey) + footprint.Text(t.entries.Weight())
+}
 
 // Get returns the value at key, or nil. The caller must not modify it.
 func (t Table) Get(key string) ([]byte, Version) {

@@ -10,9 +10,8 @@ import (
 
 // ACL authorizes requests by the rules of a set of policies.
 type ACL struct {
-	root  bool
-	exact map[string]*permission
-	wild  wildcards
+	root   bool
+	layers []*layer // the rules of all layers for one pattern merge; see Combine
 
 	upperCase bool // see HasUpperCase
 }
@@ -38,7 +37,8 @@ func Compile(ps []policy.Policy) *ACL { return CompileCaseInsensitive(ps, 0) }
 // CompileCaseInsensitive is Compile for mounts with case-insensitive names. It lowercases each
 // rule's path after the first anyCase segments, to match request paths. 0 disables this.
 func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
-	a := &ACL{exact: map[string]*permission{}}
+	l := &layer{exact: map[string]*permission{}}
+	a := &ACL{layers: []*layer{l}}
 	plain, wild := map[string]*permissionBuilder{}, map[string]*permissionBuilder{}
 	for i := range ps {
 		if ps[i].Name == policy.Root {
@@ -58,9 +58,9 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 		}
 	}
 	for path, d := range plain {
-		a.exact[path] = d.permission()
+		l.exact[path] = d.permission()
 	}
-	a.wild = newWildcards(wild)
+	l.wild = newWildcards(wild)
 	return a
 }
 
@@ -130,14 +130,14 @@ func shorterBound(a, b time.Duration) time.Duration {
 }
 
 // mergeParameters adds b to a and returns a, which it may modify.
-func mergeParameters(a, b map[string][]string) map[string][]string {
+func mergeParameters[M ~map[string][]V, V any](a, b M) M {
 	if a == nil && len(b) > 0 {
-		a = make(map[string][]string, len(b))
+		a = make(M, len(b))
 	}
 	for k, vs := range b {
 		old, ok := a[k]
 		if len(vs) == 0 || (ok && len(old) == 0) {
-			a[k] = nil
+			a[k] = []V{}
 		} else {
 			a[k] = slices.Concat(old, vs)
 		}

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -61,7 +62,8 @@ type Decision struct {
 	Sudo    bool // the path has the sudo capability, or Root is set, or the operation is Help
 }
 
-// Allowed authorizes r. It does not allocate unless the rule has parameter constraints.
+// Allowed authorizes r. It does not allocate unless the rule has parameter constraints, or merges
+// the rules of several layers.
 func (a *ACL) Allowed(r Request) Decision {
 	if a.root {
 		return Decision{Allowed: true, Root: true, Sudo: true}
@@ -104,16 +106,16 @@ func (p *permission) capabilities() []string {
 // permissionFor returns the permission that applies to path, or nil if there is none.
 func (a *ACL) permissionFor(path string, list bool) *permission {
 	path = strings.TrimLeft(path, "/")
-	if p := a.exact[path]; p != nil {
+	if p := a.exactPermission(path); p != nil {
 		return p
 	}
 	if bare, ok := strings.CutSuffix(path, "/"); ok && list {
-		if p := a.exact[bare]; p != nil {
+		if p := a.exactPermission(bare); p != nil {
 			return p
 		}
-		return a.wild.findList(path)
+		return a.findList(path)
 	}
-	return a.wild.find(path)
+	return a.findWildcard(path)
 }
 
 // allowsWrapTTL reports whether the wrapping TTL of r is within the bounds. Merged bounds may
@@ -129,13 +131,15 @@ func (p *permission) allowsWrapTTL(r *Request) bool {
 // interfaces expect. Prefixes have no "*" at the end. Patterns with "+" are omitted, as in Vault.
 func (a *ACL) Resultant() (exact, prefixes map[string]any) {
 	exact, prefixes = map[string]any{}, map[string]any{}
-	for path, p := range a.exact { // order: fills a map
-		exact[path] = p.resultant()
-	}
-	for _, h := range a.wild {
-		for _, p := range h.patterns {
-			if p.prefixOnly {
-				prefixes[h.text] = p.resultant()
+	for _, l := range a.layers {
+		for path := range l.exact { // order: fills a map
+			exact[path] = a.exactPermission(path).resultant()
+		}
+		for _, h := range l.wild {
+			for i := range h.patterns {
+				if p := &h.patterns[i]; p.prefixOnly {
+					prefixes[h.text] = a.wildcardPermission(h.text, p).resultant()
+				}
 			}
 		}
 	}
@@ -171,14 +175,19 @@ func (a *ACL) GrantsBelow(prefix string) bool {
 	if p := a.permissionFor(prefix, false); p != nil && p.grants() {
 		return true
 	}
-	for path, p := range a.exact { // order: the result does not depend on it
-		if strings.HasPrefix(path, prefix) && p.grants() {
+	return slices.ContainsFunc(a.layers, func(l *layer) bool { return a.layerGrantsBelow(l, prefix) })
+}
+
+// layerGrantsBelow is GrantsBelow for the patterns of one layer, which other layers may deny.
+func (a *ACL) layerGrantsBelow(l *layer, prefix string) bool {
+	for path := range l.exact { // order: the result does not depend on it
+		if strings.HasPrefix(path, prefix) && a.exactPermission(path).grants() {
 			return true
 		}
 	}
-	for _, h := range a.wild {
+	for _, h := range l.wild {
 		for i := range h.patterns {
-			if p := &h.patterns[i]; p.grants() && p.matchesBelow(h.text, prefix) {
+			if p := &h.patterns[i]; p.grants() && p.matchesBelow(h.text, prefix) && a.wildcardPermission(h.text, p).grants() {
 				return true
 			}
 		}

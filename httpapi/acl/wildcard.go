@@ -144,8 +144,8 @@ func commonPrefixLen(a, b string) int {
 // match is a matching pattern with its priority.
 type match struct {
 	*permission
-	head  int // length of the literal prefix
-	order int // position among the patterns with the same literal prefix
+	head   int // length of the literal prefix
+	source *pattern
 }
 
 // ranksBelow reports whether other has priority over m. Both literal prefixes are prefixes of the
@@ -154,7 +154,7 @@ func (m match) ranksBelow(other match) bool {
 	if m.head != other.head {
 		return m.head < other.head
 	}
-	return m.order > other.order
+	return byPriority(*m.source, *other.source) > 0
 }
 
 // nextMatch returns the next match, or one with a nil permission at the end.
@@ -168,43 +168,30 @@ func (c *matchIterator) nextMatch() match {
 				continue
 			}
 			c.plain = c.plain || p.prefixOnly
-			return match{permission: p.permission, head: len(h.text), order: c.next - 1}
+			return match{permission: p.permission, head: len(h.text), source: p}
 		}
 		c.head, c.next = h.shorterPrefix, 0
 	}
 	return match{}
 }
 
-// find returns the permission for path, or nil if no pattern matches.
-func (w wildcards) find(path string) *permission {
-	if len(w) == 0 {
-		return nil
-	}
-	c := w.walk(path)
-	return c.nextMatch().permission
-}
-
 // findList returns the permission to list a folder, whose path ends in "/". Policies name folders
 // with and without that slash, so patterns for both forms count. The pattern of highest priority
 // that grants list wins, unless one of higher priority denies. If no pattern grants or denies list,
 // the one of highest priority wins.
-func (w wildcards) findList(path string) *permission {
-	if len(w) == 0 {
-		return nil
-	}
+func (a *ACL) findList(path string) *permission {
 	var deny, list, best match
 	for _, form := range [2]string{path, strings.TrimSuffix(path, "/")} {
-		c := w.walk(form)
-		for m := c.nextMatch(); m.permission != nil; m = c.nextMatch() {
+		a.wildcardMatches(form, func(m match) bool {
 			keepBest(&best, m)
 			if m.bits&policy.Deny != 0 {
 				keepBest(&deny, m)
 			}
 			if m.bits&policy.List != 0 {
 				keepBest(&list, m)
-				break // patterns of lower priority cannot change the result
 			}
-		}
+			return m.bits&policy.List == 0 // after a grant, patterns of lower priority change nothing
+		})
 	}
 	switch {
 	case deny.permission != nil && (list.permission == nil || list.ranksBelow(deny)):

@@ -150,6 +150,7 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 		"cluster_name": rq.State.Identity.ClusterName, "node_id": st.NodeID,
 		"leader_id": st.Leader.ID, "leader_cluster_address": st.Leader.ClusterAddr, "leader_api_address": st.Leader.APIAddr,
 		"grove_version": st.Release, "cluster_version": clusterVersion(rq.Node), "max_cluster_version": fsm.ClusterVersion,
+		"memory_level": rq.Node.Memory().Level(),
 	}}, nil
 }
 

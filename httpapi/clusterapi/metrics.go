@@ -49,6 +49,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 		}
 	}
 	gauge("leases", "Live leases.", float64(f.Leases))
+	collectMemoryMetrics(n, yield)
 	gauge("restores", "Snapshots that were restored in the history of this state.", float64(f.Restores))
 	yield(metric.Metric{
 		Name: "blocking_scans_total", Help: "Revocations by filter during whose scan other requests had to wait.",

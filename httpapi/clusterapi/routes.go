@@ -48,6 +48,10 @@ func (a *API) nodeRoutes() []request.Route {
 		}},
 		{Path: "sys/metrics", WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Query(metricsFields, a.readMetrics)}},
 		{Path: "sys/grove/stats", Sudo: true, WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Read(a.readStats)}},
+		{Path: "sys/grove/memory", Sudo: true, Ops: request.Ops{
+			acl.Read:   request.Read(readMemory),
+			acl.Update: request.Write(memoryFields, writeMemory),
+		}},
 		{Path: "sys/pprof/{profile:[a-z]+}", Sudo: true, WithoutQuorum: true, Ops: request.Ops{
 			acl.Read: request.Query(pprofFields, readProfile),
 		}},

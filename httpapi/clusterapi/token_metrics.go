@@ -106,6 +106,7 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 	}
 	requests, refused, failed := a.Metrics.RequestCounts()
 	data["tokens"], data["leases"], data["revocations"] = tokens, f.Leases, revocationsByState(&f)
+	data["memory"] = memorySummary(rq.Node.Memory())
 	data["counters"] = map[string]uint64{
 		"requests": requests, "refused": refused, "failed": failed,
 		"created": f.Created, "ended": f.Created - tokens, "uses": f.Charges,

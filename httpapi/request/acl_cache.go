@@ -1,6 +1,8 @@
 package request
 
 import (
+	"cmp"
+	"container/list"
 	"encoding/binary"
 	"sync"
 
@@ -10,20 +12,54 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
-// aclCache caches compiled ACLs by their list of policy names.
+// aclCache caches compiled ACLs by their list of policy names. It compiles a large policy once for
+// all lists that contain it, and evicts the least recently used lists beyond its size in bytes.
 type aclCache struct {
-	mu   sync.Mutex
-	acls map[string]cachedACL
+	mu       sync.Mutex
+	maxBytes int // 0: defaultACLCacheBytes
+	bytes    int // of all entries and shared policies
+	acls     map[string]*cachedACL
+	recency  list.List // of *cachedACL; the most recently used is last
+	shared   map[sharedKey]*sharedPolicy
 }
 
 // cachedACL is a compiled ACL and the last epoch at which it was known to be current.
 type cachedACL struct {
-	acl   *acl.ACL
-	epoch uint64
+	key    string
+	acl    *acl.ACL
+	epoch  uint64
+	bytes  int // without the shared policies
+	shared []*sharedPolicy
+	place  *list.Element
 }
 
-// maxCachedACLs is the size at which the cache is emptied.
-const maxCachedACLs = 10_000
+// sharedKey identifies one version of a policy by the address of its rules, which never change.
+type sharedKey struct {
+	rules   *policy.Rule
+	anyCase int
+}
+
+// sharedPolicy is a large policy in compiled form. It exists as long as a cached ACL uses it.
+type sharedPolicy struct {
+	key      sharedKey
+	compiled func() *acl.ACL // compiles on the first call
+	bytes    int
+	users    int
+}
+
+const (
+	defaultACLCacheBytes = 64 << 20
+	// minSharedPolicy is the compiled size from which a policy is shared. Smaller ones are merged
+	// for each list, because every shared policy costs a request one more lookup.
+	minSharedPolicy = 16 << 10
+	// cachedACLBytes is the memory of an entry without rules, and sharedUseBytes that of one use of
+	// a shared policy.
+	cachedACLBytes = 640
+	sharedUseBytes = 32
+)
+
+// LimitACLCache sets the memory for compiled policies. It must be called before the first request.
+func (n *Node) LimitACLCache(bytes int) { n.acls.maxBytes = bytes }
 
 // get returns the cached ACL, or nil if there is none or one of its policies has changed. For
 // anyCase, see acl.CompileCaseInsensitive.
@@ -32,27 +68,81 @@ func (c *aclCache) get(m *fsm.Machine, names []string, anyCase int) *acl.ACL {
 	key := appendCacheKey(buffer[:0], names, anyCase)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	found, ok := c.acls[string(key)]
-	switch {
-	case !ok || m.Rules().PoliciesChanged(names, found.epoch):
+	found := c.acls[string(key)]
+	if found == nil || m.Rules().PoliciesChanged(names, found.epoch) {
 		return nil
-	case found.epoch != m.Epoch(): // other policies have changed
-		found.epoch = m.Epoch()
-		c.acls[string(key)] = found
 	}
+	found.epoch = m.Epoch() // other policies may have changed
+	c.recency.MoveToBack(found.place)
 	return found.acl
 }
 
 // compileAndStore compiles and caches an ACL. It does not need the state machine's lock.
 func (c *aclCache) compileAndStore(names []string, anyCase int, p policySet) *acl.ACL {
-	a := acl.CompileCaseInsensitive(p.list, anyCase)
+	e := &cachedACL{key: string(appendCacheKey(nil, names, anyCase)), epoch: p.epoch}
+	e.bytes = cachedACLBytes + len(e.key)
+	var small []policy.Policy
+	var parts []*acl.ACL
+	for _, one := range p.list {
+		size := acl.Footprint(&one)
+		if size < minSharedPolicy {
+			small, e.bytes = append(small, one), e.bytes+size
+			continue
+		}
+		s := c.acquireShared(one, anyCase, size)
+		e.shared, parts, e.bytes = append(e.shared, s), append(parts, s.compiled()), e.bytes+sharedUseBytes
+	}
+	e.acl = acl.Combine(append(parts, acl.CompileCaseInsensitive(small, anyCase))...)
+	c.store(e)
+	return e.acl
+}
+
+// acquireShared returns the shared form of a policy with one more user.
+func (c *aclCache) acquireShared(p policy.Policy, anyCase, size int) *sharedPolicy {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.acls == nil || len(c.acls) >= maxCachedACLs {
-		c.acls = map[string]cachedACL{}
+	key := sharedKey{&p.Rules[0], anyCase}
+	s := c.shared[key]
+	if s == nil {
+		compile := func() *acl.ACL { return acl.CompileCaseInsensitive([]policy.Policy{p}, anyCase) }
+		s = &sharedPolicy{key: key, compiled: sync.OnceValue(compile), bytes: size}
+		if c.shared == nil {
+			c.shared = map[sharedKey]*sharedPolicy{}
+		}
+		c.shared[key], c.bytes = s, c.bytes+size
 	}
-	c.acls[string(appendCacheKey(nil, names, anyCase))] = cachedACL{a, p.epoch}
-	return a
+	s.users++
+	return s
+}
+
+// store adds an entry and evicts others to make room. The newest entry stays even if it is larger
+// than the cache: its token would otherwise compile it for every request.
+func (c *aclCache) store(e *cachedACL) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.acls == nil {
+		c.acls = map[string]*cachedACL{}
+	}
+	if old := c.acls[e.key]; old != nil {
+		c.remove(old)
+	}
+	c.acls[e.key], e.place, c.bytes = e, c.recency.PushBack(e), c.bytes+e.bytes
+	for c.bytes > cmp.Or(c.maxBytes, defaultACLCacheBytes) && len(c.acls) > 1 {
+		c.remove(c.recency.Front().Value.(*cachedACL))
+	}
+}
+
+// remove deletes an entry, and the shared policies that only it has used. c.mu is held.
+func (c *aclCache) remove(e *cachedACL) {
+	delete(c.acls, e.key)
+	c.recency.Remove(e.place)
+	c.bytes -= e.bytes
+	for _, s := range e.shared {
+		if s.users--; s.users == 0 {
+			delete(c.shared, s.key)
+			c.bytes -= s.bytes
+		}
+	}
 }
 
 // appendCacheKey appends the cache key of a policy list. Names are length-prefixed: with a

@@ -1,6 +1,8 @@
 package request
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/engine/enginetest"
@@ -62,5 +64,28 @@ func TestACLCache(t *testing.T) {
 	}
 	if got := loadPolicies(m, []string{policy.Root, "gone"}); len(got.list) != 1 || got.list[0].Name != policy.Root || got.epoch != m.Epoch() {
 		t.Errorf("root and an unknown policy: %+v", got)
+	}
+}
+
+func TestACLCacheSharesLargePoliciesAndEvicts(t *testing.T) {
+	t.Parallel()
+	large := policy.Policy{Name: "staff"}
+	for i := range 1000 {
+		large.Rules = append(large.Rules, policy.Rule{Path: fmt.Sprint("app/", i), Capabilities: policy.Read})
+	}
+	c := aclCache{maxBytes: 1 << 20}
+	for i := range 2000 {
+		own := policy.Policy{Name: fmt.Sprint("user-", i), Rules: []policy.Rule{{Path: "app/7", Capabilities: policy.Update}}}
+		a := c.compileAndStore([]string{"staff", own.Name}, 0, policySet{list: []policy.Policy{large, own}})
+		if got := a.Capabilities("app/7"); len(got) != 2 {
+			t.Fatalf("got the capabilities %v, want read and update", got)
+		}
+	}
+	if c.bytes > c.maxBytes || len(c.shared) != 1 || len(c.acls) < 500 || len(c.acls) == 2000 {
+		t.Errorf("%d lists share %d policies in %d bytes, want hundreds with one in 1 MiB", len(c.acls), len(c.shared), c.bytes)
+	}
+	c.compileAndStore([]string{strings.Repeat("x", c.maxBytes)}, 0, policySet{})
+	if len(c.acls) != 1 || len(c.shared) != 0 {
+		t.Errorf("after a list as large as the cache, %d lists and %d shared policies remain, want 1 and 0", len(c.acls), len(c.shared))
 	}
 }

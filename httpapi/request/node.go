@@ -58,8 +58,9 @@ type Node struct {
 	Engines            Engines
 	CanonicalPaths     []CanonicalPath
 
-	acls         aclCache
-	cachedHasher atomic.Pointer[tokencrypto.Hasher]
+	acls           aclCache
+	budgetRefusals atomic.Uint64
+	cachedHasher   atomic.Pointer[tokencrypto.Hasher]
 }
 
 // LocalInstant returns the time of this node's clock.

@@ -68,7 +68,7 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	r, err := proposeWithinBudget(rq, c)
 	switch {
 	case err != nil:
 		return r, err
@@ -80,7 +80,7 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 
 // proposeAsIs replicates c without attachments.
 func proposeAsIs(rq *Context, c fsm.Command) (fsm.Result, error) {
-	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	r, err := proposeWithinBudget(rq, c)
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		err = fsm.Errorf(fsm.OutcomeUnknown, "no answer in time: whether the write was applied is unknown")
 	}

@@ -122,6 +122,19 @@ func (rt *Route) Reads(op acl.Operation) bool {
 	return !ok || !o.Write
 }
 
+// HasField reports whether an operation of the route takes that field. rt may be nil.
+func (rt *Route) HasField(name string) bool {
+	if rt == nil {
+		return false
+	}
+	for _, op := range rt.Ops {
+		if _, ok := op.Fields[name]; ok {
+			return true
+		}
+	}
+	return false
+}
+
 // TakesPrefix reports whether the path ends with PrefixVar, which may have a trailing slash.
 func (rt *Route) TakesPrefix() bool { return rt != nil && strings.HasSuffix(rt.Path, PrefixVar) }
 

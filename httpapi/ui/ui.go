@@ -33,7 +33,7 @@ func families() []page.Family {
 }
 
 // New returns a handler that serves the interface and passes all other requests to api.
-func New(api http.Handler, log hclog.Logger) http.Handler {
+func New(api page.API, log hclog.Logger) http.Handler {
 	return dispatch(api, page.NewSite(api, log, families()))
 }
 

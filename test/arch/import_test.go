@@ -28,6 +28,9 @@ const tokenTypes = "fsm/token"
 // orderedMap is a container that all leaves may use.
 const orderedMap = "fsm/ordered"
 
+// footprints estimates the memory that the leaves count against the budget.
+const footprints = "fsm/footprint"
+
 // tokenFilter is the filter language, which the leaves that hold or select tokens evaluate.
 const tokenFilter = "fsm/filter"
 
@@ -75,6 +78,8 @@ var libraries = map[string][]string{
 	"github.com/prometheus": {"httpapi/metric"},
 	// The memory limit of a container or a systemd unit.
 	"github.com/KimMachineGun/automemlimit": {"cmd"},
+	// Sizes such as 2GiB, as Vault parses them.
+	"github.com/hashicorp/go-secure-stdlib/parseutil": {"httpapi/clusterapi"},
 	// Commands, completion, manual pages.
 	"github.com/spf13/cobra": {"cmd"},
 	// Flags of cobra.
@@ -189,7 +194,7 @@ func mayImport(from, to string) bool {
 	a, b := layer(from), layer(to)
 	switch {
 	case a == "fsm/*":
-		return to == tokenTypes || to == orderedMap || to == tokenFilter
+		return to == tokenTypes || to == orderedMap || to == footprints || to == tokenFilter
 	case a == b:
 		_, known := layers[a]
 		return known

@@ -122,6 +122,9 @@ func (r *run) compareReplica() error {
 	if !bytes.Equal(got, want) {
 		return fmt.Errorf("a replica restored at index %d differs after entry %d", r.index-1, r.index)
 	}
+	if err := compareMemory(replica, r.machine); err != nil {
+		return err
+	}
 	r.before = want
 	if r.index%fullEvery == 0 {
 		return compareFile(r.machine)

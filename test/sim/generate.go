@@ -157,7 +157,9 @@ func (g *generator) plain() fsm.Command {
 
 func (g *generator) adminCommand() fsm.Command {
 	name := []string{"a", "b", "root", "default"}[g.r.IntN(4)]
-	switch g.r.IntN(6) {
+	switch g.r.IntN(7) {
+	case 6:
+		return g.budgetCommand()
 	case 5:
 		return g.auditCommand()
 	case 0:

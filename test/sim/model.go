@@ -177,6 +177,10 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.mounts.applyLockout(c, m.at), nil
 	case *fsm.RevokeByFilter, *fsm.PutLock, *fsm.DeleteLock, *fsm.RecordUses, *fsm.PutNotice, *fsm.RecordNotices, *fsm.DeleteNotice:
 		return m.applyFilterCommand(c), nil
+	case *fsm.DeriveMemoryBudget:
+		return m.setBudget(c.Bytes), nil
+	case *fsm.PutMemoryBudget:
+		return m.setBudget(c.Bytes), nil
 	case *fsm.Transact:
 		return m.transact(c)
 	}

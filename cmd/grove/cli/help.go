@@ -85,6 +85,7 @@ var examples = map[string]string{
 
 	"operator check":                     "grove operator check",
 	"operator generate-root":             "grove operator generate-root -data-dir=/var/lib/grove",
+	"operator memory":                    "grove operator memory -budget=2GiB",
 	"operator init":                      "grove operator init",
 	"operator join-token":                "grove operator join-token -ttl=1h",
 	"operator members":                   "grove operator members",

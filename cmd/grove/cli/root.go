@@ -126,6 +126,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 			newOperatorRotateCA(env),
 			newOperatorSealKey(env),
 			newOperatorCheck(env),
+			newOperatorMemory(env),
 			group("raft", "Manage Raft peers, snapshots and autopilot",
 				newRaftListPeers(env),
 				newRaftJoin(env),

@@ -29,7 +29,7 @@ func newStatus(env *process.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := s.print.Object(whole, rows); err != nil {
+		if err := s.print.Object(whole, append(rows, s.memoryStatusRows()...)); err != nil {
 			return err
 		}
 		if health {

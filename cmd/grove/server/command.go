@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/tuning"
 )
 
 // serverFlags are the flags of `grove server`.
@@ -91,6 +92,7 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	}
 	warnings = append(warnings, c.review(time.Now())...)
 	limitMemory(log)
+	nc.fitMemory(tuning.Memory())
 	nc.cluster.Now = clock(env, log)
 	nc.cluster.Advertise.Version = env.Version
 	nc.stdout = env.Stdout

@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/tuning"
 	"github.com/tokengrove/grove/httpapi"
 )
 
@@ -144,6 +145,7 @@ func (d *devCluster) nodeConfig(i int) nodeConfig {
 	// All peers are in this process, so the cluster port uses loopback instead of a wildcard host.
 	host, _, _ := net.SplitHostPort(reachableAddress(c.listeners[0].address, "127.0.0.1"))
 	c.cluster.ClusterAddr = net.JoinHostPort(host, strconv.Itoa(peer))
+	c.fitMemory(tuning.Memory() / int64(d.flags.devNodes)) // the nodes share this process
 	if i > 0 {
 		c.cluster.Join.Addresses = []string{d.apis[0]}
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -44,6 +45,7 @@ type nodeConfig struct {
 	// the cluster.
 	transferLeadership, leave bool
 	disableUI                 bool
+	eventBytes                int // bounds the buffer of events; 0: the default
 }
 
 // instance is a running node. Its goroutines end with stop.
@@ -102,6 +104,7 @@ func startNode(c nodeConfig) (*instance, error) {
 func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEngine) (http.Handler, error) {
 	c.api.Now = in.node.Now
 	in.events = event.NewBuffer(event.DefaultCapacity)
+	in.events.LimitBytes(cmp.Or(c.eventBytes, event.DefaultBytes))
 	in.node.SetEventSink(in.events)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
@@ -116,7 +119,7 @@ func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEng
 	case c.disableUI:
 		return ui.Disabled(api), nil
 	}
-	return ui.New(api, in.log), nil
+	return ui.New(api.(httpapi.Handler), in.log), nil
 }
 
 // leaderTasks returns the work that the leader does outside the cluster: revoking the credentials

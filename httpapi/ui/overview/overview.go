@@ -75,6 +75,21 @@ type stats struct {
 	Tokens, Leases, Locks uint64
 	Revocations           struct{ Pending, Retrying, Parked uint64 }
 	Counters              map[string]uint64
+	Memory                memory
+}
+
+// memory is the usage of the memory budget.
+type memory struct {
+	Budget  int64 `json:"budget_bytes"`
+	Used    int64 `json:"used_bytes"`
+	Percent int64 `json:"used_percent"`
+	Level   fsm.MemoryLevel
+	Warning string
+}
+
+// Sizes describes the usage in words.
+func (m memory) Sizes() string {
+	return fsm.FormatBytes(m.Used) + " of its memory budget of " + fsm.FormatBytes(m.Budget)
 }
 
 // rate describes the chart of a counter in stats.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/tokengrove/grove/httpapi/limit"
 )
 
 // Context is one request for a page.
@@ -18,6 +20,7 @@ type Context struct {
 	site      *site
 	templates *templates
 	start     time.Time
+	slots     *limit.Concurrency // nil unless the page holds one
 }
 
 // serve runs the checks of a route and then its handler.
@@ -35,10 +38,18 @@ func (c *Context) serve(route Route) error {
 	case !route.Public && !signedIn:
 		return &sessionEnded{}
 	}
+	if route.needsLiveToken() {
+		if err := c.requireLiveToken(); err != nil {
+			return err
+		}
+	}
 	if c.Request.Method == http.MethodPost {
 		if err := c.readForm(route); err != nil {
 			return err
 		}
+	}
+	if err := c.acquireSlot(route.needsLiveToken()); err != nil {
+		return err
 	}
 	return route.Handle(c)
 }
@@ -69,6 +80,7 @@ func (c *Context) send(status int, contentType string, body []byte) {
 	h.Set("Content-Type", contentType)
 	// Scripts pace their updates by this time.
 	h.Set("Server-Timing", fmt.Sprintf("page;dur=%.1f", time.Since(c.start).Seconds()*1000))
+	c.releaseSlot()
 	c.writer.WriteHeader(status)
 	c.writer.Write(body) // fails only if the browser has disconnected
 }

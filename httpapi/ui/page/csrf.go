@@ -7,25 +7,29 @@ import (
 	"encoding/base64"
 	"net/http"
 	"strings"
+
+	"github.com/tokengrove/grove/httpapi/limit"
 )
 
-// Forms are read before the API has checked the token, so their size is limited here.
+// The largest forms with and without a live token.
 const (
 	maxFormBytes       = 1 << 20
-	maxPublicFormBytes = 64 << 10
+	maxPublicFormBytes = limit.SmallBody
 )
 
 // readForm parses a posted form and verifies that a page of this site has sent it. Browsers state
 // the origin of a request; the form token covers those that do not.
 func (c *Context) readForm(route Route) error {
-	r, limit := c.Request, int64(maxFormBytes)
-	if route.Public {
-		limit = maxPublicFormBytes
+	r, counted, most := c.Request, c.Request.Body, int64(maxPublicFormBytes)
+	if route.needsLiveToken() {
+		most = maxFormBytes
 	}
-	r.Body = http.MaxBytesReader(c.writer, r.Body, limit)
+	r.Body = http.MaxBytesReader(c.writer, counted, most)
 	switch err := r.ParseForm(); {
+	case limit.ReadError(counted) != nil:
+		return limitError(limit.ReadError(counted))
 	case err != nil:
-		return Errorf(http.StatusBadRequest, "The form is malformed or larger than %d KiB. Nothing was changed.", limit>>10)
+		return Errorf(http.StatusBadRequest, "The form is malformed or larger than %d KiB. Nothing was changed.", most>>10)
 	case route.CrossSite:
 		return nil
 	case http.NewCrossOriginProtection().Check(r) != nil:

@@ -11,6 +11,7 @@ func streamChanges(c *Context) error {
 	query := url.Values{"summary": {"true"}, "after": {c.Query("after")}}
 	r, err := c.apiRequest(Call{Method: http.MethodGet, Path: Path("sys/grove/events"), Query: query})
 	if err == nil {
+		c.releaseSlot() // the API limits streams
 		c.site.api.ServeHTTP(c.writer, r)
 	}
 	return err

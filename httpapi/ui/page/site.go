@@ -1,9 +1,10 @@
 // Package page holds the shared parts of the web interface: routing, sessions, calls of the
 // API, the layout, assets and live updates.
 //
-// Contract: a handler runs only after the request has passed the checks against cross-site request
-// forgery. It reaches data only through its Context, which calls the API as the user. An error that
-// it returns becomes an error page, or leads to sign-in if the user's token has ended.
+// Contract: a handler runs only after the request has shown a live token, has passed the checks
+// against cross-site request forgery, and has got its turn. It reaches data only through its
+// Context, which calls the API as the user. An error that it returns becomes an error page, or
+// leads to sign-in if the user's token has ended.
 package page
 
 import (
@@ -44,12 +45,16 @@ type Route struct {
 
 	Public        bool // needs no session
 	WithoutQuorum bool // also runs while the node is cut off from its cluster
+	EndsSession   bool // also runs if the token is dead, within the limits of a public route
 	CrossSite     bool // accepts forms from other sites, so it must verify them itself
 }
 
+// needsLiveToken reports whether the token is checked before anything else.
+func (r Route) needsLiveToken() bool { return !r.Public && !r.EndsSession }
+
 // site is the handler of all pages.
 type site struct {
-	api    http.Handler
+	api    API
 	log    hclog.Logger
 	mux    *http.ServeMux
 	assets *assets
@@ -58,7 +63,7 @@ type site struct {
 }
 
 // NewSite returns the handler of the families' pages, which get their data from api.
-func NewSite(api http.Handler, log hclog.Logger, families []Family) http.Handler {
+func NewSite(api API, log hclog.Logger, families []Family) http.Handler {
 	// Many nodes never serve a page, so the first request prepares the site.
 	load := sync.OnceValue(func() *site { return newSite(api, log, families) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -67,7 +72,7 @@ func NewSite(api http.Handler, log hclog.Logger, families []Family) http.Handler
 	})
 }
 
-func newSite(api http.Handler, log hclog.Logger, families []Family) *site {
+func newSite(api API, log hclog.Logger, families []Family) *site {
 	own := Family{Name: "page", Files: files, Routes: []Route{
 		{Pattern: "GET /ui/live", Handle: streamChanges},
 		{Pattern: "GET /ui/session", Handle: showSession},
@@ -89,6 +94,8 @@ func (s *site) register(f Family) *templates {
 	for _, route := range f.Routes {
 		s.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
 			c := &Context{Request: r, Cookies: Cookies{r, w}, writer: w, site: s, templates: t, start: time.Now()}
+			defer s.api.CountBody(r)()
+			defer c.releaseSlot()
 			if err := c.serve(route); err != nil {
 				c.fail(err)
 			}

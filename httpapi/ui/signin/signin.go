@@ -25,7 +25,7 @@ func Family() page.Family {
 		{Pattern: "POST " + page.SignIn, Handle: withForm(signIn), Public: true},
 		{Pattern: "GET " + callbackPrefix + "{mount...}", Handle: withForm(finishOIDC), Public: true},
 		{Pattern: "POST " + callbackPrefix + "{mount...}", Handle: withForm(receiveOIDCForm), Public: true, CrossSite: true},
-		{Pattern: "POST /ui/sign-out", Handle: signOut, WithoutQuorum: true},
+		{Pattern: "POST /ui/sign-out", Handle: signOut, WithoutQuorum: true, EndsSession: true},
 	}}
 }
 

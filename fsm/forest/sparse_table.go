@@ -1,0 +1,28 @@
+package forest
+
+// sparseTable holds one optional value for each token, indexed by Ref. A field in detail would move
+// its pages to the next size class, which costs 16 bytes a token. Pages in which all values are
+// zero are not allocated.
+type sparseTable[T comparable] struct{ arena[T] }
+
+// sparseAt returns the value of r in the pages of a sparseTable or of its frozen copy.
+func sparseAt[T comparable](pages []*[pageSize]T, r Ref) (value T) {
+	if p := int(r / pageSize); p < len(pages) && pages[p] != nil {
+		return pages[p][r%pageSize]
+	}
+	return value
+}
+
+func (t *sparseTable[T]) set(r Ref, value T) {
+	if sparseAt(t.pages, r) == value {
+		return
+	}
+	p := int(r / pageSize)
+	for len(t.pages) <= p {
+		t.pages, t.meta = append(t.pages, nil), append(t.meta, pageMeta{})
+	}
+	if t.pages[p] == nil {
+		t.pages[p], t.meta[p].since = new([pageSize]T), t.round
+	}
+	*t.edit(uint32(r)) = value
+}

@@ -1,0 +1,322 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/setting"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// budgetFixture has a login method, a secrets engine and an administrator's policy.
+type budgetFixture struct {
+	*fixture
+	serial int
+}
+
+func newBudgetFixture(t *testing.T, budget int64) *budgetFixture {
+	b := &budgetFixture{fixture: newFixture(t)}
+	b.upgradeCluster()
+	for _, path := range []string{"auth/users/", "db/"} {
+		b.mustApply(&EnableMount{Caller: b.as(b.root), Mount: mount.Mount{Path: path, Type: "t", UUID: path, Accessor: path}})
+	}
+	admin := policy.Policy{Name: "admin", Rules: []policy.Rule{{Glob: true, Capabilities: policy.Update | policy.Sudo}}}
+	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: admin})
+	b.mustApply(&DeriveMemoryBudget{Bytes: budget, Node: "a"})
+	return b
+}
+
+// name returns a new text of 24 bytes.
+func (b *budgetFixture) name() string {
+	b.serial++
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, b.serial)))[:token.AccessorLength]
+}
+
+// child returns the creation of a child of the root token with metadata of its own, if size > 0.
+func (b *budgetFixture) child(size int) *CreateToken {
+	name := b.name()
+	rec := token.Record{
+		Hash: sha256.Sum256([]byte(name)), Accessor: token.Accessor(name), Type: token.Service, Parent: b.root,
+		Path: "auth/token/create", TTL: time.Hour, Renewable: true, Policies: []string{policy.Default},
+	}
+	if size > 0 {
+		rec.Meta = map[string]string{name: strings.Repeat("x", size)}
+	}
+	return &CreateToken{Caller: b.as(b.root), Token: rec}
+}
+
+func (b *budgetFixture) transact(path string, writes ...Write) *Transact {
+	return &Transact{Caller: b.as(b.root), Mount: path, UUID: path, Writes: writes}
+}
+
+func (b *budgetFixture) login(policyName string) *Transact {
+	c, rec := b.transact("auth/users/"), b.child(1000).Token
+	rec.Parent, rec.Policies, rec.Login.Mount = token.Hash{}, []string{policyName}, c.UUID
+	rec.Path = "auth/users/login/" + string(rec.Accessor)
+	c.Caller.Token, c.Login = token.Hash{}, &Login{Token: rec}
+	return c
+}
+
+func (b *budgetFixture) withKey(c Command) Command {
+	once, err := NewOnce(sha256.Sum256([]byte(b.name())), idempotency.Digest{1}, make([]byte, 100), c)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return once
+}
+
+// newCaller creates a token and returns it as a caller.
+func (b *budgetFixture) newCaller() Caller {
+	c := b.child(0)
+	b.applyEntry(c)
+	return b.as(c.Token.Hash)
+}
+
+// fill applies the commands of next until the budget refuses one.
+func (b *budgetFixture) fill(next func() Command) {
+	b.Helper()
+	for range 100_000 {
+		if r := b.applyEntry(next())[0]; r.OverBudget() {
+			b.check()
+			return
+		} else if r.Code != 0 || r.Stale {
+			b.Fatalf("got %+v, want it applied or over the budget", r)
+		}
+	}
+	b.Fatalf("no refusal at %d bytes", b.m.MemoryUsed())
+}
+
+// growthKinds lists ways to enlarge the state, with the area that each fills.
+var growthKinds = []struct {
+	name, area string
+	next       func(b *budgetFixture) Command
+}{
+	{"small tokens", "tokens", func(b *budgetFixture) Command { return b.child(0) }},
+	{"tokens with metadata", "tokens", func(b *budgetFixture) Command { return b.child(10) }},
+	{"large tokens", "tokens", func(b *budgetFixture) Command { return b.child(60_000) }},
+	{"logins", "tokens", func(b *budgetFixture) Command { return b.login(policy.Default) }},
+	{"leases", "leases", func(b *budgetFixture) Command {
+		return &IssueLease{Step: *b.transact("db/"), Draft: LeaseDraft{ID: "db/creds/" + b.name(), TTL: time.Hour, MaxTTL: time.Hour}}
+	}},
+	{"cubbyholes", "cubbyholes", func(b *budgetFixture) Command {
+		c := &WriteCubbyhole{Caller: b.newCaller(), Path: b.name(), Value: make([]byte, 100)}
+		if _, alive := b.m.Lookup(c.Caller.Token, b.at); !alive {
+			c.Caller = b.as(b.root)
+		}
+		return c
+	}},
+	{"wrapped answers", "cubbyholes", func(b *budgetFixture) Command {
+		rec := b.child(0).Token
+		return &Wrap{Hash: rec.Hash, Accessor: rec.Accessor, Path: "sys/wrapping/wrap", TTL: time.Hour, Content: make([]byte, 300), Creator: b.root}
+	}},
+	{"idempotency keys", "idempotency_keys", func(b *budgetFixture) Command {
+		caller := b.newCaller()
+		if _, alive := b.m.Lookup(caller.Token, b.at); !alive {
+			caller = b.as(b.root)
+		}
+		return b.withKey(&UseToken{Caller: caller})
+	}},
+	{"stored entries", "mount_storage", func(b *budgetFixture) Command {
+		return b.transact("db/", Write{Kind: WritePut, Key: b.name(), Value: make([]byte, 100)})
+	}},
+	{"policies", "policies", func(b *budgetFixture) Command {
+		rule := policy.Rule{Path: b.name(), AllowedParameters: map[string][]string{"k": {`"v"`}}}
+		return &PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: b.name(), Text: b.name(), Rules: []policy.Rule{rule, {Path: b.name()}}}}
+	}},
+	{"roles", "roles", func(b *budgetFixture) Command {
+		return &PutRole{Caller: b.as(b.root), Role: role.Role{Name: b.name(), AllowedPolicies: []string{"aa", "bb"}}}
+	}},
+	{"settings", "settings", func(b *budgetFixture) Command {
+		return &PutSetting{Caller: b.as(b.root), Entry: setting.Entry{Key: b.name(), Value: make([]byte, 1000)}}
+	}},
+	{"mounts", "mounts", func(b *budgetFixture) Command {
+		name := b.name()
+		return &EnableMount{Caller: b.as(b.root), Mount: mount.Mount{Path: name + "/", Type: "t", UUID: name, Accessor: name, Description: strings.Repeat("x", 5000)}}
+	}},
+}
+
+func liveHeap() int64 {
+	var s runtime.MemStats
+	runtime.GC()
+	runtime.GC()
+	runtime.ReadMemStats(&s)
+	return int64(s.HeapAlloc)
+}
+
+// The test is not parallel, because it measures the heap.
+func TestBudgetBoundsEveryKindOfGrowth(t *testing.T) {
+	const budget = MinMemoryBudget
+	for _, kind := range growthKinds {
+		t.Run(kind.name, func(t *testing.T) {
+			b := newBudgetFixture(t, budget)
+			before := liveHeap()
+			b.fill(func() Command { return kind.next(b) })
+			heap, used, areas := liveHeap()-before, b.m.MemoryUsed(), b.m.MemoryByArea()
+			t.Logf("counted %d bytes, the heap has %d", used, heap)
+			if used < budget || used > budget+budget/8 || areas[kind.area] < budget/2 {
+				t.Errorf("refused at %d bytes in %v, want about %d, mostly in %s", used, areas, budget, kind.area)
+			}
+			const buffers = 192 << 10 // the machine keeps the largest token in a buffer and in an event
+			if heap > used+buffers || heap < used/3 {
+				t.Errorf("the heap has grown by %d bytes, want a little less than the %d that are counted", heap, used)
+			}
+			if restored := b.clone(); !maps.Equal(restored.MemoryByArea(), areas) || restored.Memory() != b.m.Memory() {
+				t.Errorf("a restored replica has %+v in %v, want %+v in %v", restored.Memory(), restored.MemoryByArea(), b.m.Memory(), areas)
+			}
+			b.wantRefused(Unavailable, "grove operator memory", b.child(0))
+		})
+	}
+}
+
+func TestFullBudgetKeepsServing(t *testing.T) {
+	t.Parallel()
+	for name, budget := range map[string]int64{"at the budget": MinMemoryBudget, "far above it": 4 * MinMemoryBudget} {
+		t.Run(name, func(t *testing.T) {
+			b := newBudgetFixture(t, budget)
+			holder, limited := b.newCaller(), b.child(0)
+			limited.Token.NumUses = 3
+			b.mustApply(limited)
+			b.mustApply(&WriteCubbyhole{Caller: holder, Path: "k", Value: []byte("old")})
+			b.mustApply(b.transact("auth/users/", Write{Kind: WritePut, Key: "user", Value: []byte("password")}))
+			b.fill(func() Command { return b.child(10_000) })
+			b.mustApply(&DeriveMemoryBudget{Bytes: MinMemoryBudget, Node: "a"})
+
+			b.wantRefused(Unavailable, "memory budget", &WriteCubbyhole{Caller: b.as(limited.Token.Hash), Path: "k", Value: []byte("v")})
+			if left := mustLookup(b.fixture, limited.Token.Hash).UsesLeft; left != 3 {
+				t.Errorf("a refused write left %d uses, want 3", left)
+			}
+			b.wantRefused(Unavailable, "memory budget", b.login(policy.Default))
+			renew := &RenewToken{Caller: holder, Target: Target{Token: holder.Token}, Increment: time.Minute, DefaultTTL: time.Hour, MaxTTL: time.Hour}
+			b.mustApply(b.transact("auth/users/", Write{Kind: WritePut, Key: "user", Value: []byte("a longer password")}))
+			first := b.withKey(renew)
+			b.mustApply(first)
+			b.fill(func() Command { return b.withKey(renew) }) // a holder uses up the reserve for upkeep
+			b.wantRefused(Replayed, "", first)
+
+			operator := b.child(0)
+			operator.Caller, operator.Elevated, operator.Token.Parent, operator.Token.Policies = Caller{}, true, token.Hash{}, []string{policy.Root}
+			for _, c := range []Command{
+				renew, b.login("admin"), operator,
+				&UseToken{Caller: b.as(limited.Token.Hash)},
+				&ChargeToken{Caller: b.as(limited.Token.Hash), Key: receipt.Key{1}},
+				&WriteCubbyhole{Caller: holder, Path: "k", Value: []byte("new"), Replaces: true},
+				&DeleteCubbyhole{Caller: holder, Path: "k"},
+				b.transact("auth/users/", Write{Kind: WriteDelete, Key: "user"}),
+				b.withKey(&PutLock{Caller: b.as(b.root), Lock: Lock{Name: "l", Filter: `meta.team == "a"`}}),
+				b.withKey(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: holder.Token}}),
+			} {
+				b.mustApply(c)
+			}
+			b.fill(func() Command { return b.login("admin") }) // the last reserve is bounded, too
+
+			b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/token/create"})
+			b.mustApply(b.child(10_000))
+		})
+	}
+}
+
+func TestOneRevocationMakesRoomForOneToken(t *testing.T) {
+	t.Parallel()
+	b := newBudgetFixture(t, MinMemoryBudget)
+	first := b.child(10_000)
+	b.mustApply(first)
+	b.fill(func() Command { return b.child(10_000) })
+	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: first.Token.Hash}})
+	b.mustApply(b.child(10_000))
+	b.wantRefused(Unavailable, "memory budget", b.child(0))
+}
+
+// Renewals cannot be refused, so they must not copy the properties that tokens share.
+func TestRenewalsDoNotGrowTheState(t *testing.T) {
+	t.Parallel()
+	b := newBudgetFixture(t, MinMemoryBudget)
+	var renewals []Command
+	for i := range 20 {
+		c := b.child(0)
+		c.Token.Meta, c.Token.TTL = map[string]string{"shared": strings.Repeat("x", 900)}, time.Hour+time.Duration(i)*time.Second
+		b.mustApply(c)
+		renewals = append(renewals, &RenewToken{Caller: b.as(b.root), Target: Target{Token: c.Token.Hash}, Increment: time.Minute, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour})
+	}
+	before := b.m.MemoryUsed()
+	for i, r := range b.applyEntry(renewals...) {
+		if want := time.Hour + time.Duration(i)*time.Second; r.Token == nil || r.Token.TTL != want {
+			t.Fatalf("renewal %d: got %+v, want the initial TTL %s", i, r, want)
+		}
+	}
+	if after := b.m.MemoryUsed(); after != before {
+		t.Errorf("renewals took the state from %d to %d bytes", before, after)
+	}
+}
+
+// Strangers and gateways add entries that cannot be refused, so their tables evict within a share.
+func TestEvictingTablesStayWithinTheirShare(t *testing.T) {
+	t.Parallel()
+	b := newBudgetFixture(t, MinMemoryBudget)
+	limited := b.child(0)
+	limited.Token.NumUses = 10_000
+	b.mustApply(limited)
+	var cs []Command
+	for range 1000 {
+		cs = append(cs, &RecordLoginFailure{Mount: "auth/users/", UUID: "auth/users/", Alias: b.name() + strings.Repeat("x", 400)},
+			&ChargeToken{Caller: b.as(limited.Token.Hash), Key: sha256.Sum256([]byte(b.name()))})
+	}
+	b.mustApplyAll(cs)
+	const share = MinMemoryBudget / evictingShare
+	for _, area := range []string{"failed_logins", "receipts"} {
+		if got := b.m.MemoryByArea()[area]; got < share/2 || got > share+1024 {
+			t.Errorf("%s have %d bytes, want about %d", area, got, share)
+		}
+	}
+}
+
+func TestSettingTheBudget(t *testing.T) {
+	t.Parallel()
+	old := newFixture(t)
+	old.mustApply(&SetClusterVersion{Version: MemoryBudgetVersion - 1})
+	old.wantRefused(Invalid, "cluster version", &DeriveMemoryBudget{Bytes: MinMemoryBudget})
+
+	b := newBudgetFixture(t, MinMemoryBudget)
+	backup := b.clone()
+	b.fill(func() Command { return b.child(60_000) })
+	b.wantRefused(Invalid, "1 MiB", &PutMemoryBudget{Caller: b.as(b.root), Bytes: -1})
+	b.mustApply(&PutMemoryBudget{Caller: b.as(b.root), Bytes: 8 << 20})
+	b.mustApply(&DeriveMemoryBudget{Bytes: MinMemoryBudget, Node: "b"})
+	b.mustApply(b.child(0))
+	if backup.MergeClusterState(b.m); backup.Memory().Limit() != 8<<20 {
+		t.Errorf("after a restore the budget is %+v, want the present 8 MiB", backup.Memory())
+	}
+	b.mustApply(&PutMemoryBudget{Caller: b.as(b.root)})
+	b.wantRefused(Unavailable, "(1 MiB)", b.child(0))
+}
+
+func TestAdministrativePolicies(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t)
+	for _, tt := range []struct {
+		rule policy.Rule
+		want bool
+	}{
+		{policy.Rule{Glob: true, Capabilities: policy.Update}, true},
+		{policy.Rule{Path: "sys/leases/revoke-prefix/", Glob: true, Capabilities: policy.Sudo}, true},
+		{policy.Rule{Path: "auth/token/revoke-accessor", Capabilities: policy.Update}, true},
+		{policy.Rule{Path: "auth/token/revoke-self", Capabilities: policy.Update}, false},
+		{policy.Rule{Path: "auth/token/create", Capabilities: policy.Update | policy.Sudo}, false},
+		{policy.Rule{Path: "sys/", Glob: true, Capabilities: policy.Read}, false},
+		{policy.Rule{Glob: true, Capabilities: policy.Deny | policy.Sudo}, false},
+	} {
+		b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p", Rules: []policy.Rule{tt.rule}}})
+		if got := b.m.rules.isAdministrative("p"); got != tt.want {
+			t.Errorf("%+v: got %v, want %v", tt.rule, got, tt.want)
+		}
+	}
+}

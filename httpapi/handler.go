@@ -1,0 +1,41 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// Handler serves the API. Its further methods let the web interface, which
+// works before and after its calls of the API, do that work within the API's limits.
+type Handler struct {
+	api    http.Handler
+	router *router
+}
+
+// ServeHTTP serves a request of the API.
+func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.api.ServeHTTP(w, r) }
+
+// CheckToken returns an error unless id is a live token. It evaluates no policy, consumes no use
+// and writes no audit record.
+func (h Handler) CheckToken(r *http.Request, id string) error {
+	rq := newContext(h.router.node, nil, r)
+	rq.Input.Token = token.ID(id)
+	return request.RequireToken(rq)
+}
+
+// CountBody charges the body of r to the memory for large bodies, until release is called.
+func (h Handler) CountBody(r *http.Request) (release func()) {
+	return h.router.limits.bodyMemory.Count(r)
+}
+
+// PageSlots returns the limiter for pages with or without a valid token. They are separate from
+// those of the API, because a page holds its slot while its calls wait for theirs.
+func (h Handler) PageSlots(signedIn bool) *limit.Concurrency {
+	if signedIn {
+		return h.router.limits.pageSlots
+	}
+	return h.router.limits.publicPageSlots
+}

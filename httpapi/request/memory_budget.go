@@ -1,0 +1,61 @@
+package request
+
+import (
+	"context"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// maxReclaimWait is the longest time for which a write waits for dead tokens to leave a full memory
+// budget. It covers several rounds of recording their deaths.
+const maxReclaimWait = time.Second
+
+// Memory returns the memory budget and its usage on the local replica.
+func (n *Node) Memory() (s fsm.MemoryStatus) {
+	n.Store.View(func(m *fsm.Machine) { s = m.Memory() })
+	return s
+}
+
+// BudgetRefusals returns the number of requests to this node that the memory budget has refused.
+func (n *Node) BudgetRefusals() uint64 { return n.budgetRefusals.Load() }
+
+// proposeWithinBudget replicates c. Revoked tokens occupy the budget until they are audited and
+// reclaimed, so a refused command waits for that and is proposed once more. A client that has just
+// revoked tokens can thus create new ones.
+func proposeWithinBudget(rq *Context, c fsm.Command) (fsm.Result, error) {
+	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	if err == nil && r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) {
+		r, err = rq.Node.Store.Propose(rq.Ctx, c)
+	}
+	if err == nil && r.OverBudget() {
+		rq.Node.budgetRefusals.Add(1)
+	}
+	return r, err
+}
+
+// waitForRoom reports whether the budget has room again after the log entry at index. It waits only
+// while memory is about to be freed.
+func (n *Node) waitForRoom(ctx context.Context, index uint64) (room bool) {
+	ctx, cancel := context.WithTimeout(ctx, maxReclaimWait)
+	defer cancel()
+	for pending := true; pending && !room && ctx.Err() == nil && n.Store.WaitIndex(ctx, index) == nil; {
+		n.Store.View(func(m *fsm.Machine) {
+			room, pending, index = m.Memory().Level() != fsm.MemoryFull, m.FreesMemorySoon(), m.Index()+1
+		})
+	}
+	return room
+}
+
+// WarnOfLowMemory adds a warning to a response that issues or renews a token or lease, if the
+// memory budget is almost used up. Other writes have no body to carry one, and the response to a
+// request with an idempotency key must equal its replay.
+func (rq *Context) WarnOfLowMemory(rs *wire.Response) {
+	if rs == nil || rs.Auth == nil && rs.Lease.ID == "" || rq.Idempotency != nil {
+		return
+	}
+	if warning := rq.Node.Memory().Warning(); warning != "" {
+		rq.Outcome.Warnings = append(rq.Outcome.Warnings, warning)
+	}
+}
