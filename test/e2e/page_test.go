@@ -112,9 +112,14 @@ func (p *page) shell(ctx context.Context, script string) *exec.Cmd {
 // run runs the example that contains words, which must succeed, and returns its standard output.
 func (p *page) run(words string) string {
 	p.t.Helper()
+	return p.runScript(p.example(words))
+}
+
+// runScript runs a script that must succeed, keeps its variables, and returns its standard output.
+func (p *page) runScript(script string) string {
+	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), poll.Patience)
 	defer cancel()
-	script := p.example(words)
 	cmd := p.shell(ctx, script+`env -0 >"$HOME/.variables"`)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
