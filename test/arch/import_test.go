@@ -89,7 +89,7 @@ var libraries = map[string][]string{
 	// The screen of `grove top`. It does not touch the terminal until it is asked to.
 	"github.com/gdamore/tcell": {"cmd/grove/top"},
 	// The width of text on a terminal.
-	"github.com/rivo/uniseg": {"cmd/grove/output"},
+	"github.com/rivo/uniseg": {"cmd/grove/output", "cmd/grove/drawing"},
 	// Trees of text.
 	"github.com/xlab/treeprint": {"cmd"},
 	// Positions in JSON configurations.
