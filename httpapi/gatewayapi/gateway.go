@@ -169,13 +169,13 @@ func (g *gateway) needsOptionsVersion() bool {
 	return g.Preset == presetIngressNginx || g.AllowPreflight || g.AllowEncodedSlash || len(g.ExtraMethods) > 0
 }
 
-// maxCached is the number of decoded configurations after which a Cache is emptied.
-const maxCached = 8192
+// maxCachedBytes is the stored size of the configurations after which a Cache is emptied.
+const maxCachedBytes = 4 << 20
 
 // Cache holds decoded configurations. The zero value is empty. It is safe for concurrent use.
 type Cache struct {
 	byVersion sync.Map // the version of a setting is a digest of its value
-	added     atomic.Int64
+	bytes     atomic.Int64
 }
 
 // get returns the current configuration of a gateway, nil if there is none. It is read-only.
@@ -191,7 +191,8 @@ func (c *Cache) get(node *request.Node, name string) (*gateway, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.added.Add(1)%maxCached == 0 {
+	if size := int64(len(stored)); c.bytes.Add(size) > maxCachedBytes {
+		c.bytes.Store(size)
 		c.byVersion.Clear()
 	}
 	c.byVersion.Store(version, g)
