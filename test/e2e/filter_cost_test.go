@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -25,7 +26,11 @@ type filterLab struct {
 }
 
 func (l filterLab) call(method, path, token string, body any) grovetest.Response {
-	r, err := l.cluster.Nodes[0].Call(l.Context(), method, path, token, body)
+	header := http.Header{}
+	if path == "sys/wrapping/wrap" {
+		header.Set("X-Vault-Wrap-TTL", "1s")
+	}
+	r, err := l.cluster.Nodes[0].CallWithHeader(l.Context(), method, path, token, header, body)
 	if err != nil || r.Status >= 300 {
 		l.Errorf("%s %.80s: status %d, error %v: %.300s", method, path, r.Status, err, r.Raw)
 	}
