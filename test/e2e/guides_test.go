@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -8,11 +9,32 @@ import (
 
 // TestGuides runs the guides that need nothing but a server.
 func TestGuides(t *testing.T) {
-	for _, name := range []string{"docs/tokens.md", "docs/policies.md"} {
+	for name, programs := range map[string][]string{
+		"docs/tokens.md":          nil,
+		"docs/policies.md":        nil,
+		"docs/authentication.md":  nil,
+		"docs/login/userpass.md":  {"openssl"},
+		"docs/login/approle.md":   nil,
+		"docs/operations.md":      {"openssl"},
+		"docs/troubleshooting.md": {"jq"},
+		"docs/ui.md":              nil,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			start(t, 1).openPage(name).follow()
+			needPrograms(t, programs...)
+			files := t.TempDir()
+			start(t, 1).openPage(name, "/var/log/grove", files, "/var/backups/grove", files).follow()
 		})
+	}
+}
+
+// needPrograms skips the test unless the programs that a guide calls are installed.
+func needPrograms(t *testing.T, programs ...string) {
+	t.Helper()
+	for _, name := range programs {
+		if _, err := exec.LookPath(name); err != nil {
+			t.Skipf("NO %s: THIS GUIDE IS NOT TESTED", strings.ToUpper(name))
+		}
 	}
 }
 

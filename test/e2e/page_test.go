@@ -84,6 +84,14 @@ func (p *page) variable(name string) string {
 	return ""
 }
 
+// writeFile creates a file in the working directory.
+func (p *page) writeFile(name, text string) {
+	p.t.Helper()
+	if err := os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
 // copyFiles copies a folder of the repository to the working directory, with replacements.
 func (p *page) copyFiles(folder string, replacements ...string) {
 	p.t.Helper()
@@ -135,7 +143,13 @@ func (p *page) runScript(script string) string {
 // start starts an example that runs until the test ends. The buffer collects all its output.
 func (p *page) start(words string) *cmdtest.Buffer {
 	p.t.Helper()
-	cmd, out := p.shell(p.t.Context(), p.example(words)), &cmdtest.Buffer{}
+	return p.startScript(p.example(words))
+}
+
+// startScript starts a script that runs until the test ends. The buffer collects all its output.
+func (p *page) startScript(script string) *cmdtest.Buffer {
+	p.t.Helper()
+	cmd, out := p.shell(p.t.Context(), script), &cmdtest.Buffer{}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {
 		p.t.Fatal(err)
@@ -143,7 +157,7 @@ func (p *page) start(words string) *cmdtest.Buffer {
 	p.t.Cleanup(func() {
 		cmd.Wait() // reports the kill
 		if p.t.Failed() {
-			p.t.Logf("the example with %q printed:\n%s", words, out)
+			p.t.Logf("%s\nprinted:\n%s", script, out)
 		}
 	})
 	return out

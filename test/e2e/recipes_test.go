@@ -27,6 +27,7 @@ func TestRecipesPage(t *testing.T) {
 		t.Errorf("got %s, want one of two questions allowed", got)
 	}
 
+	p.run("# Prepare")
 	run("# Issue", 200, "key")
 	accessor := c.write("auth/token/lookup", map[string]any{"token": p.variable("key")}).Text("data", "accessor")
 	if got := p.run("# List"); !strings.Contains(got, accessor) {
@@ -42,6 +43,8 @@ func TestRecipesPage(t *testing.T) {
 			t.Errorf("%s: got a TTL of %s (%v), want %s", name, got, err, want)
 		}
 	}
+
+	run("# Close the account", 401, "key", "new_key")
 
 	p.run("# Factory")
 	run("# First boot", 200, "device")

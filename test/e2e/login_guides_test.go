@@ -1,0 +1,148 @@
+package e2e
+
+import (
+	"crypto/ed25519"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/oidctest"
+	"github.com/tokengrove/grove/test/testservices"
+)
+
+func TestLDAPGuide(t *testing.T) {
+	t.Parallel()
+	directory := testservices.NewSlapd(t)
+	p := start(t, 1).openPage("docs/login/ldap.md",
+		"ldaps://ldap1.example,ldaps://ldap2.example", directory.SecureURL+" certificate=@ca.crt",
+		"cn=grove,dc=example", directory.Reader, "dc=example", "dc=example,dc=org")
+	p.writeFile("ca.crt", directory.Certificate)
+	p.writeFile("bind-password", directory.Password)
+	p.writeFile("password", "amy-pw")
+	p.follow()
+}
+
+func TestKubernetesGuide(t *testing.T) {
+	t.Parallel()
+	api := testservices.NewKubernetes(t)
+	p := start(t, 1).openPage("docs/login/kubernetes.md", "https://kubernetes.example:6443", api.URL, "@/var/run/secrets/grove/", "@")
+	p.writeFile("kubernetes-ca.crt", api.CA)
+	p.writeFile("reviewer-token", testservices.Reviewer)
+	p.writeFile("token", api.Issue(testservices.Account{Namespace: "shop", Name: "web", UID: "u-1", Audience: "grove"}, time.Now()))
+	p.follow()
+}
+
+func TestGitHubGuide(t *testing.T) {
+	t.Parallel()
+	github := testservices.NewGitHub(t, false, "example")
+	github.Put("amys-token", testservices.User{
+		Login: "amy", Orgs: []string{"example"}, Teams: []testservices.Team{{Org: "example", Name: "Developers", Slug: "developers"}},
+	})
+	p := start(t, 1).openPage("docs/login/github.md", "organization=example", "organization=example base_url="+github.URL)
+	p.writeFile("github-token", "amys-token")
+	p.follow()
+}
+
+func TestOIDCGuide(t *testing.T) {
+	t.Parallel()
+	provider := oidctest.New(t, "grove", "secret", "http://localhost:8250/oidc/callback")
+	p := start(t, 1).openPage("docs/login/oidc.md", "https://id.example", provider.URL+" oidc_discovery_ca_pem=@ca.crt")
+	p.writeFile("ca.crt", provider.CA)
+	p.writeFile("client-secret", "secret")
+	p.follow()
+}
+
+// ciPlatform signs the JWTs of jobs, and serves its public key at every path.
+type ciPlatform struct {
+	t   *testing.T
+	url string
+	key ed25519.PrivateKey
+}
+
+func newCIPlatform(t *testing.T) *ciPlatform {
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		json.NewEncoder(w).Encode(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: public}}})
+	}))
+	t.Cleanup(server.Close)
+	return &ciPlatform{t, server.URL, private}
+}
+
+// issue returns a JWT with the claims, for the audience of the guide.
+func (ci *ciPlatform) issue(claims map[string]any) string {
+	ci.t.Helper()
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: ci.key}, nil)
+	if err != nil {
+		ci.t.Fatal(err)
+	}
+	now := time.Now()
+	standard := jwt.Claims{
+		Issuer: ci.url, Audience: jwt.Audience{"https://grove.example"},
+		IssuedAt: jwt.NewNumericDate(now), Expiry: jwt.NewNumericDate(now.Add(time.Hour)),
+	}
+	text, err := jwt.Signed(signer).Claims(standard).Claims(claims).Serialize()
+	if err != nil {
+		ci.t.Fatal(err)
+	}
+	return text
+}
+
+// followJWTGuide sets up both platforms of docs/login/jwt.md, and returns the JWT of a GitLab job.
+func (c *cluster) followJWTGuide(ci *ciPlatform) string {
+	p := c.openPage("docs/login/jwt.md", "https://gitlab.example", ci.url, "https://token.actions.githubusercontent.com", ci.url)
+	job := ci.issue(map[string]any{"project_id": "42", "project_path": "shop/backend", "ref_protected": "true", "job_id": "7"})
+	p.env = append(p.env, "CI_JWT="+job)
+	p.run("-path=actions jwt") // before the job's login replaces the root token
+	p.follow()
+	return job
+}
+
+func TestJWTGuide(t *testing.T) {
+	t.Parallel()
+	c, ci := start(t, 1), newCIPlatform(t)
+	c.followJWTGuide(ci)
+	stranger := ci.issue(map[string]any{"project_id": "43", "project_path": "shop/backend", "ref_protected": "true", "job_id": "7"})
+	c.expect(400, c.Nodes[0], "POST", "auth/gitlab/login", "", map[string]any{"role": "deploy", "jwt": stranger})
+	for event, want := range map[string]int{"push": 200, "pull_request_target": 400} {
+		workflow := ci.issue(map[string]any{
+			"repository_id": "123456", "repository": "shop/backend", "ref": "refs/heads/main", "event_name": event, "run_id": "7",
+		})
+		c.expect(want, c.Nodes[0], "POST", "auth/actions/login", "", map[string]any{"role": "deploy", "jwt": workflow})
+	}
+}
+
+var sqlBlock = regexp.MustCompile("(?ms)^```sql\n(.*?)^```")
+
+// TestLeasesGuide follows docs/leases.md until a CI job has used a PostgreSQL user.
+func TestLeasesGuide(t *testing.T) {
+	t.Parallel()
+	needPrograms(t, "jq", "psql")
+	db := testservices.NewPostgreSQL(t)
+	// The test server's superuser has the name of the guide's account, which must not be a superuser.
+	setup := sqlBlock.FindStringSubmatch(cmdtest.ReadFile(t, "../../docs/leases.md"))[1]
+	db.Exec(strings.ReplaceAll(setup, "grove", "engine") + "ALTER ROLE engine PASSWORD 'first'")
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(hook.Close)
+	c := start(t, 1)
+	p := c.openPage("docs/leases.md", "username=grove", "username=engine", "https://ci.example", hook.URL,
+		"db.example:5432/shop?sslmode=verify-full", db.Addr()+"/postgres?sslmode=disable")
+	p.env = append(p.env, "CI_JWT="+c.followJWTGuide(newCIPlatform(t)))
+	p.writeFile("db-password", "first")
+	job := p.example("$CI_JWT")
+	p.follow()
+	if got := p.runScript(job); !strings.Contains(got, "v-gitlab") {
+		t.Errorf("the job printed %q, want the name of its database user", got)
+	}
+	c.await("all users are dropped", func() bool { return db.Roles("v-") == 0 })
+}
