@@ -122,7 +122,10 @@ func TestFormatOptions(t *testing.T) {
 // Formatting must not modify the record, which all devices share.
 func TestRecordIsShared(t *testing.T) {
 	r := sample("response")
-	before, _ := json.Marshal(r)
+	before, err := json.Marshal(r)
+	if err != nil {
+		t.Fatal(err)
+	}
 	lineOf(t, r, []table.Header{{Name: "x-trace", HMAC: true}})
 	if after, _ := json.Marshal(r); !bytes.Equal(before, after) {
 		t.Errorf("formatting has changed the record:\n%s\n%s", before, after)

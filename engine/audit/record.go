@@ -137,7 +137,7 @@ type Record struct {
 	PlainRequest, PlainResponse []string
 	// KnownField, if set, reports whether the operation uses a field of the request's data. Data
 	// that is too large loses the other fields first.
-	KnownField func(name string) bool
+	KnownField func(name string) bool `json:"-"`
 
 	heads *heads // allocated on the first write
 }
