@@ -78,7 +78,7 @@ func (svc *Service) restoreWithRetry(ctx context.Context, file *os.File, size in
 		var refused rpc.RefusedError
 		switch {
 		case err == nil:
-			return c, svc.cfg.Node.WaitIndex(ctx, c.Applied)
+			return c, svc.waitForRestore(ctx, c.Applied)
 		case errors.As(err, &refused):
 			return c, fsm.Errorf(fsm.Invalid, "%s", refused)
 		case !rpc.NotApplied(err):
@@ -88,6 +88,15 @@ func (svc *Service) restoreWithRetry(ctx context.Context, file *os.File, size in
 			task.Sleep(ctx, restoreRetryInterval)
 		}
 	}
+}
+
+// waitForRestore waits until this node has the restored state. The restore has happened, so a
+// failure must not be Unavailable, which invites the client to restore a second time.
+func (svc *Service) waitForRestore(ctx context.Context, index uint64) error {
+	if err := svc.cfg.Node.WaitIndex(ctx, index); err != nil {
+		return fsm.Errorf(fsm.OutcomeUnknown, "the snapshot was restored, but this node has not caught up with it: %v", err)
+	}
+	return nil
 }
 
 // spoolUpload copies r to a temporary file in the data directory.
