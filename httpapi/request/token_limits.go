@@ -23,6 +23,11 @@ const (
 // MaxPolicyNames is the maximum number of policies of one token.
 const MaxPolicyNames = 10_000
 
+// MaxDepth is the maximum number of ancestors of a token whose creator lacks sudo. While a
+// revocation is being reclaimed, each request walks the ancestors of its token under the lock of
+// the state.
+const MaxDepth = 1 << 14
+
 // UnassignablePolicies are reserved for tokens that the server creates itself.
 var UnassignablePolicies = []string{policy.Wrapping, "control-group"}
 

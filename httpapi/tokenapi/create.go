@@ -54,7 +54,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	}}
 	for _, step := range []func() error{
 		d.checkKind, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.parseTTLs, d.chooseTTL,
-		d.inherit,
+		d.checkDepth, d.inherit,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -251,6 +251,21 @@ func (d *tokenDraft) chooseParent() error {
 		rec.Parent = token.Hash{}
 	} else if d.role == nil {
 		rec.BoundCIDRs = rq.Caller.BoundCIDRs
+	}
+	return nil
+}
+
+// checkDepth refuses a child below request.MaxDepth. Apply need not check again, because the depth
+// of a token never grows.
+func (d *tokenDraft) checkDepth() error {
+	rq := d.rq
+	if d.rec.Orphan() || rq.Caller.Orphan() || rq.Auth.Decision.Sudo {
+		return nil
+	}
+	var depth int
+	rq.Node.Store.View(func(m *fsm.Machine) { depth = m.Tokens().Depth(rq.Caller.Hash, request.MaxDepth) })
+	if depth == request.MaxDepth {
+		return apierror.BadRequest("a token can have at most %d ancestors: create the child with a token higher up in the tree, or renew a token instead of replacing it with a child", request.MaxDepth)
 	}
 	return nil
 }
