@@ -44,7 +44,7 @@ func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Respon
 		return nil, err
 	}
 	user := &dynamicUser{Role: name, DB: r.DB, Revocation: r.Revocation, Generation: db.config.Generation}
-	if user.Username, err = db.config.newUsername(rq, name, db.plugin.UsernameLength()); err != nil {
+	if user.Username, err = db.config.newUsername(rq, name, db.usernameLength()); err != nil {
 		return nil, err
 	}
 	password, err := db.config.newPassword(rq)

@@ -117,7 +117,10 @@ func (c *session) Drop(_ context.Context, name string, statements []string) erro
 	})
 }
 
-func (c *session) SetPassword(_ context.Context, name, password string, _ []string) error {
+func (c *session) SetPassword(_ context.Context, name, password string, statements []string) error {
+	if err := CheckRotation(statements); err != nil {
+		return err
+	}
 	return c.authenticated(func() error {
 		if c.passwords[name] == "" {
 			return engine.Invalid("no user %q", name)
@@ -283,6 +286,15 @@ func TestRootRotationWithoutEffectKeepsThePassword(t *testing.T) {
 	if c := w.config("main"); c.Pending != 0 {
 		t.Error("the rotation is still pending")
 	}
+	w.issue()
+}
+
+func TestRootRotationWorksRightAfterItsStatementsAreCorrected(t *testing.T) {
+	w := newTestMount(t)
+	w.Write("config/main", engine.Values{"root_rotation_statements": []string{"SELECT 1"}})
+	w.Refused(fsm.Invalid, "do not contain {{password}}", engine.Write, "rotate-root/main", nil)
+	w.Write("config/main", engine.Values{"root_rotation_statements": []string{"SET {{password}}"}})
+	w.Write("rotate-root/main", nil)
 	w.issue()
 }
 

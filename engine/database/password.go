@@ -87,6 +87,14 @@ func isInvalid(err error) bool {
 	return errors.As(err, &refusal) && refusal.Code == fsm.Invalid
 }
 
+// usernameLength returns the maximum length of the connection's usernames in bytes.
+func (db *database) usernameLength() int {
+	if long, ok := db.plugin.(LongUsernames); ok && db.config.UsernameTemplate != "" {
+		return long.MaxUsernameLength()
+	}
+	return db.plugin.UsernameLength()
+}
+
 // newUsername generates a username from the connection's template. Without a template, it uses
 // Vault's format "v-DISPLAY-ROLE-RANDOM-TIME", truncated to length.
 func (c *config) newUsername(rq *engine.Request, role string, length int) (string, error) {

@@ -19,6 +19,13 @@ type Plugin interface {
 	Open(c *Connection) (Database, error)
 }
 
+// LongUsernames is implemented by a Plugin whose servers differ in the length of usernames, and
+// refuse a name that is too long. UsernameLength then applies only to the default names.
+type LongUsernames interface {
+	// MaxUsernameLength returns the maximum length of a name from a username_template in bytes.
+	MaxUsernameLength() int
+}
+
 // Connection holds the settings for connecting to a database.
 type Connection struct {
 	// Username and Password are the current credentials of the account that manages users.

@@ -78,6 +78,9 @@ func (d *backend) applyRootPassword(name string) engine.Handler {
 			return nil, nil // already resolved concurrently
 		}
 		err = db.withPassword(db.Password, "", func(x Database) error { return x.SetPassword(ctx, db.Username, db.Next, db.config.Rotation) })
+		if isInvalid(err) && CheckRotation(DecodeStatements(db.config.Rotation, nil)) != nil {
+			return &engine.Response{Then: d.cancelRootRotation(name, db.Next, err)}, nil
+		}
 		if err != nil {
 			return nil, err // recoverRootRotation will determine the valid password
 		}
@@ -90,6 +93,18 @@ func (d *backend) applyRootPassword(name string) engine.Handler {
 			return nil, engine.Invalid("the database refuses the new password of connection %q and still accepts the old one: check root_rotation_statements", name)
 		}
 		return nil, db.finishRootRotation(rq, name, db.Next)
+	}
+}
+
+// cancelRootRotation returns a handler that forgets a password that the database has never seen, so
+// that the next attempt need not wait for rotationTimeout.
+func (d *backend) cancelRootRotation(name, password string, refusal error) engine.Handler {
+	return func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+		db, err := d.load(rq, name)
+		if err == nil && db.Next == password {
+			err = db.finishRootRotation(rq, name, db.Password)
+		}
+		return &engine.Response{Refusal: refusal}, err
 	}
 }
 

@@ -26,7 +26,7 @@ func DecodeStatements(statements []string, split func(sql string) []string) []st
 		}
 		var parts []string
 		if json.Unmarshal([]byte(s), &parts) != nil {
-			if parts = []string{s}; split != nil {
+			if parts = []string{s}; split != nil && !isBlank(s) {
 				parts = split(s)
 			}
 		}
@@ -49,9 +49,13 @@ func isText(b []byte) bool {
 	return utf8.Valid(b) && !strings.ContainsFunc(string(b), func(c rune) bool { return unicode.IsControl(c) && !unicode.IsSpace(c) })
 }
 
-// isBlank reports whether sql has only white space, semicolons and comments. MySQL runs the
-// content of /*! … */ and MariaDB that of /*M! … */, so these are no comments.
-func isBlank(sql string) bool {
+// isBlank reports whether sql has only white space, semicolons and comments, in PostgreSQL, where
+// comments nest, or in MySQL, where they do not.
+func isBlank(sql string) bool { return hasOnlyComments(sql, true) || hasOnlyComments(sql, false) }
+
+// hasOnlyComments is isBlank for one kind of comments. MySQL runs the content of /*! … */ and
+// MariaDB that of /*M! … */, so these are no comments.
+func hasOnlyComments(sql string, nested bool) bool {
 	for {
 		sql = strings.TrimLeftFunc(sql, func(c rune) bool { return c == ';' || isPadding(c) })
 		switch {
@@ -65,13 +69,29 @@ func isBlank(sql string) bool {
 			sql = sql[end:]
 		case strings.HasPrefix(sql, "/*") && !strings.HasPrefix(sql, "/*!") && !strings.HasPrefix(sql, "/*M!"):
 			var closed bool
-			if _, sql, closed = strings.Cut(sql[2:], "*/"); !closed {
+			if sql, closed = skipComment(sql, nested); !closed {
 				return false // the database reports the syntax error
 			}
 		default:
 			return false
 		}
 	}
+}
+
+// skipComment returns the text after the block comment with which sql starts.
+func skipComment(sql string, nested bool) (rest string, closed bool) {
+	depth := 1
+	for rest = sql[2:]; rest != "" && depth > 0; {
+		switch {
+		case strings.HasPrefix(rest, "*/"):
+			rest, depth = rest[2:], depth-1
+		case nested && strings.HasPrefix(rest, "/*"):
+			rest, depth = rest[2:], depth+1
+		default:
+			rest = rest[1:]
+		}
+	}
+	return rest, depth == 0
 }
 
 // Fill replaces each {{key}} in decoded statements with its value. It does not quote or escape: the

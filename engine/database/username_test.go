@@ -67,3 +67,17 @@ func TestLongDisplayNameCannotRemoveTheRandomPart(t *testing.T) {
 		t.Errorf("got %q and error %v, want a refusal for the missing random characters", name, err)
 	}
 }
+
+// longNameServer refuses long names by itself.
+type longNameServer struct{ *server }
+
+func (longNameServer) MaxUsernameLength() int { return 60 }
+
+func TestTemplateMayExceedTheLengthOfDefaultNames(t *testing.T) {
+	w := newTestMount(t)
+	w.d.plugins["fake"] = longNameServer{w.server}
+	w.Write("config/main", engine.Values{"username_template": `lease-{{uuid}}`})
+	w.issue()
+	w.Write("config/main", engine.Values{"username_template": `{{random 61}}`})
+	w.Refused(fsm.Invalid, "the database allows 60", engine.Read, "creds/r", nil)
+}

@@ -14,8 +14,8 @@ import (
 )
 
 // missingUserCodes are the errors for an unknown user from DROP USER or ALTER USER, from REVOKE
-// ALL, and from other REVOKE statements.
-var missingUserCodes = []uint16{1396, 1269, 1141}
+// ALL, and from other REVOKE statements, and the error for a name that is too long to exist.
+var missingUserCodes = []uint16{1396, 1269, 1141, 1470}
 
 // transientCodes are the errors that a retry may resolve: too many connections or errors, a server
 // that is stopping or offline, and lock conflicts.

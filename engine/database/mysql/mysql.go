@@ -67,6 +67,9 @@ func (plugin) Description() string {
 // UsernameLength implements database.Plugin.
 func (plugin) UsernameLength() int { return 32 }
 
+// MaxUsernameLength implements database.LongUsernames. It is the limit of MariaDB 10.6 and later.
+func (plugin) MaxUsernameLength() int { return 128 }
+
 // Open implements database.Plugin.
 func (plugin) Open(c *database.Connection) (database.Database, error) {
 	conf, err := configure(c)

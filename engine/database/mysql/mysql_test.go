@@ -114,6 +114,9 @@ func testStatements(t *testing.T, at *testservices.Database, db database.Databas
 	drop := []string{"DROP USER '{{name}}'@'%'; DROP DATABASE IF EXISTS `{{username}}`"}
 	must(t, db.Drop(ctx, u.Name, drop))
 	must(t, db.Drop(ctx, u.Name, drop))
+	tooLong := databasetest.User(strings.Repeat("a", 129))
+	databasetest.Refused(t, db.Create(ctx, tooLong, []string{create}), fsm.Invalid, "error 1470")
+	must(t, db.Drop(ctx, tooLong.Name, []string{"DROP USER '{{name}}'@'%'"}))
 	databasetest.Refused(t, db.Drop(ctx, u.Name, []string{"DROP USR '{{name}}'"}), fsm.Invalid, "statement 1: error 1064")
 }
 

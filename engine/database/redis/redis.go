@@ -13,6 +13,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"net"
@@ -128,7 +129,11 @@ func parseRules(statements []string) (rules []any, err error) {
 		statements = []string{defaultRules}
 	}
 	for _, s := range statements {
-		if s = strings.TrimSpace(s); !strings.HasPrefix(s, "[") {
+		s = strings.TrimSpace(s)
+		if plain, err := base64.StdEncoding.DecodeString(s); err == nil && json.Valid(plain) {
+			s = strings.TrimSpace(string(plain))
+		}
+		if !strings.HasPrefix(s, "[") {
 			if s != "" {
 				rules = append(rules, s)
 			}

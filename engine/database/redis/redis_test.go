@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"encoding/base64"
 	"maps"
 	"testing"
 
@@ -68,7 +69,7 @@ func testRules(t *testing.T, at *testservices.Database, db database.Database) {
 			t.Errorf("%v made a user", c.statements)
 		}
 	}
-	if err := db.Create(ctx, u, []string{`["~app:*", "+get"]`, "", "+set"}); err != nil {
+	if err := db.Create(ctx, u, []string{`["~app:*"]`, base64.StdEncoding.EncodeToString([]byte(`["+get"]`)), "", "+set"}); err != nil {
 		t.Fatal(err)
 	}
 	s, err := login(t, at, u.Name, u.Password)
