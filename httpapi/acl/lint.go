@@ -2,6 +2,7 @@ package acl
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -73,6 +74,27 @@ func unreachableReason(path string) string {
 			"Paths are compared byte by byte: write it in the Unicode form NFC, or add a rule for each spelling", shorten(norm.NFC.String(path)), shorten(path))
 	case strings.ContainsFunc(path, isInvisible):
 		return fmt.Sprintf("matches only names with the same invisible character: %+q", shorten(path))
+	case strings.HasPrefix(path, ExternalPrefix):
+		return unreachableURLReason(path)
+	}
+	return ""
+}
+
+// The parts of a URL that gateways do not show to policies. They keep an encoded slash.
+var (
+	urlEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+	urlQuery  = regexp.MustCompile(`\?[^/]*=`)
+)
+
+// unreachableURLReason is unreachableReason for a path that may be copied from a URL.
+func unreachableURLReason(path string) string {
+	switch {
+	case urlEscape.MatchString(strings.ReplaceAll(path, "%2F", "/")):
+		return "matches only names with that percent sign: gateways check the decoded path, so write the character itself, or %2F for an encoded slash"
+	case urlQuery.MatchString(path):
+		return "matches only names with that question mark: gateways check the path without its query"
+	case strings.Contains(path, "/./"), strings.Contains(path, "/../"):
+		return "never matches: it has a dot segment"
 	}
 	return ""
 }
