@@ -219,13 +219,18 @@ func TestOAuthIntrospectionChecksScopes(t *testing.T) {
 		{id, "", true}, {id, "read", true}, {id, "+read++default", true}, {id, "no%2520admin", true},
 		{id, "admin", false}, {id, "read+admin", false}, {id, "rea", false}, {id, "no+admin", false}, {id, "read,default", false},
 		{rootID, "admin", false}, {jwt, "root", true}, {jwt, "admin", false}, {"red,green", "", false},
+		{"red;green", "", false}, {"caf%E9", "", false}, {id + ";", "", false}, {id + "%FF", "", false}, {id, "read%FF", false},
 	} {
 		if got := s.oauth("introspect", "token="+tc.token+"&scope="+tc.scope).want(200).at("active"); got != tc.active {
 			t.Errorf("%+v: active is %v", tc, got)
 		}
 	}
 	s.oauth("introspect", "token="+id+"&scope=read&scope=admin").want(400).is("error", "invalid_request")
+	s.oauth("introspect?scope=read", "token="+id).is("active", true)
+	s.oauth("introspect?scope=admin", "token="+id+"&scope=read").is("active", false)
+	s.oauth("introspect?scope=read;admin", "token="+id).want(400)
 	s.oauth("revoke", "token=red,green").want(200)
+	s.oauth("revoke", "token=red;green").want(200)
 }
 
 func TestOAuthOmitsAnEmptyScope(t *testing.T) {

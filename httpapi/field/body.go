@@ -9,6 +9,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -64,7 +65,7 @@ func readForm(b []byte, single []string) (map[string]any, error) {
 	if bytes.Count(b, []byte("&")) >= maxElements {
 		return nil, apierror.BadRequest("form exceeds allowed entry count: at most %d fields are allowed", maxElements)
 	}
-	vs, err := url.ParseQuery(string(b))
+	vs, err := url.ParseQuery(repairValues(string(b), single))
 	if err != nil || !validValues(vs) {
 		return nil, apierror.BadRequest("error parsing form data")
 	}
@@ -78,6 +79,22 @@ func readForm(b []byte, single []string) (map[string]any, error) {
 		out[k] = strings.Join(v, ",")
 	}
 	return out, checkSizes(out)
+}
+
+// repairValues encodes semicolons and replaces invalid UTF-8 in the named fields of a form. Gateways
+// put the text of their clients there, and take a 400 for an outage.
+func repairValues(form string, names []string) string {
+	if len(names) == 0 {
+		return form
+	}
+	pairs := strings.Split(form, "&")
+	for i, pair := range pairs {
+		name, value, _ := strings.Cut(pair, "=")
+		if value, err := url.QueryUnescape(value); err == nil && slices.Contains(names, name) {
+			pairs[i] = name + "=" + url.QueryEscape(strings.ToValidUTF8(value, "\uFFFD"))
+		}
+	}
+	return strings.Join(pairs, "&")
 }
 
 // ReadQuery returns the query parameters as the data of a request without a body.

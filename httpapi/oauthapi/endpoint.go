@@ -50,6 +50,10 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	if _, err := netip.ParseAddr(address); err != nil && address != "" {
 		return nil, apierror.BadRequest("client_address must be an IP address")
 	}
+	required, err := requiredScopes(rq)
+	if err != nil {
+		return nil, err
+	}
 	t, err := inspectField(rq)
 	if err != nil {
 		return nil, err
@@ -62,7 +66,7 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
-	if claims == nil || !hasScopes(claims, rq.Fields.Text("scope")) {
+	if claims == nil || !hasScopes(claims, required) {
 		return &wire.Response{PlainBody: map[string]any{"active": false}}, nil
 	}
 	claims["active"] = true

@@ -4,6 +4,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // setScope lists policies as the member "scope". Percent-encoding keeps a name with a space from
@@ -18,6 +21,16 @@ func setScope(body map[string]any, policies []string) {
 		scopes[i] = strings.ReplaceAll(url.PathEscape(name), "%2F", "/")
 	}
 	body["scope"] = strings.Join(scopes, " ")
+}
+
+// requiredScopes returns the scopes in the body and in the query of an introspection. Many gateways
+// can configure only the URL, and ignoring its scopes would admit every token.
+func requiredScopes(rq *request.Context) (string, error) {
+	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
+	if err != nil {
+		return "", apierror.BadRequest("the query of the URL must be percent-encoded")
+	}
+	return strings.Join(append(query["scope"], rq.Fields.Text("scope")), " "), nil
 }
 
 // hasScopes reports whether the member "scope" of claims has all of the required scopes, which

@@ -29,7 +29,7 @@ type Route struct {
 	Streamed           bool // the body of an update is a file that the handler reads
 	LargeList          bool // the response grows with the number of tokens
 
-	// SingleFields are the fields that a form must not repeat.
+	// SingleFields are the fields that a form must not repeat. They may contain any bytes.
 	SingleFields []string
 	// Canonicalize normalizes the path variables before the ACL check. It may be nil.
 	Canonicalize Canonicalizer
