@@ -19,6 +19,7 @@ func TestGatewayFileNames(t *testing.T) {
 	for _, uri := range []string{
 		"/files/20%25%20off.pdf", "/files/100%25", "/files/invoice%2342.pdf", "/files/invoice%20%2342.pdf", "/files/%23notes%23",
 		"/files/why%3F.txt", "/files/Acme%20Inc.", "/files/Acme%20Inc./why%3F%23%25...", "/admin/docs/a%3F",
+		"/files/saved%2520as.pdf", "/files/100%25face.txt", "/files/100%25accurate", "/files/caf%25C3%25A9",
 	} {
 		s.throughGateway(id, "GET", uri).want(200)
 	}
@@ -26,6 +27,8 @@ func TestGatewayFileNames(t *testing.T) {
 		"/Secret.", "/secret%20.", "/Secret%23x", "/Secret.%3Fx", "/secret%20%23x", "/a/private./", "/a/private%3F/x", "/admin../x", "/admin%3F",
 		"/admin/docs./x", "/admin/help%23", "/admin/docs/..%3F", "/admin/docs/..%20%23", "/files/...", "/files/.%20./x",
 		"/files/%252e%252e/admin/x", "/files/%25u002e", "/files/%25%32%65", "/files/a#b", "/files/a%2Fb",
+		"/%2573ecret", "/secret%2520", "/sec%25faret", "/secret%2500", "/secret%253Fx", "/secret%253Bx", "/%252573ecret", "/files/%25c0%25ae%25c0%25ae/x",
+		"/files/%25e0%2580%25ae./x", "/files/.%25fa./x", "/files/..%255Cx",
 	} {
 		s.throughGateway(id, "GET", uri).want(403)
 	}
@@ -184,6 +187,8 @@ func TestGatewayPreflight(t *testing.T) {
 	s.throughGateway("", "OPTIONS", "/x", preflight[:2]...).want(401)
 	s.throughGateway("", "OPTIONS", "/x", preflight[2:]...).want(401)
 	s.throughGateway("", "GET", "/x", preflight...).want(401)
+	s.throughGateway("", "OPTIONS", "/x", append(preflight, "Upgrade", "websocket")...).want(401)
+	s.throughGateway("", "OPTIONS", "/x", append(preflight, "Sec-WebSocket-Key", "a")...).want(401)
 	s.throughGateway("", "OPTIONS", "/x?_method=GET", preflight...).want(401)
 	s.throughGateway("", "OPTIONS", "/../x", preflight...).want(403)
 	s.throughGateway("", "OPTIONS", "/x", append(preflight, "X-HTTP-Method-Override", "GET")...).want(403)

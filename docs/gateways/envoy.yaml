@@ -17,7 +17,10 @@ static_resources:
                   virtual_hosts:
                     - name: shop
                       domains: ["*"]
-                      request_headers_to_remove: [authorization]
+                      # The application could take a client's headers for statements of the gateway.
+                      request_headers_to_remove: [authorization, forwarded, x-forwarded-host,
+                        x-forwarded-method, x-forwarded-prefix, x-forwarded-uri, x-original-host,
+                        x-original-method, x-original-uri, x-real-ip]
                       routes:
                         - match: {prefix: /}
                           route: {cluster: application, timeout: 0s} # uploads may take long

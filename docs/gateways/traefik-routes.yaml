@@ -4,13 +4,13 @@ http:
     shop:
       entryPoints: [web]
       rule: PathPrefix(`/`)
-      middlewares: [no-upgrade, grove, no-token]
+      middlewares: [no-upgrade, grove, strip]
       service: application
     # Only WebSockets may upgrade. After an upgrade to h2c, further requests would pass unchecked.
     shop-websocket:
       entryPoints: [web]
       rule: HeaderRegexp(`Upgrade`, `(?i)^websocket$`)
-      middlewares: [websocket, grove, no-token]
+      middlewares: [websocket, grove, strip]
       service: application
     grove:
       entryPoints: [grove]
@@ -27,9 +27,16 @@ http:
         # Traefik removes the client's headers that match, and then copies Grove's.
         authResponseHeadersRegex: (?i)^x[^a-z0-9]grove[^a-z0-9]
         maxResponseBodySize: 65536
-    no-token:
+    # The entry point removes a client's X-Forwarded-* and X-Real-Ip. The application could take the
+    # following headers for statements of the gateway too.
+    strip:
       headers:
-        customRequestHeaders: {Authorization: ""}
+        customRequestHeaders:
+          Authorization: ""
+          Forwarded: ""
+          X-Original-Host: ""
+          X-Original-Method: ""
+          X-Original-URI: ""
     no-upgrade:
       headers:
         customRequestHeaders: {Upgrade: ""}

@@ -96,6 +96,8 @@ func (g *gateway) methodQuestions(method string, t target, h http.Header) ([]que
 }
 
 // isPreflight reports whether a request is a CORS preflight, to which browsers add no credentials.
+// It must not open a WebSocket. Most gateways hide Upgrade from Grove, but not Sec-WebSocket-Key.
 func isPreflight(method string, h http.Header) bool {
-	return method == http.MethodOptions && h.Get("Origin") != "" && h.Get("Access-Control-Request-Method") != ""
+	return method == http.MethodOptions && h.Get("Origin") != "" && h.Get("Access-Control-Request-Method") != "" &&
+		h.Get("Upgrade") == "" && h.Get("Sec-WebSocket-Key") == ""
 }

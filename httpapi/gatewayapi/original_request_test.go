@@ -18,7 +18,7 @@ func lenientPath(uri string) string {
 	for range 3 {
 		uri = uri[:strings.IndexAny(uri+"?", "?#\x00")]
 		if decoded, err := url.PathUnescape(uri); err == nil {
-			uri = decoded
+			uri = strings.ToValidUTF8(decoded, "")
 		}
 	}
 	segments := strings.Split(path.Clean(pathParameters.ReplaceAllString(strings.ReplaceAll(uri, `\`, "/"), "")), "/")
@@ -30,7 +30,7 @@ func lenientPath(uri string) string {
 
 // FuzzOriginalRequest: Grove checks the resource that any server takes an accepted request for.
 func FuzzOriginalRequest(f *testing.F) {
-	for _, uri := range []string{"/", "/a/b/?key=t", "/a%20b", "/a/../b", "/%252e%252e/", "/a;b/c", `/a\b`, "/a%2Fb", "//a", "/a.#", "/a./b%3F%23", "/5%25%20a.", "/a%2F%2Fb", "/a?_method=put", "https://a/b", "https://a?/b"} {
+	for _, uri := range []string{"/", "/a/b/?key=t", "/a%20b", "/a/../b", "/%252e%252e/", "/a;b/c", `/a\b`, "/a%2Fb", "//a", "/a.#", "/a./b%3F%23", "/5%25%20a.", "/a%2F%2Fb", "/a%2520b%252e", "/5%25face", "/a?_method=put", "https://a/b", "https://a?/b"} {
 		f.Add("GET", "Shop.example:443", uri, "sid=t")
 	}
 	g, err := decodeGateway([]byte(`{"preset":"nginx","uri_header":"X-Original-URL","allow_encoded_slash":true,"path_prefix":"app/{host}/v1","token_from":["bearer","cookie:sid","query:key"]}`))

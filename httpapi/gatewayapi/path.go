@@ -10,12 +10,14 @@ import (
 )
 
 // encodedSlash stands for a slash inside a segment of a policy path. It has no other meaning there,
-// because a path that is encoded twice is refused.
+// because a slash that is encoded twice is refused.
 const encodedSlash = "%2F"
 
 var (
 	// escapePattern matches what a server would decode in a second pass.
-	escapePattern      = regexp.MustCompile(`%([[:xdigit:]]{2}|[uU][[:xdigit:]]{4})`)
+	escapePattern = regexp.MustCompile(`%([[:xdigit:]]{2}|[uU][[:xdigit:]]{4})`)
+	// riskyEscapes match a slash, IIS's %u, and the starts of overlong forms of ASCII in UTF-8.
+	riskyEscapes       = regexp.MustCompile(`(?i)%2f|%u[[:xdigit:]]{4}|%c[01]|%(e0|f[08c])%80`)
 	repeatedSlashes    = regexp.MustCompile(`//+`)
 	keepEncodedSlashes = strings.NewReplacer("%2F", "%252F", "%2f", "%252F")
 )
@@ -23,6 +25,7 @@ var (
 // normalizations are the changes that some servers make to a decoded path, in their order.
 var normalizations = []func(path string) string{
 	func(path string) string { return strings.ReplaceAll(path, encodedSlash, "/") },
+	decodeAgain,
 	// A server that decodes a URI before it parses it finds a query or a fragment.
 	func(path string) string { before, _, _ := strings.Cut(path, "?"); return before },
 	func(path string) string { before, _, _ := strings.Cut(path, "#"); return before },
@@ -57,15 +60,12 @@ func decodePath(escaped string, allowEncodedSlash bool) (string, error) {
 		return "", errors.New("must start with a slash and be percent-encoded")
 	case strings.ContainsAny(path, `;\`):
 		return "", errors.New("has a semicolon or a backslash")
-	case strings.Contains(path, "%") && escapePattern.MatchString(path):
+	case strings.Contains(path, "%") && escapePattern.MatchString(path) && !survivesSecondDecoding(path):
 		return "", errors.New("is percent-encoded twice")
 	case hasDotSegment(path):
 		return "", errors.New("has a dot segment")
-	}
-	for segment := range strings.SplitSeq(path, "/") {
-		if strings.TrimSpace(segment) != segment {
-			return "", errors.New("has a segment that starts or ends with a space")
-		}
+	case hasPaddedSegment(path):
+		return "", errors.New("has a segment that starts or ends with a space")
 	}
 	switch {
 	case strings.Count(path, "/") == strings.Count(escaped, "/"):
@@ -74,6 +74,32 @@ func decodePath(escaped string, allowEncodedSlash bool) (string, error) {
 		return "", errors.New("has an encoded slash, and the gateway does not have allow_encoded_slash")
 	}
 	return url.PathUnescape(keepEncodedSlashes.Replace(escaped))
+}
+
+// decodeAgain decodes the escapes in a decoded path, and drops the bytes that are not UTF-8.
+func decodeAgain(path string) string {
+	return strings.ToValidUTF8(escapePattern.ReplaceAllStringFunc(path, func(escape string) string {
+		decoded, _ := url.PathUnescape(escape) // %u is refused before
+		return decoded
+	}), "")
+}
+
+// survivesSecondDecoding reports whether a decoded path that still has escapes, such as the file name
+// "saved%20as.pdf", is an ordinary path for a server that decodes it again.
+func survivesSecondDecoding(path string) bool {
+	again := decodeAgain(path)
+	return !riskyEscapes.MatchString(path) && !escapePattern.MatchString(again) && !hasPaddedSegment(again) &&
+		!strings.ContainsAny(again, `;\?#`) && !strings.ContainsFunc(again, unicode.IsControl)
+}
+
+// hasPaddedSegment reports whether a segment starts or ends with a space.
+func hasPaddedSegment(path string) bool {
+	for segment := range strings.SplitSeq(path, "/") {
+		if strings.TrimSpace(segment) != segment {
+			return true
+		}
+	}
+	return false
 }
 
 // aliasesOf returns the results of all combinations of normalizations that change path.

@@ -57,6 +57,7 @@ func (g *gateway) ordinaryRequests() []gatewayRequest {
 		{line: "GET /orders/7", headers: []string{"Connection: Upgrade", "Upgrade: forged", "Upgrade: websocket"}, status: mayRefuse},
 
 		{line: "OPTIONS /orders/7", headers: append(preflight, "X-Grove-Accessor: forged"), token: noToken, status: 200, received: preflight},
+		{line: "OPTIONS /orders/7", headers: slices.Concat(preflight, websocket), token: noToken, status: anyRefusal},
 		{line: "OPTIONS /orders/7", token: noToken, status: 401},
 		{line: "GET /orders/7", headers: preflight, token: noToken, status: 401},
 
@@ -70,7 +71,7 @@ func (g *gateway) ordinaryRequests() []gatewayRequest {
 }
 
 func encodedNames() (rows []gatewayRequest) {
-	for name := range strings.FieldsSeq(`20%25%20off.pdf invoice%2342.pdf why%3F.txt Inc. caf%C3%A9 team%2Fapp`) {
+	for name := range strings.FieldsSeq(`20%25%20off.pdf invoice%2342.pdf why%3F.txt Inc. saved%2520as.pdf caf%C3%A9 team%2Fapp`) {
 		rows = append(rows, gatewayRequest{line: "GET /orders/" + name, status: 200, received: []string{"GET /orders/" + name + " "}})
 	}
 	for target := range strings.FieldsSeq(`/orders/../stock /orders/%2e%2e/stock /orders/.%2E/stock /orders/..%2fstock
@@ -115,7 +116,9 @@ func forgedRequests() (rows []gatewayRequest) {
 		rows = append(rows, gatewayRequest{line: r[0], headers: r[1:], status: anyRefusal})
 	}
 	for name := range strings.FieldsSeq(`X-HTTP-Method-Override X-HTTP-Method X-Method-Override X_HTTP_Method_Override X.HTTP.Method
-		X-Original-URL X-Rewrite-URL X_Original_URL X-Grove-Meta-Role X-Grove-Other X.Grove.Accessor X~Grove~Accessor`) {
+		X-Original-URL X-Rewrite-URL X_Original_URL X-Grove-Meta-Role X-Grove-Other X.Grove.Accessor X~Grove~Accessor
+		X-Original-URI X-Original-Method X-Original-Host X-Forwarded-Uri X-Forwarded-Method X-Forwarded-Prefix X-Forwarded-Proto
+		X-Real-IP Forwarded X_Forwarded_Uri X_Forwarded_For`) {
 		rows = append(rows, gatewayRequest{line: "POST /orders/7", headers: []string{name + ": /forged"}, status: mayRefuse})
 	}
 	return rows
