@@ -34,6 +34,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		// Gateways pass the headers of a denial to browsers, under the domain of the application.
 		delete(w.Header(), "Strict-Transport-Security")
 		rq := newContext(ro.node, w, r)
+		defer rq.ReleaseResponse()
 		check := gatewayapi.NewCheck(rq, gateways)
 		p := pipeline{router: ro, rq: rq, audit: auditTrail{rq: rq, check: check}}
 		rs, err := p.serveCheck(check)

@@ -25,8 +25,8 @@ type Limits struct {
 	Waiting int
 	// Wait is the longest time in the queue. The default, 2 s, outlasts a leader election.
 	Wait time.Duration
-	// BodyBytes is the total memory for large request bodies. Default: a quarter of Memory, from
-	// 32 to 256 MiB.
+	// BodyBytes is the total memory for large request bodies and responses. Default: a quarter of
+	// Memory, from 32 to 256 MiB.
 	BodyBytes int64
 	// Memory is the memory of the node, which sizes BodyBytes and the caches. Default: 1 GiB.
 	Memory int64

@@ -16,7 +16,11 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 	writeHeaders(w, rq)
 	if err == nil {
 		rq.WarnOfLowMemory(rs)
-		rq.WriteResponse(w, rs)
+		if p.route != nil && (p.route.LargeList || p.route.Streamed) {
+			rq.WriteResponse(w, rs) // lists have slots, and a restore has had its effect without a command
+		} else if !rq.SendResponse(w, rs) {
+			return http.StatusServiceUnavailable
+		}
 		return statusCode(rs, rq)
 	}
 	p.releaseListSlot() // a refused client must not hold the slot while it reads the error

@@ -54,6 +54,7 @@ func New(cfg Config) (http.Handler, error) {
 		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL,
 	}
 	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits)}
+	node.BodyMemory = ro.limits.bodyMemory
 	node.LimitACLCache(int(min(cfg.Limits.Memory/aclCacheShare, maxACLCache)))
 	cluster := &clusterapi.API{
 		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,
@@ -154,6 +155,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		rq := newContext(ro.node, w, r)
 		p := pipeline{router: ro, rq: rq, route: rt, audit: auditTrail{rq: rq, route: rt}}
 		defer p.releaseListSlot()
+		defer rq.ReleaseResponse()
 		if mounts.HasDotDot(rq.Path) {
 			p.route = nil
 		}

@@ -36,9 +36,10 @@ var errBodyMemory = fsm.Errorf(fsm.Unavailable, "this node is overloaded: the me
 // ErrUnauthenticatedBody rejects a body that exceeds MaxUnauthenticatedBody.
 var ErrUnauthenticatedBody = fmt.Errorf("http: request body too large: the limit is %d bytes for a request that needs no token", MaxUnauthenticatedBody)
 
-// BodyMemory is the memory budget for large request bodies. A client may reserve at most half of
-// the memory that other clients leave free, so there is always room for another.
+// BodyMemory is the memory budget for large request bodies and responses. A client may reserve at
+// most half of the memory that other clients leave free, so there is always room for another.
 type BodyMemory struct {
+	total     int64
 	mu        sync.Mutex
 	available int64
 	clients   map[netip.Addr]int64 // reserved bytes by client; no zero values
@@ -147,7 +148,7 @@ func countValues(b []byte) int {
 
 // NewBodyMemory returns a budget of n bytes.
 func NewBodyMemory(n int64) *BodyMemory {
-	return &BodyMemory{available: n, clients: map[netip.Addr]int64{}}
+	return &BodyMemory{total: n, available: n, clients: map[netip.Addr]int64{}}
 }
 
 // Count charges the body of r to the budget while it is read. The caller calls release when it no

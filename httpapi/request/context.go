@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/idempotency"
+	"github.com/tokengrove/grove/httpapi/limit"
 )
 
 // Context is the state of one request. It is not safe for concurrent use.
@@ -95,6 +96,9 @@ type Outcome struct {
 
 	requestID   string           // generated on first use
 	pendingWrap *wrappedResponse // waits to be stored by the next command
+
+	responseMemory  limit.Response
+	responseRefused bool // for lack of memory
 }
 
 // ID returns the request ID for the response and the audit records.

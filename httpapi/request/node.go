@@ -13,6 +13,7 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 )
 
@@ -57,6 +58,7 @@ type Node struct {
 	DefaultTTL, MaxTTL time.Duration
 	Engines            Engines
 	CanonicalPaths     []CanonicalPath
+	BodyMemory         *limit.BodyMemory // also holds large responses
 
 	acls           aclCache
 	budgetRefusals atomic.Uint64

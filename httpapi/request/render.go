@@ -14,17 +14,20 @@ import (
 
 // WriteResponse sends rs with the warnings of the request.
 func (rq *Context) WriteResponse(w http.ResponseWriter, rs *wire.Response) {
+	rq.writeResponse(wire.Writer{HTTP: w, Log: rq.Node.Log}, rs)
+}
+
+func (rq *Context) writeResponse(out wire.Writer, rs *wire.Response) {
 	if rs == nil {
 		if rq.HasNoWarnings() {
-			w.WriteHeader(http.StatusNoContent)
+			out.HTTP.WriteHeader(http.StatusNoContent)
 			return
 		}
 		rs = &wire.Response{MountType: responseMountType(rq)}
 	}
 	if rs.MaxAge > 0 {
-		w.Header().Set("Cache-Control", fmt.Sprintf("max-age=%d", wire.Seconds(rs.MaxAge)))
+		out.HTTP.Header().Set("Cache-Control", fmt.Sprintf("max-age=%d", wire.Seconds(rs.MaxAge)))
 	}
-	out := wire.Writer{HTTP: w, Log: rq.Node.Log}
 	if rs.HasEnvelope() {
 		out.WriteEnvelope(rs, rq.ID(), rq.AllWarnings(rs))
 	} else {

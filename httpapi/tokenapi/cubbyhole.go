@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -77,6 +78,9 @@ func readCubbyhole(rq *request.Context) (*wire.Response, error) {
 	if e.Version == 0 {
 		return nil, apierror.ErrNotFound
 	}
+	if err := rq.ReserveResponse(int64(len(e.Value))); err != nil {
+		return nil, err
+	}
 	b, err := rq.CubbyholeBox(rq.Input.Token)
 	if err != nil {
 		return nil, err
@@ -84,6 +88,9 @@ func readCubbyhole(rq *request.Context) (*wire.Response, error) {
 	plain, err := b.Open(e.Value, name)
 	if err != nil {
 		return nil, fmt.Errorf("entry of a cubbyhole: %w", err)
+	}
+	if err := rq.ReserveResponse(limit.DecodedSize(plain)); err != nil {
+		return nil, err
 	}
 	data, err := field.ReadJSON(plain)
 	if err != nil {

@@ -13,8 +13,15 @@ import (
 
 // Writer sends one response and logs a failure to do so.
 type Writer struct {
-	HTTP http.ResponseWriter
-	Log  hclog.Logger
+	HTTP  http.ResponseWriter
+	Log   hclog.Logger
+	Limit Limit // nil admits every body
+}
+
+// Limit bounds the memory of the responses that wait for their clients.
+type Limit interface {
+	// AdmitBody returns the error to send in place of a body that occupies size bytes, or nil.
+	AdmitBody(size int) error
 }
 
 // bufferPool recycles encoding buffers of up to maxBuffer bytes.
@@ -87,6 +94,14 @@ func (w Writer) writeBody(status int, b []byte, encodeErr error) {
 	if encodeErr != nil {
 		w.Log.Error("failed to encode response", "error", encodeErr)
 		status, b = http.StatusInternalServerError, []byte("{\"errors\":[\"internal error\"]}\n")
+	}
+	if w.Limit != nil {
+		if err := w.Limit.AdmitBody(cap(b)); err != nil {
+			w.HTTP.Header().Set("Content-Type", "application/json")
+			w.HTTP.Header().Set("Cache-Control", "no-store")
+			Writer{HTTP: w.HTTP, Log: w.Log}.WriteError(apierror.From(err))
+			return
+		}
 	}
 	w.HTTP.WriteHeader(status)
 	if _, err := w.HTTP.Write(b); err != nil {
