@@ -21,10 +21,15 @@ func TestUnsetVariableSparesTheRootToken(t *testing.T) {
 	s.teamToken()
 	s.search(`meta.team matches ".*"`).want(200).is("data.count", 1)
 	s.post(rootID, revokeByFilter, obj{"filter": `meta.team == ""`}).want(200).is("data.tokens", 0)
-	for _, filter := range []string{`meta.team != ""`, `role == ""`, `entity_id == ""`, `path matches ""`, `"" not in policies`, `display_name != ""`} {
+	for _, filter := range []string{
+		`meta.team != ""`, `role == ""`, `entity_id == ""`, `path matches ""`, `"" not in policies`, `display_name != ""`,
+		`not meta.team == ""`, `not (meta.team == "" or role == "ci")`, `path matches "^"`, `role matches "^(ci|)$"`, `meta.team not matches "^$"`,
+	} {
 		s.post(rootID, revokeByFilter, obj{"filter": filter}).want(400)
 	}
+	s.post(rootID, revokeByFilter, obj{"filter": `meta.team == "" or meta.none matches ".*"`}).want(200).is("data.tokens", 0)
 	s.post(rootID, teamLockPath, obj{"filter": `meta.team != ""`}).want(400)
+	s.post(rootID, teamLockPath, obj{"filter": `not meta.team == ""`}).want(400)
 	s.post(rootID, revokeByFilter, obj{"filter": `meta.team is empty`, "dry_run": true}).want(200).
 		warns("your own token is among these tokens", "a root token is among these tokens")
 	s.post(rootID, teamLockPath, obj{"filter": `meta.team is empty`, "descendants": true, "dry_run": true}).want(200).
@@ -42,9 +47,13 @@ func TestFiltersDuringAnUpgrade(t *testing.T) {
 	}
 	raise(fsm.DialectVersion - 1)
 	s.teamToken()
-	for _, filter := range []string{`meta.team == ""`, `meta.team matches ".*"`, `"Payments" not in policies`} {
+	for _, filter := range []string{
+		`meta.team == ""`, `meta.team matches ".*"`, `"Payments" not in policies`,
+		`policies not matches "^Pay"`, `path contains "login/Robin"`, `path matches "/login/Robin$"`,
+	} {
 		s.post(rootID, revokeByFilter, obj{"filter": filter}).want(400)
 	}
+	s.post(rootID, revokeByFilter, obj{"filter": `policies matches "^pay\\S" or path matches "^auth/Staff/login/r"`}).want(200)
 	s.lockTeam(obj{"descendants": true}).want(400)
 	s.lockTeam().want(200)
 	raise(fsm.DialectVersion)

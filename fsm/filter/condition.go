@@ -14,9 +14,6 @@ type Condition struct {
 	Key      string // of MetaValue
 	Operator string
 	Value    string
-	// Inverted reports that the text has the negative form of the operator, such as "!=". The
-	// negation itself is not part of the condition.
-	Inverted bool
 
 	dialect Dialect
 	bounds  Range // relative to origin

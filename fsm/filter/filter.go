@@ -73,6 +73,16 @@ func (e *expression) required() []*Condition {
 	return append(e.left.required(), e.right.required()...)
 }
 
+// Negates reports whether satisfying c keeps a token from matching, as in `a != b` or `not a == b`.
+func (f *Filter) Negates(c *Condition) bool { return !f.Empty() && f.root.negates(c, false) }
+
+func (e *expression) negates(c *Condition, negated bool) bool {
+	if negated = negated != e.negated; e.condition != nil {
+		return negated && e.condition == c
+	}
+	return e.left.negates(c, negated) || e.right.negates(c, negated)
+}
+
 // Uses reports whether a condition reads the field.
 func (f *Filter) Uses(field Field) bool { return f != nil && f.fields&(1<<field) != 0 }
 

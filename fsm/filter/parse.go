@@ -234,7 +234,7 @@ func (p *parser) compileMatch(m *grammar.MatchExpression) (*expression, error) {
 	operator := operators[m.Operator]
 	c := &Condition{
 		Field: info.field, Name: info.Name, Key: strings.Join(selector[1:], "."), Operator: cmp.Or(operand.operator, operator.name),
-		Value: operand.value, Inverted: operator.negated, dialect: p.filter.dialect, limit: math.MaxInt,
+		Value: operand.value, dialect: p.filter.dialect, limit: math.MaxInt,
 	}
 	if !slices.Contains(info.Operators, c.Operator) {
 		return nil, fmt.Errorf("the field %s allows only these operators: %s (%s)", info.Name, strings.Join(info.Operators, ", "), info.Help)

@@ -12,11 +12,13 @@ import (
 // An empty value in a filter is usually an unset variable of a script. These checks keep it from
 // revoking or locking tokens that nobody meant.
 
-// findEmptyValue returns the first condition that compares a field with "", or nil. An equality of
-// metadata does not count, because it holds only for tokens that have the key.
+// findEmptyValue returns the first condition that compares a field with "", or has a pattern that
+// needs no character, such as "^". It returns nil if there is none. A condition on metadata counts
+// only if it is negated, because otherwise it holds only for tokens that have the key.
 func findEmptyValue(f *filter.Filter) *filter.Condition {
 	i := slices.IndexFunc(f.Conditions(), func(c *filter.Condition) bool {
-		return c.Operator == filter.Equal && c.Value == "" && (c.Field != filter.MetaValue || c.Inverted)
+		empty := c.Operator == filter.Equal && c.Value == "" || c.Operator == filter.Matches && c.MatchText("")
+		return empty && (c.Field != filter.MetaValue || f.Negates(c))
 	})
 	if i < 0 {
 		return nil
@@ -28,7 +30,7 @@ func findEmptyValue(f *filter.Filter) *filter.Condition {
 // every token without the key.
 func checkEmptyMetadata(f *filter.Filter) error {
 	for _, c := range f.Conditions() {
-		if c.Field == filter.MetaValue && c.Operator == filter.Equal && c.Value == "" && c.Inverted {
+		if c.Field == filter.MetaValue && c.Operator == filter.Equal && c.Value == "" && f.Negates(c) {
 			return apierror.BadRequest(`invalid filter: meta.%.64s != "" also holds for all tokens without that key; write "is not empty" to select those with a value`, c.Key)
 		}
 	}
@@ -50,7 +52,7 @@ func checkRootIsMeant(rq *request.Context, scope fsm.Scope) error {
 	}
 	report, err := s.Preview(scope, rq.Caller.Hash)
 	if err == nil && report.RootTokens > 0 {
-		return apierror.BadRequest(`the filter compares %s with "" and selects a root token, so nothing was revoked: is a variable unset? If not, write "is empty" or "is not empty"`, c.Name)
+		return apierror.BadRequest(`the filter tests %s with an empty value or a pattern that matches "", and selects a root token, so nothing was revoked: is a variable unset? If not, write "is empty" or "is not empty"`, c.Name)
 	}
 	return err
 }
