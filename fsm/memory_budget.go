@@ -18,11 +18,10 @@ const (
 
 // Parts of the budget, as divisors.
 const (
-	// upkeepShare and rescueShare size the reserves beyond a full budget; see growth.
-	upkeepShare = 16
-	rescueShare = 4
+	// reserveShare is the step between the reserves beyond a full budget; see growth.
+	reserveShare = 16
 	// evictingShare bounds each table that forgets old entries instead of refusing new ones.
-	// Together with the upkeep reserve, these tables fit into the rescue reserve with room to spare.
+	// Together with the reserve for keys, these tables fit into the rescue reserve with room to spare.
 	evictingShare = 16
 )
 
@@ -81,7 +80,10 @@ func (m *Machine) applyEffect(c Command, x *applyContext) Result {
 		if used := m.MemoryUsed(); used < m.budget.Limit() {
 			m.budget.ReserveStart = 0
 		} else if !m.budget.admit(g.growth(m), used) {
-			return refuse(Unavailable, "%s (%s): nothing was done. %s", overBudget, FormatBytes(m.budget.Limit()), m.budget.Remedy())
+			if c.Kind() == KindOnce {
+				return refuse(Unavailable, "%s. Lookups, renewals and revocations go on without an idempotency key", m.budget.Refusal())
+			}
+			return refuse(Unavailable, "%s", m.budget.Refusal())
 		}
 	}
 	return c.apply(m, x)
@@ -90,19 +92,17 @@ func (m *Machine) applyEffect(c Command, x *applyContext) Result {
 // admit reports whether a full budget has a reserve left for growth of that kind.
 func (b *MemoryBudget) admit(g growth, used int64) bool {
 	b.ReserveStart = min(cmp.Or(b.ReserveStart, used), used)
-	switch g {
-	case ordinaryGrowth:
-		return false
-	case upkeepGrowth:
-		return used < b.ReserveStart+b.Limit()/upkeepShare
-	case rescueGrowth:
-		return used < b.ReserveStart+b.Limit()/rescueShare
-	}
-	return true
+	steps := int64(g) - int64(ordinaryGrowth)
+	return g == noGrowth || steps > 0 && used < b.ReserveStart+steps*b.Limit()/reserveShare
 }
 
 // overBudget starts the message of a refusal by the budget.
 const overBudget = "the memory budget of the cluster is used up"
+
+// Refusal returns the message for a request that a full budget refuses.
+func (b MemoryBudget) Refusal() string {
+	return fmt.Sprintf("%s (%s): nothing was done. %s", overBudget, FormatBytes(b.Limit()), b.Remedy())
+}
 
 // OverBudget reports whether the memory budget has refused the command.
 func (r *Result) OverBudget() bool {

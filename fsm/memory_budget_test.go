@@ -200,7 +200,7 @@ func TestFullBudgetKeepsServing(t *testing.T) {
 			b.mustApply(b.transact("auth/users/", Write{Kind: WritePut, Key: "user", Value: []byte("a longer password")}))
 			first := b.withKey(renew)
 			b.mustApply(first)
-			b.fill(func() Command { return b.withKey(renew) }) // a holder uses up the reserve for upkeep
+			b.fill(func() Command { return b.withKey(renew) }) // a holder uses up the reserve for keys
 			b.wantRefused(Replayed, "", first)
 
 			operator := b.child(0)
@@ -299,23 +299,50 @@ func TestSettingTheBudget(t *testing.T) {
 	b.wantRefused(Unavailable, "(1 MiB)", b.child(0))
 }
 
+// Each class of callers uses up its reserve, and the next class is still served.
+func TestReservesOfAFullBudget(t *testing.T) {
+	t.Parallel()
+	b := newBudgetFixture(t, MinMemoryBudget)
+	revoker := policy.Policy{Name: "ci", Rules: []policy.Rule{{Path: "auth/token/", Glob: true, Capabilities: policy.Update}}}
+	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: revoker})
+	holder, leaver := b.newCaller(), b.newCaller()
+	b.fill(func() Command { return b.child(10_000) })
+
+	b.fill(func() Command { return b.withKey(&UseToken{Caller: holder}) })
+	b.wantRefused(Unavailable, "without an idempotency key", b.withKey(&UseToken{Caller: holder}))
+	b.mustApply(b.withKey(&RevokeToken{Caller: leaver, Target: Target{Token: leaver.Token}}))
+
+	b.fill(func() Command { return b.withKey(&RevokeToken{Caller: holder, Target: Target{Token: token.Hash{1}}}) })
+	revoker.Rules = append(revoker.Rules, policy.Rule{Path: "auth/token/create", Capabilities: policy.Deny})
+	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: revoker})
+
+	b.mustApply(b.login("ci"))
+	b.fill(func() Command { return b.login("ci") })
+	b.mustApply(b.login("admin"))
+}
+
 func TestAdministrativePolicies(t *testing.T) {
 	t.Parallel()
-	b := newFixture(t)
+	b := newBudgetFixture(t, MinMemoryBudget)
 	for _, tt := range []struct {
 		rule policy.Rule
-		want bool
+		want growth
 	}{
-		{policy.Rule{Glob: true, Capabilities: policy.Update}, true},
-		{policy.Rule{Path: "sys/leases/revoke-prefix/", Glob: true, Capabilities: policy.Sudo}, true},
-		{policy.Rule{Path: "auth/token/revoke-accessor", Capabilities: policy.Update}, true},
-		{policy.Rule{Path: "auth/token/revoke-self", Capabilities: policy.Update}, false},
-		{policy.Rule{Path: "auth/token/create", Capabilities: policy.Update | policy.Sudo}, false},
-		{policy.Rule{Path: "sys/", Glob: true, Capabilities: policy.Read}, false},
-		{policy.Rule{Glob: true, Capabilities: policy.Deny | policy.Sudo}, false},
+		{policy.Rule{Glob: true, Capabilities: policy.Update}, upkeepGrowth},
+		{policy.Rule{Path: "sys/leases/revoke-prefix/", Glob: true, Capabilities: policy.Sudo}, rescueGrowth},
+		{policy.Rule{Path: "+/grove/", Glob: true, Segments: true, Capabilities: policy.Sudo}, rescueGrowth},
+		{policy.Rule{Path: "auth/token/revoke-accessor", Capabilities: policy.Update}, upkeepGrowth},
+		{policy.Rule{Path: "auth/+/revoke-accessor", Segments: true, Capabilities: policy.Update}, upkeepGrowth},
+		{policy.Rule{Path: "auth/token/+", Segments: true, Capabilities: policy.Update}, upkeepGrowth},
+		{policy.Rule{Path: "auth/+/revoke-self", Segments: true, Capabilities: policy.Update}, ordinaryGrowth},
+		{policy.Rule{Path: "db/+/x", Segments: true, Capabilities: policy.Update | policy.Sudo}, ordinaryGrowth},
+		{policy.Rule{Path: "auth/token/revoke-self", Capabilities: policy.Update}, ordinaryGrowth},
+		{policy.Rule{Path: "auth/token/create", Capabilities: policy.Update | policy.Sudo}, ordinaryGrowth},
+		{policy.Rule{Path: "sys/", Glob: true, Capabilities: policy.Read}, ordinaryGrowth},
+		{policy.Rule{Glob: true, Capabilities: policy.Deny | policy.Sudo}, ordinaryGrowth},
 	} {
 		b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p", Rules: []policy.Rule{tt.rule}}})
-		if got := b.m.rules.isAdministrative("p"); got != tt.want {
+		if got := b.login("p").growth(b.m); got != tt.want {
 			t.Errorf("%+v: got %v, want %v", tt.rule, got, tt.want)
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
-// growth classifies what a command adds to the state, and so how long a full budget admits it.
+// growth classifies what a command adds to the state, and so how long a full budget admits it. Each
+// class above ordinaryGrowth has one more step of reserve, which the classes below cannot use up.
 type growth uint8
 
 const (
@@ -16,12 +17,15 @@ const (
 	noGrowth growth = 0
 	// ordinaryGrowth adds a new object. A full budget refuses it.
 	ordinaryGrowth growth = 1
-	// upkeepGrowth enlarges an existing object, or remembers an idempotency key. It has a small
-	// reserve, so that passwords and policies can still be changed.
-	upkeepGrowth growth = 2
-	// rescueGrowth lets an administrator make room. It has a larger reserve, which the holders of
-	// other tokens cannot use up.
-	rescueGrowth growth = 3
+	// keyGrowth remembers an idempotency key. Every holder can cause it.
+	keyGrowth growth = 2
+	// revocationGrowth remembers the idempotency key of a revocation.
+	revocationGrowth growth = 3
+	// upkeepGrowth enlarges an existing object, so that policies and signing keys can still be
+	// changed. It also admits users that may revoke tokens, which are often programs.
+	upkeepGrowth growth = 4
+	// rescueGrowth lets an administrator make room.
+	rescueGrowth growth = 5
 )
 
 // grower is implemented by every command with which a client can enlarge the state without a small
@@ -106,11 +110,8 @@ func (c *TuneMount) growth(m *Machine) growth {
 }
 
 func (c *Transact) growth(m *Machine) growth {
-	switch {
-	case c.Login != nil && slices.ContainsFunc(c.Login.Token.Policies, m.rules.isAdministrative):
-		return rescueGrowth
-	case c.Login != nil:
-		return ordinaryGrowth
+	if c.Login != nil {
+		return m.rules.growthOfHolder(func(match func(string) bool) bool { return slices.ContainsFunc(c.Login.Token.Policies, match) })
 	}
 	before, after := c.storageChange(m)
 	switch {
@@ -151,29 +152,63 @@ func (c *Once) growth(m *Machine) growth {
 	if ref == 0 || m.dedup.findAnswer(caller, c.Key, m.meta.at) != nil {
 		return noGrowth
 	}
-	if makesRoom(c.command) && m.tokens.forest.Token(ref).AnyPolicy(m.rules.isAdministrative) {
-		return rescueGrowth
+	if makesRoom(c.command) {
+		return max(revocationGrowth, m.rules.growthOfHolder(m.tokens.forest.Token(ref).AnyPolicy))
 	}
-	return upkeepGrowth
+	return keyGrowth
 }
 
-// makesRoom reports whether c is one of an administrator's remedies for a full budget.
+// makesRoom reports whether c is one of the remedies for a full budget.
 func makesRoom(c Command) bool {
-	return RevokesOtherTokens(c) || c.Kind() == KindPutLock || c.Kind() == KindPutMemoryBudget
+	return RevokesOtherTokens(c) || c.Kind() == KindRevokeLease || c.Kind() == KindPutLock || c.Kind() == KindPutMemoryBudget
 }
 
-// isAdministrative reports whether a policy lets its holders make room: it is root, grants sudo
-// below sys/, or allows revoking the tokens of others.
+// growthOfHolder returns the reserve that the policies of a token give it for making room.
+func (r *Rules) growthOfHolder(anyPolicy func(match func(name string) bool) bool) growth {
+	switch {
+	case anyPolicy(r.isAdministrative):
+		return rescueGrowth
+	case anyPolicy(r.revokesTokens):
+		return upkeepGrowth
+	}
+	return ordinaryGrowth
+}
+
+// isAdministrative reports whether a policy is root or grants sudo below sys/.
 func (r *Rules) isAdministrative(name string) bool {
+	return name == policy.Root || r.grantsBelow(name, policy.Sudo, "sys/")
+}
+
+// revokesTokens reports whether a policy allows revoking the tokens of others.
+func (r *Rules) revokesTokens(name string) bool {
+	return r.grantsBelow(name, policy.Update, "auth/token/revoke")
+}
+
+// grantsBelow reports whether a policy has a rule with the capability for a path that starts with
+// prefix. auth/token/revoke-self does not count, because every token may use it.
+func (r *Rules) grantsBelow(name string, capability policy.Capability, prefix string) bool {
 	p, _ := r.Policy(name)
-	return name == policy.Root || slices.ContainsFunc(p.Rules, func(rule policy.Rule) bool {
-		reaches := func(prefix string) bool {
-			return strings.HasPrefix(rule.Path, prefix) || rule.Glob && strings.HasPrefix(prefix, rule.Path)
-		}
-		if rule.Capabilities&policy.Deny != 0 || strings.HasPrefix(rule.Path, "auth/token/revoke-self") {
+	return slices.ContainsFunc(p.Rules, func(rule policy.Rule) bool {
+		if rule.Capabilities&(capability|policy.Deny) != capability {
 			return false
 		}
-		return rule.Capabilities&policy.Sudo != 0 && reaches("sys/") ||
-			rule.Capabilities&policy.Update != 0 && reaches("auth/token/revoke")
+		path := rule.Path
+		if rule.Segments {
+			path = fillWildcards(path, prefix)
+		}
+		return strings.HasPrefix(path, prefix) && !strings.HasPrefix(path, "auth/token/revoke-self") ||
+			rule.Glob && strings.HasPrefix(prefix, path)
 	})
+}
+
+// fillWildcards replaces the segments "+" of a pattern with the segments that prefix has there.
+func fillWildcards(pattern, prefix string) string {
+	wanted := strings.Split(prefix, "/")
+	segments := strings.SplitN(pattern, "/", len(wanted)+1)
+	for i := range min(len(segments), len(wanted)) {
+		if segments[i] == "+" {
+			segments[i] = wanted[i]
+		}
+	}
+	return strings.Join(segments, "/")
 }

@@ -35,6 +35,18 @@ func proposeWithinBudget(rq *Context, c fsm.Command) (fsm.Result, error) {
 	return r, err
 }
 
+// requireRoom refuses a request before its effect, if a later command of it would meet a full budget.
+func (rq *Context) requireRoom() error {
+	if rq.Node.Memory().Level() != fsm.MemoryFull {
+		return nil
+	}
+	if err := rq.Barrier(); err != nil || rq.Node.waitForRoom(rq.Ctx, 0) {
+		return err
+	}
+	rq.Node.budgetRefusals.Add(1)
+	return fsm.Errorf(fsm.Unavailable, "%s", rq.Node.Memory().Refusal())
+}
+
 // waitForRoom reports whether the budget has room again after the log entry at index. It waits only
 // while memory is about to be freed.
 func (n *Node) waitForRoom(ctx context.Context, index uint64) (room bool) {

@@ -101,17 +101,18 @@ func withPendingWrap(rq *Context, c fsm.Command) (fsm.Command, *wrappedResponse,
 	return &p.command, p, p.command.Around(c)
 }
 
-// CheckWrapCapacity refuses wrapping if cubbyhole storage is full. A write that stores its wrapped
-// response atomically can skip this call, because apply checks before the effect.
+// CheckWrapCapacity refuses wrapping if cubbyhole storage or the memory budget is full. A write that
+// stores its wrapped response atomically can skip this call, because apply checks before the effect.
 func (rq *Context) CheckWrapCapacity() error {
-	full := false
-	if rq.Input.WrapTTL > 0 {
-		rq.Node.Store.View(func(m *fsm.Machine) { full = m.CubbyholeStore().Full() })
+	if rq.Input.WrapTTL == 0 {
+		return nil
 	}
+	full := false
+	rq.Node.Store.View(func(m *fsm.Machine) { full = m.CubbyholeStore().Full() })
 	if full {
 		return errCubbyholesFull
 	}
-	return nil
+	return rq.requireRoom()
 }
 
 // WrapIfRequested completes the wrapping of a handler's result. The response to a read, or one that
