@@ -195,17 +195,17 @@ func auditError(err error) (plain string, data map[string]any) {
 // grantingPolicies returns each policy of the caller that allows the request on its own.
 func (t *auditTrail) grantingPolicies() (out []audit.Policy) {
 	rq := t.rq
-	for _, name := range rq.Caller.Policies {
-		one := rq.Caller
-		one.Policies = []string{name}
-		if name == policy.Root || t.grants(one) {
+	for _, name := range rq.Node.PolicyNames(&rq.Caller) {
+		if name == policy.Root || t.grants(name) {
 			out = append(out, audit.Policy{Name: name, NamespaceID: "root", Type: "acl"})
 		}
 	}
 	return out
 }
 
-func (t *auditTrail) grants(rec token.Record) bool {
+// grants reports whether a token that has only the named policy could make the request.
+func (t *auditTrail) grants(name string) bool {
+	rec := token.Record{Policies: []string{name}}
 	if t.check != nil {
 		return t.check.GrantsAny(&rec)
 	}

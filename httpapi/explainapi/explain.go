@@ -90,8 +90,8 @@ func (e *explainer) explain(rq *request.Context) (*wire.Response, error) {
 func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
 	capability := rq.Fields.Text("capability")
 	asked, rt := e.route(rq)
-	x := acl.Explain(s.policies, asked.Auth.CaseInsensitiveFrom, asked.ACLRequest())
-	a := &Answer{Allowed: x.Allowed, Reason: x.Reason, Path: asked.Path, Policies: s.Record.Policies, Rules: x.Rules}
+	x := s.policies.Explain(asked.Auth.CaseInsensitiveFrom, asked.ACLRequest())
+	a := &Answer{Allowed: x.Allowed, Reason: x.Reason, Path: asked.Path, Policies: s.policies.Names, Rules: x.Rules}
 	if capability == "sudo" && x.Sudo && !x.Root {
 		a.Allowed, a.Reason = true, acl.Granted
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -19,7 +18,7 @@ import (
 // record with only those policies.
 type subject struct {
 	*request.InspectedToken
-	policies []policy.Policy
+	policies request.TokenPolicies
 }
 
 // findSubject returns the subject of the request, if the caller may see it and all its policies.
@@ -28,12 +27,12 @@ func findSubject(rq *request.Context) (*subject, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &subject{t, rq.Node.Policies(t.Record.Policies)}
-	for _, name := range t.Record.Policies {
+	s := &subject{t, rq.Node.TokenPolicies(&t.Record)}
+	for _, name := range s.policies.Names {
 		if err := requireCapability(rq, "read", "sys/policies/acl/"+name, nil); err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(s.policies, func(p policy.Policy) bool { return p.Name == name }) {
+		if !s.policies.Exists(name) {
 			rq.Warn("policy %q does not exist, and grants nothing", name)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
@@ -177,26 +176,4 @@ func loadPolicies(m *fsm.Machine, names []string) policySet {
 		}
 	}
 	return p
-}
-
-// Policies returns those of the named policies that exist.
-func (n *Node) Policies(names []string) (found []policy.Policy) {
-	n.Store.View(func(m *fsm.Machine) { found = loadPolicies(m, names).list })
-	return found
-}
-
-// TokenACL returns the ACL of a token. It compiles outside the state machine's lock, because a long
-// policy would block apply. For anyCase, see acl.CompileCaseInsensitive.
-func (n *Node) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
-	var rules *acl.ACL
-	var p policySet
-	n.Store.View(func(m *fsm.Machine) {
-		if rules = n.acls.get(m, rec.Policies, anyCase); rules == nil {
-			p = loadPolicies(m, rec.Policies)
-		}
-	})
-	if rules == nil {
-		rules = n.acls.compileAndStore(rec.Policies, anyCase, p)
-	}
-	return rules
 }

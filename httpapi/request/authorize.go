@@ -15,8 +15,7 @@ func Authorize(rq *Context, rt *Route) error {
 		return err
 	}
 	var known bool
-	var rules *acl.ACL
-	var uncompiled policySet
+	var rules pendingACL
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
 		rq.State.Epoch, rq.State.Version, rq.State.AuditTable = m.Epoch(), m.StateVersion(), m.Audit()
@@ -24,9 +23,7 @@ func Authorize(rq *Context, rt *Route) error {
 			return
 		}
 		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
-		if rules = rq.Node.acls.get(m, rq.Caller.Policies, rq.Auth.CaseInsensitiveFrom); rules == nil {
-			uncompiled = loadPolicies(m, rq.Caller.Policies)
-		}
+		rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom)
 		createOrUpdate(rq, m, rt)
 	})
 	switch {
@@ -40,10 +37,7 @@ func Authorize(rq *Context, rt *Route) error {
 	if err := rq.Admit(&rq.Caller, &rq.Auth.Status); err != nil && !(rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed) {
 		return err
 	}
-	if rules == nil {
-		rules = rq.Node.acls.compileAndStore(rq.Caller.Policies, rq.Auth.CaseInsensitiveFrom, uncompiled)
-	}
-	rq.Auth.Decision = rules.Allowed(rq.ACLRequest())
+	rq.Auth.Decision = rq.Node.compileACL(&rules).Allowed(rq.ACLRequest())
 	rq.Auth.Evaluations++
 	if !rq.Auth.Decision.Allowed || (rt != nil && rt.Sudo && !rq.Auth.Decision.Sudo) {
 		return apierror.ErrPermissionDenied

@@ -10,9 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/httpapi/acl"
 )
 
 // Identity is the display name and the metadata that Grove vouches for when it describes a token to
@@ -75,18 +73,14 @@ func (n *Node) identity(rec *token.Record, parent fsm.Target) (id Identity, know
 			return Identity{}, false
 		}
 		creator := ancestors[i].Record()
+		// A token that does not store whether it was made with sudo counts as such if its parent
+		// could make it now.
 		if n.HasSudo(&creator, source.Path) {
 			break
 		}
 		heirs, source = append(heirs, source), &creator
 	}
 	return storedIdentity(source).passTo(heirs...), true
-}
-
-// HasSudo reports whether the policies of rec have sudo on path. A token that does not store
-// whether it was made with sudo counts as such if its parent could make it now.
-func (n *Node) HasSudo(rec *token.Record, path string) bool {
-	return rec.HasPolicy(policy.Root) || n.TokenACL(rec, 0).Allowed(acl.Request{Op: acl.Update, Path: path}).Sudo
 }
 
 // storedIdentity returns the identity of a token that does not depend on its parent.

@@ -20,6 +20,7 @@ var rules = []rule{
 	importRule, libraryRule,
 	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule,
 	exportedRule, todoRule, silencerRule, sleepRule, raftClockRule,
+	aclRule,
 }
 
 func TestRules(t *testing.T) {
