@@ -295,23 +295,14 @@ func (ca *caService) serveAuthority(ctx context.Context, arg []byte) ([]byte, er
 // corrected.
 const certificateCheckInterval = 10 * time.Second
 
-// renewCertificates renews the node's certificate before it expires. Every member holds the key of
-// the signing CA, so renewal needs no other node.
-func (ca *caService) renewCertificates() {
-	tick := time.NewTicker(min(certificateCheckInterval, ca.cfg.Tune.CertificateLife/10))
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ca.tasks.Done():
-			return
-		}
-		done, err := ca.peers.tls.Renew()
-		switch {
-		case err != nil:
-			ca.cfg.Logger.Error("failed to renew the node certificate", "error", err)
-		case done:
-			ca.cfg.Logger.Info("the certificate of this node was renewed", "until", ca.peers.tls.Current().Certificate.NotAfter)
-		}
-	}
+// RotateCA starts a rotation of the cluster's CA, which continues in the background. It does
+// nothing if a rotation is in progress.
+func (n *Node) RotateCA(ctx context.Context) error {
+	_, err := n.leader.Call(ctx, rpc.CallRotate, nil)
+	return err
+}
+
+// TrustStatus returns the trusted CAs and the progress of a rotation.
+func (n *Node) TrustStatus(ctx context.Context) (fsm.TrustStatus, error) {
+	return queryLeader[fsm.TrustStatus](ctx, n.leader, rpc.CallTrust, nil)
 }

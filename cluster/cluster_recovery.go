@@ -1,11 +1,8 @@
 package cluster
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -15,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/disk"
-	"github.com/tokengrove/grove/cluster/gossip"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/replica"
 )
@@ -37,8 +33,6 @@ import (
 // same index and term identical. A partitioned survivor does not know the terms in which the lost
 // nodes led, and must not reuse them, because a lost disk may reappear.
 const recoveryTermIncrement = 1_000_000
-
-func peersFile(dir string) string { return filepath.Join(dir, "raft", "peers.json") }
 
 // recoverCluster makes the servers in peers.json the Raft configuration, if the file exists. It
 // deletes the file last, so a crash repeats the recovery. The caller holds the identity lock, and
@@ -140,43 +134,6 @@ func (rc *recovery) advanceTerm(store *raftlog.Store, to raft.Configuration) err
 	return nil
 }
 
-// parsePeers parses peers.json in Vault's format. The list must contain a voter and this node.
-func parsePeers(b []byte, self raft.ServerID) (c raft.Configuration, err error) {
-	var peers []struct {
-		ID       raft.ServerID      `json:"id"`
-		Address  raft.ServerAddress `json:"address"`
-		NonVoter bool               `json:"non_voter"`
-	}
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	if err = d.Decode(&peers); err == nil {
-		if _, end := d.Token(); end != io.EOF {
-			err = errors.New("something follows the list")
-		}
-	}
-	for _, p := range peers {
-		s := raft.Server{ID: p.ID, Address: p.Address}
-		if p.NonVoter {
-			s.Suffrage = raft.Nonvoter
-		}
-		if err == nil {
-			err = checkPeer(c.Servers, s)
-		}
-		c.Servers = append(c.Servers, s)
-	}
-	switch {
-	case err != nil:
-	case !slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter }):
-		err = errors.New("no server has a vote")
-	case !slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.ID == self }):
-		err = fmt.Errorf("this node, %s, is not in it", self)
-	}
-	if err != nil {
-		return c, fmt.Errorf("%w. %s", err, peersFormatHint)
-	}
-	return c, nil
-}
-
 // peersFormatHint describes the file format in error messages.
 const peersFormatHint = `The file has every server that is to be a member: [{"id": "NODE_ID", "address": "HOST:PORT", "non_voter": false}, …]`
 
@@ -191,26 +148,6 @@ func (rc *recovery) checkOwnAddress(servers []raft.Server) error {
 	for _, s := range servers {
 		if _, p, _ := net.SplitHostPort(string(s.Address)); string(s.ID) == rc.raft.ID() && p != port {
 			return fmt.Errorf("the address of this node, %s, is %s in it, but its cluster address is %s. %s", s.ID, s.Address, rc.raft.Addr(), peersFormatHint)
-		}
-	}
-	return nil
-}
-
-// checkPeer returns an error if s is malformed or conflicts with one of others.
-func checkPeer(others []raft.Server, s raft.Server) error {
-	host, next, err := gossip.Addr(string(s.Address))
-	switch {
-	case s.ID == "":
-		return errors.New("a server has no id")
-	case err != nil || host == "" || next < 2:
-		return fmt.Errorf("the address of %s is %q, not the host:port of its cluster address", s.ID, s.Address)
-	}
-	for _, o := range others {
-		if o.ID == s.ID {
-			return fmt.Errorf("%s is in it twice", s.ID)
-		}
-		if o.Address == s.Address {
-			return fmt.Errorf("%s and %s have the same address, %s", o.ID, s.ID, s.Address)
 		}
 	}
 	return nil

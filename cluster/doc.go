@@ -52,13 +52,12 @@
 //	batches of a forwarder in flight            16, of 512 commands, 1 MiB   commands gather
 //	groups waiting at the leader                1,024                        the sender repeats
 //	log entries in flight                       4, of 1,024 commands, 1 MiB  groups gather
-//
-// calls served for one member                 64                           they wait in the stream
-// dials to one member                         1, for 2 s                   shared by all callers
-// appends to one follower                     8 requests of 64 entries     it catches up later
-// latest entries in memory                    512 and 32 MiB               read from disk
-// connections without a verified certificate  1,024; 64 of one host; 2 s   closed log on disk
-// about 512 MiB                an early snapshot
+//	calls served for one member                 64                           they wait in the stream
+//	dials to one member                         1, for 2 s                   shared by all callers
+//	appends to one follower                     8 requests of 64 entries     it catches up later
+//	latest entries in memory                    512 and 32 MiB               read from disk
+//	connections without a verified certificate  1,024; 64 of one host; 2 s   closed
+//	log on disk                                 about 512 MiB                an early snapshot
 //
 // The cache of latest entries holds copies. raft.LogCache keeps pointers into futures, and with
 // them the results of 512 entries.

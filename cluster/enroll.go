@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
@@ -186,4 +187,18 @@ func (ca *caService) useJoinToken(ctx context.Context, st tls.ConnectionState, n
 		return rpc.RefusedError(refused.Message)
 	}
 	return err
+}
+
+// MintJoinToken generates a join token and its hash. The token is valid only after a PutJoinToken
+// command with that hash is applied.
+func (n *Node) MintJoinToken() (text string, h fsm.JoinHash, err error) {
+	s := n.peers.tls.Current()
+	if s == nil {
+		return "", h, localraft.NoClusterError()
+	}
+	t, err := pki.NewJoinToken(n.cfg.Rand, s.Bundle.Issuing().Fingerprint())
+	if err != nil {
+		return "", h, err
+	}
+	return t.Text(), t.Hash(), nil
 }

@@ -43,7 +43,7 @@ func (n *Node) Rejoin(ctx context.Context, api string) error {
 }
 
 // LeaderChanged reports whether a transfer that Raft calls failed has made another node lead.
-func (n *Node) LeaderChanged(ctx context.Context) bool { return n.admin.transfer.leaderChanged(ctx) }
+func (n *Node) LeaderChanged(ctx context.Context) bool { return n.transfer.leaderChanged(ctx) }
 
 // Gossips returns how many nodes gossip knows, this one included.
 func (n *Node) Gossips() int { return len(n.peers.gossip.Addresses()) + 1 }
@@ -72,7 +72,7 @@ func (n *Node) LoseAuthority() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return a.Fingerprint().String(), n.admin.ca.proposeTrust(n.tasks.Context(), fsm.Trust{Version: 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
+	return a.Fingerprint().String(), n.ca.proposeTrust(n.tasks.Context(), fsm.Trust{Version: 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
 }
 
 // CallEverything makes the calls that are reserved for members, and returns their errors.
@@ -164,17 +164,17 @@ func (n *Node) Log(entry []byte) { n.raft.Get().Apply(entry, time.Minute) }
 
 // RemoveDeadServer removes a node as the autopilot would.
 func (n *Node) RemoveDeadServer(id string) error {
-	p := n.admin.members.Autopilot()
+	p := n.members.Autopilot()
 	if p == nil {
 		return rpc.ErrNotLeader
 	}
-	return n.admin.members.RemoveDeadServer(p, raft.ServerID(id))
+	return n.members.RemoveDeadServer(p, raft.ServerID(id))
 }
 
 // Promote gives a node its vote.
 func (n *Node) Promote(id string) error {
 	s, _ := localraft.FindServer(n.raft.Get(), raft.ServerID(id))
-	return n.admin.members.Promote(n.tasks.Context(), n.raft.Get(), s.ID, s.Address)
+	return n.members.Promote(n.tasks.Context(), n.raft.Get(), s.ID, s.Address)
 }
 
 // RestoreLate hands Raft a snapshot as one that was frozen in the term before.
@@ -185,10 +185,10 @@ func (n *Node) RestoreLate(file []byte) error {
 
 // DemoteAndPromote takes the vote of a node and gives it back: two changes of the configuration.
 func (n *Node) DemoteAndPromote(id string) error {
-	n.admin.members.ChangeLock().Lock()
-	defer n.admin.members.ChangeLock().Unlock()
+	n.members.ChangeLock().Lock()
+	defer n.members.ChangeLock().Unlock()
 	s, _ := localraft.FindServer(n.raft.Get(), raft.ServerID(id))
-	if err := n.admin.members.DemoteVoter(n.raft.Get(), s.ID); err != nil {
+	if err := n.members.DemoteVoter(n.raft.Get(), s.ID); err != nil {
 		return err
 	}
 	return n.raft.WaitForFuture(n.raft.Get().AddVoter(s.ID, s.Address, 0, membership.ChangeTimeout))
@@ -196,7 +196,7 @@ func (n *Node) DemoteAndPromote(id string) error {
 
 // AutopilotAge returns how long the autopilot has been running, or 0.
 func (n *Node) AutopilotAge() time.Duration {
-	p := n.admin.members.Autopilot()
+	p := n.members.Autopilot()
 	if p == nil {
 		return 0
 	}
@@ -260,11 +260,11 @@ func (n *Node) VoteAt(admitted uint64) error {
 }
 
 // Incarnation returns the incarnation of the data directory.
-func (n *Node) Incarnation() string { return n.runner.identity.incarnation() }
+func (n *Node) Incarnation() string { return n.identity.incarnation() }
 
 // KnownIndex returns the last index that an incarnation reported to this leader.
 func (n *Node) KnownIndex(incarnation string) uint64 {
-	return n.admin.members.Reports().Positions()[incarnation].Index
+	return n.members.Reports().Positions()[incarnation].Index
 }
 
 // TakeSnapshot makes the node take a snapshot of its state, and cut its log before it.

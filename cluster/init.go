@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/tokengrove/grove/fsm"
 )
@@ -33,7 +32,7 @@ func (n *Node) Init(ctx context.Context, c fsm.Initialize) error {
 	if err := n.addFirstDataKey(ctx); err != nil {
 		return err
 	}
-	return n.runner.identity.markBootstrapped()
+	return n.identity.markBootstrapped()
 }
 
 func errInitialized() error { return fsm.Errorf(fsm.Invalid, "Vault is already initialized") }
@@ -41,7 +40,7 @@ func errInitialized() error { return fsm.Errorf(fsm.Invalid, "Vault is already i
 // addFirstDataKey creates the keyring of a new cluster, so that encryption works as soon as Init
 // returns.
 func (n *Node) addFirstDataKey(ctx context.Context) error {
-	k, err := n.admin.keys.keyring.Mint()
+	k, err := n.keys.keyring.Mint()
 	if err != nil || k.Term != 1 {
 		return err
 	}
@@ -83,40 +82,4 @@ func (rr *raftRunner) bootstrap(cluster string) (string, error) {
 		}
 	}
 	return rr.identity.current.ClusterID, nil
-}
-
-// verifyClusterID waits until the state is initialized, and stops the node if the state belongs to
-// a different cluster than the data directory.
-func (rr *raftRunner) verifyClusterID() {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		known, err := rr.compareClusterID()
-		switch {
-		case err != nil:
-			rr.replica.Fail(err)
-			return
-		case known:
-			if err := rr.identity.markBootstrapped(); err != nil {
-				rr.cfg.Logger.Error("failed to record that the cluster was created", "error", err)
-			}
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-rr.tasks.Done():
-			return
-		}
-	}
-}
-
-// compareClusterID reports whether the state is initialized. It returns an error if the state
-// belongs to a different cluster than the data directory.
-func (rr *raftRunner) compareClusterID() (known bool, err error) {
-	var of fsm.Identity
-	rr.replica.View(func(m *fsm.Machine) { of = m.Identity() })
-	if own := rr.identity.clusterID(); of.ClusterID != "" && of.ClusterID != own {
-		return true, fmt.Errorf("the log in %s is of cluster %s, the data directory is of cluster %s", rr.cfg.DataDir, of.ClusterID, own)
-	}
-	return of.ClusterID != "", nil
 }

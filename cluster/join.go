@@ -90,7 +90,7 @@ func (n *Node) Join(ctx context.Context, api, token string, nonVoter bool) error
 		return fsm.Errorf(fsm.Unavailable, "joining: another request to join is under way")
 	}
 	defer n.joiner.requestMu.Unlock()
-	return n.joiner.join(ctx, joinRequest{api: api, token: token, nonVoter: nonVoter, keepCredentials: n.runner.identity.clusterID() != ""})
+	return n.joiner.join(ctx, joinRequest{api: api, token: token, nonVoter: nonVoter, keepCredentials: n.identity.clusterID() != ""})
 }
 
 const (

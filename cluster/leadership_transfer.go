@@ -150,3 +150,28 @@ func (lt *leaderTransfer) waitForCatchUp(ctx context.Context, r *raft.Raft, to n
 func (lt *leaderTransfer) serveStepDown(ctx context.Context, _ []byte) ([]byte, error) {
 	return nil, lt.transferLeadership(ctx)
 }
+
+// StepDown makes the leader transfer leadership to another voter. It works on any member.
+func (n *Node) StepDown(ctx context.Context) error {
+	_, err := n.leader.Call(ctx, rpc.CallStepDown, nil)
+	return err
+}
+
+// transferTimeout bounds Yield.
+const transferTimeout = 3 * time.Second
+
+// Yield transfers leadership if this node leads and another voter can take over. Called before a
+// shutdown, it saves clients the wait for an election timeout. The node stays a member.
+func (n *Node) Yield(ctx context.Context) {
+	r, err := n.raft.Leading()
+	if err != nil || localraft.CountVoters(r) < 2 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.raft.Scale(transferTimeout))
+	defer cancel()
+	if err := n.transfer.transferLeadership(ctx); err != nil {
+		n.cfg.Logger.Warn("failed to transfer leadership before stopping", "error", err)
+		return
+	}
+	n.cfg.Logger.Info("leadership was handed over")
+}

@@ -9,9 +9,13 @@ import (
 
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/clockskew"
+	"github.com/tokengrove/grove/cluster/consistency"
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/preselect"
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
@@ -22,22 +26,40 @@ import (
 
 // Node is one member of a cluster. Create it with Open.
 type Node struct {
-	cfg   *Config
-	tasks *task.Group
-	peers *peerNetwork
+	cfg      *Config
+	tasks    *task.Group
+	identity *identityStore
+	peers    *peerNetwork
+	reporter *infoReporter
 
-	raft   *localraft.Handle
-	runner *raftRunner
-	joiner *joiner
-	leader *leadership.Tracker
-	clocks *clockskew.Monitor
+	// Raft and leadership.
+	raft       *localraft.Handle
+	runner     *raftRunner
+	leader     *leadership.Tracker
+	leaderLoop *leaderLoop
+	transfer   *leaderTransfer
+	clocks     *clockskew.Monitor
 
-	forwarder *propose.Forwarder // writes
-	reads     *readIndexer
+	// Writes.
+	forwarder *propose.Forwarder
+	proposer  *propose.Proposer
+	preselect *preselect.Service
+	uses      *lastuse.Collector
+
+	// Reads.
 	replica   *replica.Replica
+	reads     *readIndexer
 	freshness freshness
 
-	admin adminServices
+	// Membership and keys.
+	joiner  *joiner
+	members *membership.Service
+	ca      *caService
+	keys    *dataKeyRotator
+
+	// Backups and checks of the state.
+	backup  *backup.Service
+	checker *consistency.Checker
 }
 
 // Open starts a node. An existing member resumes. A new node waits for Init or Join, or joins
@@ -51,8 +73,8 @@ func Open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: &cfg, tasks: task.NewGroup(), peers: new(peerNetwork)}
-	if err := loadCredentials(n, id); err != nil {
+	n := &Node{cfg: &cfg, tasks: task.NewGroup(), identity: &identityStore{cfg: &cfg, current: id}, peers: new(peerNetwork)}
+	if err := n.loadCredentials(id); err != nil {
 		return nil, err
 	}
 	if err := restrictDataDir(&cfg); err != nil {
@@ -63,7 +85,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("cluster address: %w", err)
 	}
 	disk.RemoveLeftovers(cfg.DataDir, backup.SpoolPattern, "*"+disk.TempPattern)
-	if err := n.startComponents(&identityStore{cfg: n.cfg, current: id}, l); err != nil {
+	if err := n.startComponents(l); err != nil {
 		l.Close()
 		return nil, err
 	}
@@ -85,7 +107,7 @@ func (n *Node) Addr() string { return n.raft.Addr() }
 func (n *Node) Now() time.Time { return n.clocks.Now() }
 
 // Keys returns the keyring that encrypts and decrypts secrets on this node.
-func (n *Node) Keys() *seal.Keyring { return n.admin.keys.keyring }
+func (n *Node) Keys() *seal.Keyring { return n.keys.keyring }
 
 // Failed delivers an error when the replica can no longer be trusted. The process must then exit.
 func (n *Node) Failed() <-chan error { return n.replica.Failed() }
@@ -124,7 +146,7 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, localraft.NoClusterError()
 	}
 	if request := fsm.PreselectionOf(c); request != "" {
-		if err := n.admin.preselect.Run(ctx, request); err != nil {
+		if err := n.preselect.Run(ctx, request); err != nil {
 			return fsm.Result{}, err
 		}
 	}

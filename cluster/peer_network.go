@@ -44,29 +44,3 @@ func (p *peerNetwork) serve(conn *tls.Conn, ca *caService) {
 		conn.Close()
 	}
 }
-
-// handlers returns the table of RPC handlers.
-func (n *Node) handlers(reporter *infoReporter) rpc.Handlers {
-	calls := map[byte]rpc.Handler{
-		rpc.CallPropose:   n.raft.RequireMember(n.forwarder.ServeBatch),
-		rpc.CallReadIndex: n.raft.RequireMember(n.reads.serveReadIndex),
-		rpc.CallJoin:      n.admin.members.ServeJoin,
-		rpc.CallRemove:    n.raft.RequireMember(n.admin.members.ServeRemove),
-		rpc.CallStepDown:  n.raft.RequireMember(n.admin.transfer.serveStepDown),
-		rpc.CallInfo:      reporter.serveInfo,
-		rpc.CallRotate:    n.raft.RequireMember(n.admin.ca.serveRotate),
-		rpc.CallTrust:     n.raft.RequireMember(n.admin.ca.serveTrust),
-		rpc.CallAuthority: n.admin.ca.serveAuthority,
-		rpc.CallTerm:      n.reads.serveTerm,
-		rpc.CallHash:      n.admin.checker.ServeHash,
-		rpc.CallCheck:     n.admin.checker.ServeCheck,
-		rpc.CallCheckAll:  n.raft.RequireMember(n.admin.checker.ServeCheckAll),
-		rpc.CallAutopilot: n.raft.RequireMember(n.admin.members.ServeAutopilot),
-		rpc.CallUses:      n.raft.RequireMember(n.admin.uses.ServeReport),
-		rpc.CallLeave:     n.raft.RequireMember(n.admin.members.ServeLeave),
-		rpc.CallPreselect: n.admin.preselect.Serve,
-
-		rpc.CallGatherUses: n.admin.uses.ServeGather,
-	}
-	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.admin.backup.ServeRestoreStream}
-}

@@ -39,7 +39,7 @@ func newSingleNode(t *testing.T) *Node {
 	// After this the leader writes no entries on its own.
 	poll.Until(t, "the leader has noted itself", func() (noted bool) {
 		n.View(func(m *fsm.Machine) { _, noted = m.Membership().Get(n.ID()) })
-		return noted && n.admin.members.IncarnationOf(n.ID()) != ""
+		return noted && n.members.IncarnationOf(n.ID()) != ""
 	})
 	return n
 }
@@ -130,9 +130,9 @@ func TestCorruptEntry(t *testing.T) {
 func TestNodeCountsItself(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
-	n.runner.identity.mu.Lock() // as while the identity is saved to a slow disk
+	n.identity.mu.Lock() // as while the identity is saved to a slow disk
 	ok, err := n.leader.ProbeQuorum(time.Now())
-	n.runner.identity.mu.Unlock()
+	n.identity.mu.Unlock()
 	if ok != 1 || err != nil {
 		t.Errorf("a cluster of one node has a quorum: %d, %v", ok, err)
 	}
@@ -152,7 +152,7 @@ func TestTimeSinceContactStartsWithLeadership(t *testing.T) {
 		// the minute is for a busy machine
 		*privateField[time.Time](n.leader, "since") = time.Now().Add(time.Minute - led)
 		mu.Unlock()
-		if err := n.admin.members.CheckMemberGone(context.Background(), n.raft.Get(), pki.Name{Node: "away", Incarnation: "another"}); (err == nil) != replaced {
+		if err := n.members.CheckMemberGone(context.Background(), n.raft.Get(), pki.Name{Node: "away", Incarnation: "another"}); (err == nil) != replaced {
 			t.Errorf("a member that does not answer to who has led for %s: %v, replaced %t", led, err, replaced)
 		}
 	}

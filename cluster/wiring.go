@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,66 +31,70 @@ import (
 )
 
 // loadCredentials reads the node's TLS credentials, if it has any.
-func loadCredentials(n *Node, id identity) (err error) {
+func (n *Node) loadCredentials(id identity) (err error) {
 	n.peers.tls, err = peertls.Load(peertls.Config{
 		DataDir: n.cfg.DataDir, Now: n.cfg.Now, Rand: n.cfg.Rand, CertificateLife: n.cfg.Tune.CertificateLife,
 		ClusterKey: n.cfg.Join.Key, SealKey: n.cfg.SealKey,
-		CheckIncarnation: func(name pki.Name) error { return n.admin.members.CheckIncarnation(name) },
+		CheckIncarnation: func(name pki.Name) error { return n.members.CheckIncarnation(name) },
 	}, peertls.Owner{NodeID: id.NodeID, ClusterID: id.ClusterID, Bootstrapping: id.Bootstrapping})
 	return err
 }
 
 // startComponents creates the components in the order of their dependencies, and then starts the
 // loops that run even before the node is in a cluster.
-func (n *Node) startComponents(id *identityStore, l net.Listener) error {
-	n.wireLocalState(id.current.NodeID, l)
+func (n *Node) startComponents(l net.Listener) error {
+	n.wireLocalState(l)
 	n.wirePeers(l)
-	proposer, err := n.wireRequestPath()
-	if err != nil {
+	if err := n.wireRequestPath(); err != nil {
 		return err
 	}
-	n.wireAdmin(id, proposer)
-	n.wireLifecycle(id, proposer)
+	n.wireServices()
+	n.wireLifecycle()
 
-	serve := func(conn *tls.Conn) { n.peers.serve(conn, n.admin.ca) }
+	serve := func(conn *tls.Conn) { n.peers.serve(conn, n.ca) }
 	n.tasks.Go(func() { n.peers.port.Serve(serve) })
-	proposer.Start()
+	n.proposer.Start()
 	n.tasks.Go(n.forwarder.Run)
-	n.tasks.Go(n.admin.ca.renewCertificates)
+	n.tasks.Go(n.ca.renewCertificates)
 	return nil
 }
 
 // startRaftLoops starts the loops that run on every member, once Raft is running. The caller holds
 // the identity lock.
-func startRaftLoops(n *Node, loop *leaderLoop, r *raft.Raft, notify <-chan bool) {
+func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	latest := make(chan bool, 1)
-	n.tasks.Go(func() { loop.forwardLatest(notify, latest) })
-	n.tasks.Go(func() { loop.watchLeadership(r, latest) })
+	n.tasks.Go(func() { n.leaderLoop.forwardLatest(notify, latest) })
+	n.tasks.Go(func() { n.leaderLoop.watchLeadership(r, latest) })
 	n.tasks.Go(func() { n.runner.stopWhenBroken(r) })
 	n.tasks.Go(func() { n.runner.limitLogSize(r, n.raft.Store()) })
-	n.tasks.Go(func() { n.clocks.Run(n.admin.transfer.transferLeadership) })
+	n.tasks.Go(func() { n.clocks.Run(n.transfer.transferLeadership) })
 	n.tasks.Go(n.keepFresh)
 	n.tasks.Go(n.runner.verifyClusterID)
-	n.tasks.Go(n.admin.ca.followRotation)
-	n.tasks.Go(n.admin.keys.monitorSealKey)
-	n.tasks.Go(func() { n.admin.uses.Run(n.tasks.Context()) })
+	n.tasks.Go(n.ca.followRotation)
+	n.tasks.Go(n.keys.monitorSealKey)
+	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
 	if !n.cfg.Tune.NoGossip {
-		n.peers.gossip.Start(n.runner.identity.current.ClusterID)
+		n.peers.gossip.Start(n.identity.current.ClusterID)
 	}
 }
 
 // startLeaderLoops starts the loops that run on the leader. ctx ends with the leadership.
 func (n *Node) startLeaderLoops(ctx context.Context, r *raft.Raft) {
-	n.admin.startLeaderLoops(ctx, n.tasks, r)
+	n.tasks.Go(func() { n.checker.Run(ctx) })
+	n.tasks.Go(func() { n.members.Monitor(ctx, r, n.ca.advanceRotation) })
+	n.tasks.Go(func() { n.members.RaiseClusterVersion(ctx, r) })
+	n.tasks.Go(func() { n.backup.RunSchedules(ctx) })
+	n.tasks.Go(func() { n.keys.rotateDataKeys(ctx) })
+	n.tasks.Go(func() { n.uses.WriteBatches(ctx) })
 	if n.cfg.LeaderTask != nil {
 		n.tasks.Go(func() { n.cfg.LeaderTask(ctx, n) })
 	}
 }
 
-func (n *Node) wireLocalState(nodeID string, l net.Listener) {
+func (n *Node) wireLocalState(l net.Listener) {
 	a := n.cfg.Advertise
 	self := fsm.Member{
-		ID: nodeID, ClusterAddr: cmp.Or(a.Cluster, l.Addr().String()), APIAddr: a.API,
+		ID: n.identity.current.NodeID, ClusterAddr: cmp.Or(a.Cluster, l.Addr().String()), APIAddr: a.API,
 		Version: a.Version, Hostname: a.Hostname,
 	}
 	n.raft = localraft.New(localraft.Config{Tasks: n.tasks, Self: self, Multiplier: n.cfg.Multiplier})
@@ -108,7 +111,7 @@ func (n *Node) wirePeers(l net.Listener) {
 	n.peers.rpc = rpc.New(rpc.Config{Logger: n.cfg.Logger, Tasks: n.tasks, Dial: n.peers.port.Dial})
 	n.peers.info = nodeinfo.New(nodeinfo.Config{
 		Raft: n.raft, RPC: n.peers.rpc, ProbeTimeout: n.cfg.Tune.ProbeTimeout,
-		Local: func() nodeinfo.Info { return n.joiner.reporter.localInfo() },
+		Local: func() nodeinfo.Info { return n.reporter.localInfo() },
 	})
 	n.peers.gossip = gossip.New(gossip.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, TLS: n.peers.tls,
@@ -116,7 +119,7 @@ func (n *Node) wirePeers(l net.Listener) {
 	})
 }
 
-func (n *Node) wireRequestPath() (proposer *propose.Proposer, err error) {
+func (n *Node) wireRequestPath() (err error) {
 	n.leader = leadership.New(leadership.Config{
 		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Info: n.peers.info,
 		RPC: n.peers.rpc, ProbeTimeout: n.cfg.Tune.ProbeTimeout,
@@ -130,49 +133,49 @@ func (n *Node) wireRequestPath() (proposer *propose.Proposer, err error) {
 	}
 	n.reads.requests = task.NewCoalescer(n.tasks, n.reads.fetchReadIndex)
 	n.reads.confirmations = task.NewCoalescer(n.tasks, n.reads.confirmLeadership)
-	proposer = propose.NewProposer(propose.ProposerConfig{
+	n.proposer = propose.NewProposer(propose.ProposerConfig{
 		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Clocks: n.clocks, Now: n.cfg.Now,
 	})
 	n.forwarder, err = propose.NewForwarder(propose.ForwarderConfig{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
-		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer, Rand: n.cfg.Rand,
+		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, Rand: n.cfg.Rand,
 	})
-	return proposer, err
+	return err
 }
 
-func (n *Node) wireAdmin(id *identityStore, proposer *propose.Proposer) {
-	n.admin.members = membership.New(membership.Config{
+func (n *Node) wireServices() {
+	n.members = membership.New(membership.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
-		Leader: n.leader, Info: n.peers.info, Port: n.peers.port, Proposer: proposer,
-		AddressTakeoverDelay: n.cfg.Tune.AddressTakeoverDelay, ClusterID: id.clusterID,
+		Leader: n.leader, Info: n.peers.info, Port: n.peers.port, Proposer: n.proposer,
+		AddressTakeoverDelay: n.cfg.Tune.AddressTakeoverDelay, ClusterID: n.identity.clusterID,
 		ConfirmLeadership: func() error { _, err := n.reads.confirmLeadership(time.Time{}); return err },
 	})
-	n.admin.transfer = &leaderTransfer{
+	n.transfer = &leaderTransfer{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
-		proposer: proposer,
+		proposer: n.proposer,
 	}
-	n.admin.backup = newBackupService(n, proposer)
-	n.admin.uses = newUseCollector(n)
-	n.admin.preselect = preselect.New(preselect.Config{
+	n.backup = n.newBackupService()
+	n.uses = n.newUseCollector()
+	n.preselect = preselect.New(preselect.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft, RPC: n.peers.rpc, Now: n.Now,
 	})
-	n.admin.checker = consistency.New(consistency.Config{
+	n.checker = consistency.New(consistency.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
-		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer,
+		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer,
 		CheckInterval: n.cfg.Tune.CheckInterval,
 	})
-	n.admin.ca = &caService{
+	n.ca = &caService{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
-		leader: n.leader, members: n.admin.members, proposer: proposer,
+		leader: n.leader, members: n.members, proposer: n.proposer,
 		enrollSem: make(task.Semaphore, maxEnrollments),
 	}
-	n.admin.keys = &dataKeyRotator{
-		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, proposer: proposer,
+	n.keys = &dataKeyRotator{
+		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, proposer: n.proposer,
 		keyring: seal.New(n.View, n.peers.tls.SealKey, n.cfg.Rand),
 	}
 }
 
-func newUseCollector(n *Node) *lastuse.Collector {
+func (n *Node) newUseCollector() *lastuse.Collector {
 	return lastuse.New(lastuse.Config{
 		Logger: n.cfg.Logger, Interval: n.cfg.Tune.UseInterval, View: n.View, Propose: n.Propose,
 		Leading: func() bool { _, err := n.raft.Leading(); return err == nil },
@@ -184,52 +187,40 @@ func newUseCollector(n *Node) *lastuse.Collector {
 	})
 }
 
-// gatherUses makes the other members report their uses. A failure needs no handling: members also
-// report without being asked.
-func (n *Node) gatherUses(ctx context.Context) {
-	var calls sync.WaitGroup
-	for _, s := range n.raft.Servers() {
-		if string(s.ID) != n.raft.ID() {
-			calls.Go(func() { n.peers.rpc.Call(ctx, string(s.Address), rpc.CallGatherUses, nil) })
-		}
-	}
-	calls.Wait()
-}
-
-func newBackupService(n *Node, proposer *propose.Proposer) *backup.Service {
+func (n *Node) newBackupService() *backup.Service {
 	return backup.New(backup.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft,
-		Leader: n.leader, RPC: n.peers.rpc, Proposer: proposer, DataDir: n.cfg.DataDir,
+		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir,
 		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
-		Locks: backup.Locks{Membership: n.admin.members.ChangeLock(), Transfer: &n.admin.transfer.mu},
+		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
 	})
 }
 
-func (n *Node) wireLifecycle(id *identityStore, proposer *propose.Proposer) {
+func (n *Node) wireLifecycle() {
 	votes := &voteGuard{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
-		clocks: n.clocks, identity: id, freshness: &n.freshness,
+		clocks: n.clocks, identity: n.identity, freshness: &n.freshness,
 	}
 	acks := rafttransport.NewAcknowledgements(n.raft)
-	votes.joinIndex.Store(id.current.JoinIndex)
-	reporter := &infoReporter{
+	votes.joinIndex.Store(n.identity.current.JoinIndex)
+	n.reporter = &infoReporter{
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft,
-		members: n.admin.members, identity: id, votes: votes, acks: acks,
+		members: n.members, identity: n.identity, votes: votes, acks: acks,
 	}
-	loop := &leaderLoop{
+	n.leaderLoop = &leaderLoop{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, leader: n.leader, clocks: n.clocks,
-		proposer: proposer, onReady: n.startLeaderLoops,
+		proposer: n.proposer, onReady: n.startLeaderLoops,
 	}
-	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: id, votes: votes}
+	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: n.identity, votes: votes}
 	n.runner = &raftRunner{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
-		identity: id, recovery: rc, votes: votes, acks: acks,
-		onStart: func(r *raft.Raft, notify <-chan bool) { startRaftLoops(n, loop, r, notify) },
+		identity: n.identity, recovery: rc, votes: votes, acks: acks,
+		onStart: n.startRaftLoops,
 	}
 	n.joiner = &joiner{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
-		members: n.admin.members, identity: id, runner: n.runner, votes: votes,
-		reporter: reporter,
+		members: n.members, identity: n.identity, runner: n.runner, votes: votes,
+		reporter: n.reporter,
 	}
-	n.peers.rpc.Register(n.handlers(reporter))
+	n.peers.rpc.Register(n.handlers())
 }

@@ -82,7 +82,7 @@ func (ro *router) allowsStaleRead(rq *request.Context) bool {
 // revoked token works for stale reads.
 func (ro *router) withinStaleAge() bool {
 	st := ro.cluster.Status()
-	return st.StateAge <= ro.limits.staleAge
+	return st.StateAge <= ro.maxStaleAge
 }
 
 // chargedByCommand reports whether a read is preceded by a command that charges a limited token.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/limit"
-	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // Handler serves the API. Its further methods let the web interface, which
@@ -23,7 +22,7 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.api.Serve
 func (h Handler) CheckToken(r *http.Request, id string) error {
 	rq := newContext(h.router.node, nil, r)
 	rq.Input.Token = token.ID(id)
-	return request.RequireToken(rq)
+	return rq.RequireToken()
 }
 
 // CountBody charges the body of r to the memory for large bodies, until release is called.

@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
 	"runtime"
 	"time"
 
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/mounts"
-	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // Limits bound the concurrent work of a node, so that overload causes waiting and 503 responses
@@ -91,7 +88,6 @@ type limits struct {
 	publicPageSlots *limit.Concurrency
 	bodyMemory      *limit.BodyMemory
 	loginRates      *limit.Rate
-	staleAge        time.Duration
 }
 
 func newLimits(l Limits) limits {
@@ -107,7 +103,6 @@ func newLimits(l Limits) limits {
 		publicPageSlots: limit.NewConcurrency(min(l.Requests, maxConcurrentPages), l.Waiting, l.Wait),
 		bodyMemory:      limit.NewBodyMemory(l.BodyBytes),
 		loginRates:      limit.NewRate(l.LoginRate),
-		staleAge:        l.StaleAge,
 	}
 }
 
@@ -132,7 +127,7 @@ func (p *pipeline) acquireSlot(isLogin bool) (*limit.Concurrency, error) {
 // acquireListSlot takes one of the few slots for large lists, which requires a live token. The slot
 // is held until the response is written, because the response occupies the memory.
 func (p *pipeline) acquireListSlot() error {
-	if err := request.RequireToken(p.rq); err != nil {
+	if err := p.rq.RequireToken(); err != nil {
 		_, err = p.audit.recordResponse(nil, err)
 		return err
 	}
@@ -146,50 +141,5 @@ func (p *pipeline) releaseListSlot() {
 	if p.holdsListSlot {
 		p.holdsListSlot = false
 		p.router.limits.listSlots.Release()
-	}
-}
-
-// limitBodyMemory counts each body against the node's budget until its request is done. Streamed
-// uploads are exempt, because they are not held in memory.
-func (ro *router) limitBodyMemory(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		isUpload := (r.Method == http.MethodPost || r.Method == http.MethodPut) && ro.static[r.URL.Path].streamed
-		if !isUpload {
-			defer ro.limits.bodyMemory.Count(r)()
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// authorizeBody installs a token check that runs before more than a small body is read. Routes
-// without a token get a lower size limit instead. Full authorization follows later.
-func authorizeBody(rq *request.Context, rt *request.Route) {
-	m, ok := rq.Input.HTTP.Body.(*limit.Body)
-	if !ok {
-		return
-	}
-	if rt != nil && (rt.Unauthenticated || rt.Login) {
-		m.MaxBytes = limit.MaxUnauthenticatedBody
-		return
-	}
-	m.Authorize = func() error {
-		if rt == nil && isLoginRequest(rq) {
-			m.MaxBytes = limit.MaxUnauthenticatedBody
-			return nil
-		}
-		err := request.RequireToken(rq)
-		if rt != nil || err != apierror.ErrMissingToken && err != apierror.ErrInvalidToken {
-			return err
-		}
-		if !rq.State.BarrierPassed {
-			if err := rq.Barrier(); err != nil {
-				return err
-			}
-		}
-		if isLoginRequest(rq) { // the local replica did not have the login method yet
-			m.MaxBytes = limit.MaxUnauthenticatedBody
-			return nil
-		}
-		return err
 	}
 }

@@ -127,7 +127,7 @@ func (p *pipeline) authorizeAndHandle() (*wire.Response, error) {
 			return rs, err
 		}
 	}
-	if err := request.Authorize(rq, rt); err != nil {
+	if err := rq.Authorize(rt); err != nil {
 		return nil, sysapi.WrappingTokenError(rq, rt, err)
 	}
 	if err := p.audit.recordRequest(nil); err != nil {

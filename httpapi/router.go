@@ -2,14 +2,11 @@ package httpapi
 
 import (
 	"net/http"
-	"net/url"
-	"path"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"github.com/gorilla/mux"
 
@@ -30,9 +27,10 @@ import (
 
 // router is the http.Handler of the API. It finds the route of a request and starts its pipeline.
 type router struct {
-	node    *request.Node
-	cluster Cluster
-	limits  limits
+	node        *request.Node
+	cluster     Cluster
+	limits      limits
+	maxStaleAge time.Duration // of the state that serves a stale read
 	// static holds the paths without variables, which avoids the linear search of patterns.
 	static   map[string]staticRoute
 	patterns *mux.Router
@@ -53,7 +51,7 @@ func New(cfg Config) (http.Handler, error) {
 		Store: cfg.Store, Keys: cfg.Keys, Audit: cfg.Audit, Log: cfg.Logger, Now: cfg.Now, Rand: cfg.Rand,
 		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL,
 	}
-	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits)}
+	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits), maxStaleAge: cfg.Limits.StaleAge}
 	node.BodyMemory = ro.limits.bodyMemory
 	node.LimitACLCache(int(min(cfg.Limits.Memory/aclCacheShare, maxACLCache)))
 	cluster := &clusterapi.API{
@@ -179,35 +177,4 @@ func routeLabel(rt *request.Route) string {
 	return strings.Trim(path, "/")
 }
 
-// cleanRedirect returns the redirect target for a path with empty or dot segments, or "" if the
-// path is clean. Escaped slashes and dots are data and stay unchanged.
-func cleanRedirect(u *url.URL) string {
-	if !strings.Contains(u.Path, "//") && !strings.Contains(u.Path, "/.") {
-		return ""
-	}
-	asked := u.EscapedPath()
-	to := path.Clean("/" + asked)
-	if strings.HasSuffix(asked, "/") && to != "/" {
-		to += "/"
-	}
-	switch {
-	case to == asked:
-		return ""
-	case u.RawQuery != "":
-		to += "?" + u.RawQuery
-	}
-	return to
-}
-
 var errUnprintable = apierror.New(http.StatusBadRequest, "the path has a character that cannot be printed, such as a control character: names consist of letters, digits, signs and plain spaces")
-
-// printable reports whether a path has only printable characters. Names from paths end up in
-// terminals and logs.
-func printable(path string) bool {
-	for i := range len(path) {
-		if c := path[i]; c < ' ' || c > '~' {
-			return !strings.ContainsFunc(path, func(r rune) bool { return !unicode.IsPrint(r) })
-		}
-	}
-	return true
-}

@@ -36,8 +36,8 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bo
 	}
 	// A configuration entry written during the restore would be newer than the merged state. The
 	// lock is taken before the pause, because its holder may need to propose.
-	svc.cfg.Locks.Membership.Lock()
-	defer svc.cfg.Locks.Membership.Unlock()
+	svc.cfg.MembershipLock.Lock()
+	defer svc.cfg.MembershipLock.Unlock()
 	r, err := svc.cfg.Raft.Leading()
 	if err != nil {
 		return fsm.RestoreReport{}, err
@@ -45,10 +45,10 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bo
 	if _, err := svc.cfg.ConfirmLeadership(ctx); err != nil {
 		return fsm.RestoreReport{}, rpc.ErrNotLeader
 	}
-	if !svc.cfg.Locks.Transfer.TryLock() {
+	if !svc.cfg.TransferLock.TryLock() {
 		return fsm.RestoreReport{}, rpc.ErrBusy
 	}
-	defer svc.cfg.Locks.Transfer.Unlock()
+	defer svc.cfg.TransferLock.Unlock()
 	// From here on the restore continues even if the client disconnects.
 	ctx = context.WithoutCancel(ctx)
 	resume := svc.cfg.Proposer.Pause(ctx)

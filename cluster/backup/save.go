@@ -54,13 +54,10 @@ type Config struct {
 	Now      func() time.Time
 	// ConfirmLeadership returns a read index once a majority has confirmed this leader.
 	ConfirmLeadership func(context.Context) (uint64, error)
-	Locks             Locks
-}
-
-// Locks belong to the operations that must not overlap with a restore.
-type Locks struct {
-	Membership sync.Locker // changes of the Raft configuration
-	Transfer   *sync.Mutex // leadership transfers
+	// A restore holds MembershipLock and TransferLock, which exclude changes of the Raft
+	// configuration and leadership transfers.
+	MembershipLock sync.Locker
+	TransferLock   *sync.Mutex
 }
 
 // Service saves and restores snapshots for operators.

@@ -10,8 +10,8 @@ import (
 
 // Authorize looks up the caller on the local replica and checks its address binding, locks and
 // policies. It leaves rq.Caller zero if the token is unknown.
-func Authorize(rq *Context, rt *Route) error {
-	if err := openCallerBatchToken(rq); err != nil {
+func (rq *Context) Authorize(rt *Route) error {
+	if err := rq.openCallerBatchToken(); err != nil {
 		return err
 	}
 	var known bool
@@ -19,12 +19,12 @@ func Authorize(rq *Context, rt *Route) error {
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
 		rq.State.Epoch, rq.State.Version, rq.State.AuditTable = m.Epoch(), m.StateVersion(), m.Audit()
-		if rq.Caller, known = findCaller(rq, m); !known {
+		if rq.Caller, known = rq.findCaller(m); !known {
 			return
 		}
 		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
 		rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom)
-		createOrUpdate(rq, m, rt)
+		rq.createOrUpdate(m, rt)
 	})
 	switch {
 	case !known:
@@ -51,7 +51,7 @@ func (rq *Context) ACLRequest() acl.Request {
 }
 
 // createOrUpdate sets rq.Op by the route's existence check, if it has one.
-func createOrUpdate(rq *Context, m *fsm.Machine, rt *Route) {
+func (rq *Context) createOrUpdate(m *fsm.Machine, rt *Route) {
 	if rt == nil || rt.Exists == nil || (rq.Op != acl.Update && rq.Op != acl.Create) {
 		return
 	}
@@ -63,12 +63,12 @@ func createOrUpdate(rq *Context, m *fsm.Machine, rt *Route) {
 
 // RequireToken refuses a request without a live token before it occupies a scarce resource.
 // Policies are checked later, by Authorize.
-func RequireToken(rq *Context) error {
+func (rq *Context) RequireToken() error {
 	if rq.Input.Token == "" {
 		return apierror.ErrMissingToken
 	}
 	for {
-		if known, err := callerExists(rq); known || err != nil {
+		if known, err := rq.callerExists(); known || err != nil {
 			return err
 		}
 		if rq.State.BarrierPassed {
@@ -81,18 +81,18 @@ func RequireToken(rq *Context) error {
 }
 
 // callerExists reports whether the local replica knows the caller.
-func callerExists(rq *Context) (known bool, err error) {
-	if err := openCallerBatchToken(rq); err != nil {
+func (rq *Context) callerExists() (known bool, err error) {
+	if err := rq.openCallerBatchToken(); err != nil {
 		return false, err
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
-		_, known = findCaller(rq, m)
+		_, known = rq.findCaller(m)
 	})
 	return known, nil
 }
 
-func findCaller(rq *Context, m *fsm.Machine) (token.Record, bool) {
+func (rq *Context) findCaller(m *fsm.Machine) (token.Record, bool) {
 	if rq.Auth.batch == nil {
 		return m.Lookup(rq.CallerHash(), rq.State.Now)
 	}

@@ -48,7 +48,7 @@ func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
 }
 
 // openCallerBatchToken decrypts the caller's token if it is a batch token.
-func openCallerBatchToken(rq *Context) error {
+func (rq *Context) openCallerBatchToken() error {
 	if rq.Auth.batch != nil || !IsBatchToken(rq.Input.Token) {
 		return nil
 	}

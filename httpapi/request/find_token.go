@@ -2,9 +2,7 @@ package request
 
 import (
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
@@ -42,36 +40,6 @@ func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err er
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { ok = m.BatchAlive(b, rq.State.Now) })
 	return b.Record(rq.Hash(id)), ok, nil
-}
-
-// Filter parses the field "filter" in the dialect that all servers know, so a list shows the tokens
-// that a lock or revocation would select.
-func (rq *Context) Filter() (*filter.Filter, error) {
-	var dialect filter.Dialect
-	rq.Node.Store.View(func(m *fsm.Machine) { dialect = m.FilterDialect() })
-	// The current dialect comes first, because only it bounds the work of parsing.
-	f, err := filter.Parse(rq.Fields.Text("filter"))
-	if err == nil && dialect != filter.Current {
-		if differs := f.CheckOriginal(); differs != nil && rq.Op == acl.Update {
-			return nil, apierror.BadRequest("invalid filter: until the upgrade of all servers is finished, %v", differs)
-		} else if differs != nil {
-			rq.Warn("until the upgrade of all servers is finished, %v", differs)
-		}
-		f, err = dialect.Parse(f.String())
-	}
-	if err != nil {
-		return nil, apierror.BadRequest("%v", err)
-	}
-	return f, nil
-}
-
-// Search returns a search of a frozen copy of the local replica, which delays no other request.
-func (rq *Context) Search() (*fsm.Search, error) {
-	f, err := rq.Node.Store.Freeze()
-	if err != nil {
-		return nil, err
-	}
-	return f.Search(rq.State.Now), nil
 }
 
 // FindAccessor looks up the token named by the field "accessor".

@@ -24,7 +24,7 @@ func (n *Node) BudgetRefusals() uint64 { return n.budgetRefusals.Load() }
 // proposeWithinBudget replicates c. Revoked tokens occupy the budget until they are audited and
 // reclaimed, so a refused command waits for that and is proposed once more. A client that has just
 // revoked tokens can thus create new ones.
-func proposeWithinBudget(rq *Context, c fsm.Command) (fsm.Result, error) {
+func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 	r, err := rq.Node.Store.Propose(rq.Ctx, c)
 	if err == nil && r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) {
 		r, err = rq.Node.Store.Propose(rq.Ctx, c)

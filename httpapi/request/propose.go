@@ -23,16 +23,16 @@ func (rq *Context) CommandCaller() fsm.Caller {
 // on, so that the pipeline starts over.
 func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 	needsID := fsm.RevokesOtherTokens(c) && rq.IsAudited()
-	c, err := withBatchToken(rq, c)
+	c, err := rq.withBatchToken(c)
 	if err != nil {
 		return fsm.Result{}, err
 	}
 	if rq.Idempotency != nil {
-		if c, err = withIdempotencyKey(rq, c); err != nil {
+		if c, err = rq.withIdempotencyKey(c); err != nil {
 			return fsm.Result{}, err
 		}
 	}
-	c, wrapped, err := withPendingWrap(rq, c)
+	c, wrapped, err := rq.withPendingWrap(c)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -41,7 +41,7 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 			return fsm.Result{}, err
 		}
 	}
-	r, err := proposeAsIs(rq, c)
+	r, err := rq.proposeAsIs(c)
 	switch {
 	case err != nil:
 		return r, err
@@ -64,11 +64,11 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 // ProposeFirstStep replicates the first command of a request that needs two. It charges nothing and
 // does not decide the request; the second command does both.
 func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
-	c, err := withBatchToken(rq, c)
+	c, err := rq.withBatchToken(c)
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	r, err := proposeWithinBudget(rq, c)
+	r, err := rq.proposeWithinBudget(c)
 	switch {
 	case err != nil:
 		return r, err
@@ -79,8 +79,8 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 }
 
 // proposeAsIs replicates c without attachments.
-func proposeAsIs(rq *Context, c fsm.Command) (fsm.Result, error) {
-	r, err := proposeWithinBudget(rq, c)
+func (rq *Context) proposeAsIs(c fsm.Command) (fsm.Result, error) {
+	r, err := rq.proposeWithinBudget(c)
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		err = fsm.Errorf(fsm.OutcomeUnknown, "no answer in time: whether the write was applied is unknown")
 	}
@@ -88,7 +88,7 @@ func proposeAsIs(rq *Context, c fsm.Command) (fsm.Result, error) {
 }
 
 // withBatchToken attaches the caller to c if it is a batch token.
-func withBatchToken(rq *Context, c fsm.Command) (fsm.Command, error) {
+func (rq *Context) withBatchToken(c fsm.Command) (fsm.Command, error) {
 	if rq.Caller.Type != token.Batch {
 		return c, nil
 	}
@@ -96,7 +96,7 @@ func withBatchToken(rq *Context, c fsm.Command) (fsm.Command, error) {
 }
 
 // withIdempotencyKey attaches the idempotency key and the sealed memo to c.
-func withIdempotencyKey(rq *Context, c fsm.Command) (fsm.Command, error) {
+func (rq *Context) withIdempotencyKey(c fsm.Command) (fsm.Command, error) {
 	k := rq.Idempotency
 	k.Memo.Warnings, k.Memo.Ignored, k.Memo.Replaced = rq.Outcome.Warnings, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields
 	sealed, err := k.SealMemo()

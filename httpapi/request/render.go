@@ -23,7 +23,7 @@ func (rq *Context) writeResponse(out wire.Writer, rs *wire.Response) {
 			out.HTTP.WriteHeader(http.StatusNoContent)
 			return
 		}
-		rs = &wire.Response{MountType: responseMountType(rq)}
+		rs = &wire.Response{MountType: rq.responseMountType()}
 	}
 	if rs.MaxAge > 0 {
 		out.HTTP.Header().Set("Cache-Control", fmt.Sprintf("max-age=%d", wire.Seconds(rs.MaxAge)))
@@ -36,7 +36,7 @@ func (rq *Context) writeResponse(out wire.Writer, rs *wire.Response) {
 }
 
 // responseMountType returns the mount_type for a response that has only warnings.
-func responseMountType(rq *Context) string {
+func (rq *Context) responseMountType() string {
 	switch {
 	case strings.HasPrefix(rq.Path, "sys/"):
 		return "system"
@@ -85,7 +85,7 @@ func (rq *Context) AllWarnings(rs *wire.Response) []string {
 // stores it atomically with its effect. It returns the response to send.
 func (rq *Context) Prerender(rs *wire.Response) (*wire.Response, error) {
 	if rq.Input.WrapTTL > 0 && rs.HasContent() {
-		return wrapResponse(rq, rs)
+		return rq.wrapResponse(rs)
 	}
 	if rq.Idempotency == nil {
 		return rs, nil

@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -75,9 +74,3 @@ func statusOf(m *fsm.Machine, h token.Hash, batch *fsm.BatchToken, now token.Ins
 
 // IgnoresLocks reports whether a locked token may request op. rt may be nil.
 func (rt *Route) IgnoresLocks(op acl.Operation) bool { return rt != nil && rt.Ops[op].IgnoresLocks }
-
-// CallerMatches reports whether a lock with the filter would suspend the caller.
-func (rq *Context) CallerMatches(f *filter.Filter) (matches bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { matches = m.Tokens().WouldLock(f, rq.Caller.Hash, rq.Auth.batch, rq.State.Now) })
-	return matches
-}

@@ -43,7 +43,7 @@ func wrappedAccessor(rs *wire.Response) string {
 }
 
 // wrapResponse renders and wraps rs, and returns the response to send in its place.
-func wrapResponse(rq *Context, rs *wire.Response) (*wire.Response, error) {
+func (rq *Context) wrapResponse(rs *wire.Response) (*wire.Response, error) {
 	if rs.Stream != nil || rs.Raw != nil {
 		return nil, ErrWrapStream
 	}
@@ -93,7 +93,7 @@ func (rq *Context) WrapBody(body []byte, info *wire.WrapInfo, ttl time.Duration)
 }
 
 // withPendingWrap attaches the pending wrapped response, if any, to c and returns both.
-func withPendingWrap(rq *Context, c fsm.Command) (fsm.Command, *wrappedResponse, error) {
+func (rq *Context) withPendingWrap(c fsm.Command) (fsm.Command, *wrappedResponse, error) {
 	p := rq.Outcome.pendingWrap
 	if rq.Outcome.pendingWrap = nil; p == nil {
 		return c, nil, nil
@@ -127,18 +127,18 @@ func (rq *Context) WrapIfRequested(rs *wire.Response, err error) (*wire.Response
 		if rq.Input.WrapTTL == 0 || !rs.HasContent() {
 			return rs, nil
 		}
-		if rs, err = wrapResponse(rq, rs); err != nil {
-			return nil, wrapFailure(rq, err)
+		if rs, err = rq.wrapResponse(rs); err != nil {
+			return nil, rq.wrapFailure(err)
 		}
 	}
 	p := rq.Outcome.pendingWrap
 	rq.Outcome.pendingWrap = nil
-	r, err := proposeAsIs(rq, &p.command)
+	r, err := rq.proposeAsIs(&p.command)
 	if err == nil {
 		err = r.Err()
 	}
 	if err != nil {
-		return nil, wrapFailure(rq, err)
+		return nil, rq.wrapFailure(err)
 	}
 	rq.Outcome.Index, p.info.CreationTime = r.Index, r.At.Time()
 	return rs, nil
@@ -146,7 +146,7 @@ func (rq *Context) WrapIfRequested(rs *wire.Response, err error) (*wire.Response
 
 // wrapFailure returns the error for failed wrapping. If the request has taken effect, the error
 // says so and prevents a retry.
-func wrapFailure(rq *Context, err error) error {
+func (rq *Context) wrapFailure(err error) error {
 	if !rq.Outcome.Decided {
 		return err
 	}

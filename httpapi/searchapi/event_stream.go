@@ -129,7 +129,7 @@ func (st *eventStream) follow(ctx context.Context) error {
 // writeUpTo writes the events up to head. The authorization sees a state at or after head, so the
 // caller receives no event from after the loss of its permission.
 func (st *eventStream) writeUpTo(head event.Position) error {
-	if err := request.Authorize(st.rq, &st.server.route); err != nil {
+	if err := st.rq.Authorize(&st.server.route); err != nil {
 		return err
 	}
 	for st.position != head {

@@ -9,7 +9,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/request"
 )
 
 const (
@@ -154,7 +153,7 @@ func (st *eventStream) summarizeUpTo(head event.Position) []byte {
 }
 
 func (st *eventStream) sendSummary(data []byte, head event.Position) error {
-	if err := request.Authorize(st.rq, &st.server.route); err != nil {
+	if err := st.rq.Authorize(&st.server.route); err != nil {
 		return err
 	}
 	st.position = head

@@ -22,6 +22,7 @@ type Result struct {
 	Timeline    Timeline
 	Baseline    *Baseline
 	Tree        *TreeFigures
+	Search      *SearchFigures
 	Failover    *FailoverFigures
 }
 
@@ -37,6 +38,7 @@ func WriteJSON(w io.Writer, r Result) error {
 		Started     time.Time `json:"started"`
 		Interrupted bool      `json:"interrupted"`
 		Figures
+		Search   *SearchFigures   `json:"search,omitempty"`
 		Latency  Latency          `json:"latency_ms"`
 		Timeline Timeline         `json:"timeline"`
 		Baseline *Baseline        `json:"null,omitempty"`
@@ -44,7 +46,7 @@ func WriteJSON(w io.Writer, r Result) error {
 		Failover *FailoverFigures `json:"failover,omitempty"`
 	}{
 		r.Workload, r.Nodes, r.Clients, r.TargetRate, r.Started, r.Interrupted,
-		r.Figures, r.Latency, r.Timeline, r.Baseline, r.Tree, r.Failover,
+		r.Figures, r.Search, r.Latency, r.Timeline, r.Baseline, r.Tree, r.Failover,
 	})
 }
 
@@ -57,7 +59,6 @@ type Figures struct {
 	ErrorsByClass map[string]int64 `json:"errors_by_status,omitempty"` // see failure
 	FirstError    string           `json:"first_error,omitempty"`
 	Unsent        int64            `json:"unsent"` // due, but no client was free
-	Search        *SearchFigures   `json:"search,omitempty"`
 }
 
 // Latency is a distribution in milliseconds.

@@ -126,7 +126,7 @@ func runSearch(ctx context.Context, r *run) (Result, error) {
 		},
 	})
 	s.fig.Phases = s.timer.phases
-	res.Figures.Search = &s.fig
+	res.Search = &s.fig
 	return res, err
 }
 
@@ -144,7 +144,7 @@ func (s *searchRun) fill(ctx context.Context, parent string) (Result, error) {
 		return err
 	}})
 	s.fig.Tokens, s.fig.FillSeconds = int(res.Figures.Count), res.Figures.Seconds
-	res.Figures.Search = &s.fig
+	res.Search = &s.fig
 	return res, res.invalid()
 }
 

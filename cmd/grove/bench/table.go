@@ -75,7 +75,7 @@ func (r *Result) notes() []string {
 	if f := r.Failover; f != nil {
 		notes = append(notes, f.notes()...)
 	}
-	if f := r.Figures.Search; f != nil {
+	if f := r.Search; f != nil {
 		notes = append(notes, f.notes(r.Latency)...)
 	}
 	if r.Figures.Unsent > 0 {

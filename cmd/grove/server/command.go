@@ -7,12 +7,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
-	"strconv"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
@@ -96,7 +93,7 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	nc.cluster.Now = clock(env, log)
 	nc.cluster.Advertise.Version = env.Version
 	nc.stdout = env.Stdout
-	nc.transferLeadership, nc.leave = true, c.Process.LeaveOnTerminate
+	nc.transferLeadership, nc.leave = true, c.LeaveOnTerminate
 	in, err := startNodeInterruptibly(ctx, *nc)
 	if in == nil {
 		return err
@@ -104,7 +101,7 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	for _, w := range warnings {
 		log.Warn(w)
 	}
-	removePID, err := writePID(c.Process.PIDFile)
+	removePID, err := writePID(c.PIDFile)
 	if err != nil {
 		return errors.Join(err, in.stop())
 	}
@@ -124,13 +121,6 @@ func announceReady(env *process.Env, in *instance, storage *storageBlock) {
 	}
 	if err := notifySystemd(env, "READY=1"); err != nil {
 		in.log.Warn("cannot report readiness to systemd", "error", err)
-	}
-}
-
-// limitMemory sets the Go memory limit to 90 % of the container's limit, unless GOMEMLIMIT is set.
-func limitMemory(log hclog.Logger) {
-	if _, err := memlimit.Set(); err != nil {
-		log.Debug("cannot detect the container's memory limit", "error", err)
 	}
 }
 
@@ -176,61 +166,4 @@ func (f *serverFlags) reload(env *process.Env, in *instance, log hclog.Logger) {
 	}
 	log.SetLevel(level)
 	log.Info("reloaded log level", "level", level)
-}
-
-// writePID writes the PID file and returns a function that removes it. A device, a pipe or a
-// symbolic link is not removed.
-func writePID(file string) (func(), error) {
-	if file == "" {
-		return func() {}, nil
-	}
-	if err := os.WriteFile(file, []byte(strconv.Itoa(os.Getpid())+"\n"), 0o644); err != nil {
-		return nil, fmt.Errorf("pid_file: %w", err)
-	}
-	return func() {
-		if st, err := os.Lstat(file); err == nil && st.Mode().IsRegular() {
-			os.Remove(file)
-		}
-	}, nil
-}
-
-// waitAndStop waits until ctx ends or a node fails, then stops all nodes. It calls onHangup for
-// each SIGHUP.
-func waitAndStop(ctx context.Context, env *process.Env, hangup <-chan os.Signal, onHangup func(), ins ...*instance) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	failed := make(chan error, len(ins))
-	for _, in := range ins {
-		go func() {
-			select {
-			case err := <-in.failed:
-				failed <- fmt.Errorf("node %s failed and is stopping: %w", in.node.ID(), err)
-			case <-ctx.Done():
-			}
-		}()
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return errors.Join(notifySystemd(env, "STOPPING=1"), stopAll(ins))
-		case err := <-failed:
-			return errors.Join(err, stopAll(ins))
-		case <-hangup:
-			onHangup()
-		}
-	}
-}
-
-// stopAll stops the nodes concurrently, so that a node waiting for a quorum does not delay the
-// others.
-func stopAll(ins []*instance) error {
-	errs := make(chan error, len(ins))
-	for _, in := range ins {
-		go func() { errs <- in.stop() }()
-	}
-	var all error
-	for range ins {
-		all = errors.Join(all, <-errs)
-	}
-	return all
 }

@@ -22,22 +22,18 @@ import (
 type config struct {
 	APIAddr, ClusterAddr, ClusterName string
 	LogLevel, LogFormat               string
-	Process                           processOptions
+	PIDFile                           string
+	LeaveOnTerminate                  bool
+	UI                                bool
 	DefaultTTL, MaxTTL                time.Duration
 	Listeners                         []listenerBlock
 	Storage                           *storageBlock
 	Join                              joinSecrets
+	SealKeyFile                       string // holds the seal key of a cluster that this node initializes
 	Limits                            httpapi.Limits
-}
-
-// processOptions are the options that concern the local process.
-type processOptions struct {
-	PIDFile          string
-	LeaveOnTerminate bool
-	UI               bool
-	Audit            auditOptions
-	Lockouts         []item   // user_lockout blocks
-	Unsupported      []string // messages about security blocks that Grove cannot honor
+	Audit                             auditOptions
+	Lockouts                          []item   // user_lockout blocks
+	Unsupported                       []string // messages about security blocks that Grove cannot honor
 }
 
 // auditOptions hold the declared audit devices and restrict those enabled through the API.
@@ -53,8 +49,8 @@ const defaultAuditDirectory = "/var/log/grove"
 // defaultMaxStaleAge is the default of max_stale_age, the maximum age of the state for stale reads.
 const defaultMaxStaleAge = 10 * time.Second
 
-// joinSecrets are the credentials for joining a cluster, and the seal key for initializing one.
-type joinSecrets struct{ Key, KeyFile, Token, SealKeyFile string }
+// joinSecrets are the credentials for joining a cluster.
+type joinSecrets struct{ Key, KeyFile, Token string }
 
 // listenerBlock is `listener "tcp"` or `listener "ext_authz"`.
 type listenerBlock struct {
@@ -122,7 +118,7 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &config{Process: processOptions{UI: true, Audit: auditOptions{Directory: defaultAuditDirectory}}, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}}
+	c := &config{UI: true, Audit: auditOptions{Directory: defaultAuditDirectory}, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}}
 	var warnings []string
 	for _, file := range files {
 		text, err := textfile.Read(file)
@@ -135,8 +131,8 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 		}
 		for _, w := range ws {
 			warnings = append(warnings, file+":"+w)
-			if i := slices.Index(c.Process.Unsupported, w); i >= 0 {
-				c.Process.Unsupported[i] = file + ":" + w
+			if i := slices.Index(c.Unsupported, w); i >= 0 {
+				c.Unsupported[i] = file + ":" + w
 			}
 		}
 	}
@@ -212,8 +208,8 @@ func (c *config) validate() error {
 		return errors.New(`a storage "raft" block with a path is needed`)
 	case c.Join.Key != "" && c.Join.KeyFile != "":
 		return errors.New("cluster_key and cluster_key_file are mutually exclusive")
-	case c.Process.Audit.Directory != "" && !filepath.IsAbs(c.Process.Audit.Directory):
-		return fmt.Errorf("audit_directory = %q: want an absolute path", c.Process.Audit.Directory)
+	case c.Audit.Directory != "" && !filepath.IsAbs(c.Audit.Directory):
+		return fmt.Errorf("audit_directory = %q: want an absolute path", c.Audit.Directory)
 	case c.Limits.StaleAge < 0:
 		return fmt.Errorf("max_stale_age = %s: want 0, which turns stale reads off, or more", c.Limits.StaleAge)
 	case c.Storage.Path == "":

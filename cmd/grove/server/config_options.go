@@ -53,11 +53,11 @@ var (
 func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 	d := &decoder{ignored: ignoredTop, warnings: warnings, values: map[string]any{
 		"api_addr": &c.APIAddr, "cluster_addr": &c.ClusterAddr, "cluster_name": &c.ClusterName, "log_level": &c.LogLevel,
-		"log_format": &c.LogFormat, "default_lease_ttl": &c.DefaultTTL, "max_lease_ttl": &c.MaxTTL, "pid_file": &c.Process.PIDFile, "leave_on_terminate": &c.Process.LeaveOnTerminate,
-		"cluster_key": &c.Join.Key, "cluster_key_file": &c.Join.KeyFile, "seal_key_file": &c.Join.SealKeyFile, "join_token": &c.Join.Token,
+		"log_format": &c.LogFormat, "default_lease_ttl": &c.DefaultTTL, "max_lease_ttl": &c.MaxTTL, "pid_file": &c.PIDFile, "leave_on_terminate": &c.LeaveOnTerminate,
+		"cluster_key": &c.Join.Key, "cluster_key_file": &c.Join.KeyFile, "seal_key_file": &c.SealKeyFile, "join_token": &c.Join.Token,
 		"max_requests": &c.Limits.Requests, "max_requests_waiting": &c.Limits.Waiting, "max_request_wait": &c.Limits.Wait,
-		"audit_directory": &c.Process.Audit.Directory, "allow_audit_log_raw": &c.Process.Audit.Raw, "allow_audit_log_prefixing": &c.Process.Audit.Prefix,
-		"max_body_memory": &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate, "max_stale_age": &c.Limits.StaleAge, "ui": &c.Process.UI,
+		"audit_directory": &c.Audit.Directory, "allow_audit_log_raw": &c.Audit.Raw, "allow_audit_log_prefixing": &c.Audit.Prefix,
+		"max_body_memory": &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate, "max_stale_age": &c.Limits.StaleAge, "ui": &c.UI,
 	}}
 	storage := func(it item) error { return c.decodeStorage(it, warnings) }
 	d.blocks = map[string]func(item) error{
@@ -65,14 +65,14 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 		"storage":   storage,
 		"backend":   storage,
 		"autopilot": ignoreAutopilot(warnings),
-		"audit":     func(it item) error { return c.Process.Audit.decodeAudit(it, warnings) },
+		"audit":     func(it item) error { return c.Audit.decodeAudit(it, warnings) },
 		"user_lockout": func(it item) error {
-			c.Process.Lockouts = append(c.Process.Lockouts, it)
+			c.Lockouts = append(c.Lockouts, it)
 			return decodeLockout(it, new(mount.Lockout), warnings)
 		},
 	}
 	for _, name := range []string{"seal", "kms", "hsm", "initialize"} {
-		d.blocks[name] = func(it item) error { return c.Process.decodeUnsupported(it, warnings) }
+		d.blocks[name] = func(it item) error { return c.decodeUnsupported(it, warnings) }
 	}
 	return d
 }

@@ -24,11 +24,11 @@ func (c *config) reviewPaths() (warnings []string) {
 		}
 	}
 	check("path", c.Storage.Path)
-	check("pid_file", c.Process.PIDFile)
+	check("pid_file", c.PIDFile)
 	check("cluster_key_file", c.Join.KeyFile)
-	check("seal_key_file", c.Join.SealKeyFile)
-	check("audit_directory", c.Process.Audit.Directory)
-	for _, d := range c.Process.Audit.Devices {
+	check("seal_key_file", c.SealKeyFile)
+	check("audit_directory", c.Audit.Directory)
+	for _, d := range c.Audit.Devices {
 		check("file_path", d.Options["file_path"])
 	}
 	for _, l := range c.Listeners {

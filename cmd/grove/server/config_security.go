@@ -104,7 +104,7 @@ func lockoutDefaults(blocks []item) map[string]mount.Lockout {
 }
 
 // decodeUnsupported records a seal, kms, hsm or initialize block for refuseUnsupported.
-func (p *processOptions) decodeUnsupported(it item, warnings *[]string) error {
+func (c *config) decodeUnsupported(it item, warnings *[]string) error {
 	hint := "keys are stored in the data directory, which has to be on an encrypted disk"
 	if it.keys[0] == "initialize" {
 		hint = "its requests are not run; use `grove operator init` and send them through the API"
@@ -116,26 +116,26 @@ func (p *processOptions) decodeUnsupported(it item, warnings *[]string) error {
 		return o.keys[0] == "disabled" && setValue(&value, o.value) == nil && value
 	})
 	if it.keys[0] == "initialize" || it.label() != "shamir" && !disabled {
-		p.Unsupported = append(p.Unsupported, text)
+		c.Unsupported = append(c.Unsupported, text)
 	}
 	return nil
 }
 
 // refuseUnsupported returns an error if the configuration asks for a protection that Grove lacks.
 func (c *config) refuseUnsupported() error {
-	if len(c.Process.Unsupported) == 0 {
+	if len(c.Unsupported) == 0 {
 		return nil
 	}
-	return fmt.Errorf("configuration: %s. Remove the block to run without this protection", c.Process.Unsupported[0])
+	return fmt.Errorf("configuration: %s. Remove the block to run without this protection", c.Unsupported[0])
 }
 
 // checkProtections runs before a node starts. Unsupported blocks only stop a node with a new data
 // directory, so that an upgrade does not take a running cluster down.
 func (c *config) checkProtections() error {
-	if _, err := os.Stat(filepath.Join(c.Storage.Path, "grove.json")); err != nil && len(c.Process.Unsupported) > 0 {
+	if _, err := os.Stat(filepath.Join(c.Storage.Path, "grove.json")); err != nil && len(c.Unsupported) > 0 {
 		return c.refuseUnsupported()
 	}
-	for _, d := range c.Process.Audit.Devices {
+	for _, d := range c.Audit.Devices {
 		if err := audit.CheckFile(d); err != nil {
 			return fmt.Errorf("configuration: audit %q: %w", d.Path, err)
 		}

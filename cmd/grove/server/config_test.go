@@ -78,7 +78,7 @@ func TestVaultConfiguration(t *testing.T) {
 	strict := httpapi.Proxies{RejectNotPresent: true, RejectNotAuthorized: true}
 	want := &config{
 		APIAddr: "https://a.example:8200", ClusterAddr: "https://a.example:8201", ClusterName: "prod", LogLevel: "warn", LogFormat: "json",
-		DefaultTTL: 24 * time.Hour, MaxTTL: 720 * time.Hour, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}, Process: processOptions{UI: true, Audit: auditOptions{Directory: defaultAuditDirectory}},
+		DefaultTTL: 24 * time.Hour, MaxTTL: 720 * time.Hour, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}, UI: true, Audit: auditOptions{Directory: defaultAuditDirectory},
 		Listeners: []listenerBlock{
 			{Address: "0.0.0.0:8200", ClusterAddress: "10.0.0.1:8201", TLS: tlsBlock{CertFile: "/tls/a.pem", KeyFile: "/tls/a.key", MinVersion: "tls13", ClientCAFile: "/tls/ca.pem"}, Proxies: strict},
 			{Address: "127.0.0.1:8300", TLS: tlsBlock{Disable: true}, Proxies: strict},
@@ -87,7 +87,7 @@ func TestVaultConfiguration(t *testing.T) {
 			{APIAddr: "https://b.example:8200", ServerName: "b", CAFile: "/tls/ca.pem"}, {APIAddr: "https://c.example:8200"},
 		}, Snapshots: snapshotOptions{Threshold: 8192, Trailing: 10000, Interval: 2 * time.Minute}, ClockSkew: 5 * time.Second, CheckInterval: 90 * time.Second},
 	}
-	want.Process.Unsupported = warnings[len(warnings)-1:] // the seal block
+	want.Unsupported = warnings[len(warnings)-1:] // the seal block
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}

@@ -1,6 +1,11 @@
 package server
 
-import "github.com/tokengrove/grove/engine/event"
+import (
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/engine/event"
+)
 
 // Parts of a node's memory, as divisors. Each only lowers a default, and only on a small node.
 const (
@@ -32,5 +37,12 @@ func (c *nodeConfig) fitMemory(memory int64) {
 		if l := &c.listeners[i].connections; l.Total == 0 && l.PerClient == 0 {
 			*l = connectionLimits{Total: total, PerClient: total / 2}
 		}
+	}
+}
+
+// limitMemory sets the Go memory limit to 90 % of the container's limit, unless GOMEMLIMIT is set.
+func limitMemory(log hclog.Logger) {
+	if _, err := memlimit.Set(); err != nil {
+		log.Debug("cannot detect the container's memory limit", "error", err)
 	}
 }

@@ -2,18 +2,14 @@ package server
 
 import (
 	"cmp"
-	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -21,32 +17,10 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
-	"github.com/tokengrove/grove/engine/idtoken"
-	"github.com/tokengrove/grove/engine/notifier"
-	"github.com/tokengrove/grove/engine/periodic"
 	"github.com/tokengrove/grove/engine/registry"
-	"github.com/tokengrove/grove/engine/revoker"
-	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
-	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/ui"
 )
-
-// nodeConfig describes a node and its listeners. It comes from configuration files or from -dev.
-type nodeConfig struct {
-	cluster   cluster.Config
-	api       httpapi.Config
-	listeners []listenerConfig
-	stdout    io.Writer // for audit devices; nil: discarded
-	// permissions restrict audit devices that are enabled through the API; nil allows everything.
-	permissions  *audit.Permissions
-	auditDevices []table.Device // declared in the configuration
-	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
-	// the cluster.
-	transferLeadership, leave bool
-	disableUI                 bool
-	eventBytes                int // bounds the buffer of events; 0: the default
-}
 
 // instance is a running node. Its goroutines end with stop.
 type instance struct {
@@ -122,35 +96,6 @@ func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEng
 	return ui.New(api.(httpapi.Handler), in.log), nil
 }
 
-// leaderTasks returns the work that the leader does outside the cluster: revoking the credentials
-// of ended leases, running periodic tasks and sending expiry notices.
-func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config, broker *audit.Broker) func(context.Context, *cluster.Node) {
-	log := func(string, ...any) {}
-	if api.Logger != nil {
-		log = func(text string, args ...any) { api.Logger.Warn(text, args...) }
-	}
-	var once sync.Once
-	var revocations *revoker.Worker
-	var periodicTasks *periodic.Worker
-	return func(ctx context.Context, n *cluster.Node) {
-		once.Do(func() {
-			sealer := n.Keys() // the same keys that API requests use
-			revocations = revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
-			periodicTasks = periodic.New(periodic.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
-		})
-		var tasks sync.WaitGroup
-		tasks.Go(func() { revocations.Run(ctx, n) })
-		tasks.Go(func() {
-			vouched := (&request.Node{Store: n}).Vouched
-			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now, Vouched: vouched})
-		})
-		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now}
-		tasks.Go(func() { rotator.Run(ctx) })
-		periodicTasks.Run(ctx, n)
-		tasks.Wait()
-	}
-}
-
 // fillAdvertise sets the advertised host name and the default of the advertised API address.
 func (in *instance) fillAdvertise(c *nodeConfig) {
 	a := &c.cluster.Advertise
@@ -200,51 +145,6 @@ func (in *instance) reload() {
 		}
 		in.log.Info("reloaded certificate and client CAs", "file", l.options.CertFile)
 	}
-}
-
-// stop transfers leadership, drains the API, leaves the cluster if configured, closes the node and
-// waits for its goroutines. Each step has a timeout.
-func (in *instance) stop() error {
-	flushed := in.flushUses() // if all nodes stop at once, the quorum does not outlast the drain
-	if in.transferLeadership {
-		in.node.Yield(context.Background())
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
-	defer cancel()
-	close(in.done)
-	in.events.Close() // streams would delay the drain
-	var err error
-	for _, s := range in.servers {
-		if e := s.Shutdown(ctx); e != nil { // timed out: drop the remaining connections
-			err = errors.Join(err, s.Close())
-		}
-	}
-	if flushed {
-		in.flushUses()
-	}
-	if in.leave {
-		if e := in.node.Leave(context.Background()); e != nil {
-			in.log.Error("cannot leave the cluster: this node remains a member", "error", e)
-		}
-	}
-	err = errors.Join(err, in.node.Close())
-	in.running.Wait()
-	in.auditBroker.Close()
-	return err
-}
-
-// flushTimeout bounds how long flushUses delays a shutdown without a quorum.
-const flushTimeout = time.Second
-
-// flushUses replicates the last uses of tokens that only this node knows.
-func (in *instance) flushUses() (ok bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
-	defer cancel()
-	if err := in.node.FlushUses(ctx); err != nil {
-		in.log.Info("the most recent uses of tokens are not recorded", "error", err)
-		return false
-	}
-	return true
 }
 
 // apiVersion is the Vault release whose API Grove serves. Clients detect features by this version.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"os"
@@ -13,8 +14,25 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 	"github.com/tokengrove/grove/engine/audit"
+	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
 )
+
+// nodeConfig describes a node and its listeners. It comes from configuration files or from -dev.
+type nodeConfig struct {
+	cluster   cluster.Config
+	api       httpapi.Config
+	listeners []listenerConfig
+	stdout    io.Writer // for audit devices; nil: discarded
+	// permissions restrict audit devices that are enabled through the API; nil allows everything.
+	permissions  *audit.Permissions
+	auditDevices []table.Device // declared in the configuration
+	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
+	// the cluster.
+	transferLeadership, leave bool
+	disableUI                 bool
+	eventBytes                int // bounds the buffer of events; 0: the default
+}
 
 // nodeConfig converts the configuration into the input of startNode. Its only file access is
 // reading certificates, the cluster key and the seal key.
@@ -27,7 +45,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealKey, err := readSealKey(c.Join.SealKeyFile)
+	sealKey, err := readSealKey(c.SealKeyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -42,9 +60,9 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		},
 		api: httpapi.Config{Logger: log, Genesis: httpapi.Genesis{ClusterName: c.ClusterName}, DefaultTTL: c.DefaultTTL, MaxTTL: c.MaxTTL, Limits: c.Limits},
 	}
-	n.disableUI = !c.Process.UI
-	n.permissions = &audit.Permissions{Directory: c.Process.Audit.Directory, DataDir: c.Storage.Path, Raw: c.Process.Audit.Raw, Prefix: c.Process.Audit.Prefix}
-	n.auditDevices, n.api.Engines.Lockouts = c.Process.Audit.Devices, lockoutDefaults(c.Process.Lockouts)
+	n.disableUI = !c.UI
+	n.permissions = &audit.Permissions{Directory: c.Audit.Directory, DataDir: c.Storage.Path, Raw: c.Audit.Raw, Prefix: c.Audit.Prefix}
+	n.auditDevices, n.api.Engines.Lockouts = c.Audit.Devices, lockoutDefaults(c.Lockouts)
 	if n.api.Limits.StaleAge == 0 {
 		n.api.Limits.StaleAge = -1
 	}

@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+)
+
+// verifyClusterID waits until the state is initialized, and stops the node if the state belongs to
+// a different cluster than the data directory.
+func (rr *raftRunner) verifyClusterID() {
+	tick := time.NewTicker(100 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		known, err := rr.compareClusterID()
+		switch {
+		case err != nil:
+			rr.replica.Fail(err)
+			return
+		case known:
+			if err := rr.identity.markBootstrapped(); err != nil {
+				rr.cfg.Logger.Error("failed to record that the cluster was created", "error", err)
+			}
+			return
+		}
+		select {
+		case <-tick.C:
+		case <-rr.tasks.Done():
+			return
+		}
+	}
+}
+
+// compareClusterID reports whether the state is initialized. It returns an error if the state
+// belongs to a different cluster than the data directory.
+func (rr *raftRunner) compareClusterID() (known bool, err error) {
+	var of fsm.Identity
+	rr.replica.View(func(m *fsm.Machine) { of = m.Identity() })
+	if own := rr.identity.clusterID(); of.ClusterID != "" && of.ClusterID != own {
+		return true, fmt.Errorf("the log in %s is of cluster %s, the data directory is of cluster %s", rr.cfg.DataDir, of.ClusterID, own)
+	}
+	return of.ClusterID != "", nil
+}

@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/rafttransport"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// infoReporter describes this node to the other members.
+type infoReporter struct {
+	cfg      *Config
+	replica  *replica.Replica
+	peers    *peerNetwork
+	raft     *localraft.Handle
+	members  *membership.Service
+	identity *identityStore
+	votes    *voteGuard
+	acks     *rafttransport.Acknowledgements
+}
+
+// serveInfo returns this node's Info and records addr as the caller's address.
+func (ir *infoReporter) serveInfo(ctx context.Context, addr []byte) ([]byte, error) {
+	// Nodes of release 495c6f6 send no address.
+	if from := rpc.CallerOf(ctx); from != "" && len(addr) > 0 {
+		ir.peers.port.SetAddress(from, string(addr))
+	}
+	return json.Marshal(ir.localInfo())
+}
+
+func (ir *infoReporter) localInfo() nodeinfo.Info {
+	in := nodeinfo.Info{
+		Member: ir.raft.Self(), NonVoter: ir.identity.nonVoter(),
+		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.clusterID(), Incarnation: ir.identity.incarnation()},
+		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
+		Clock: ir.cfg.Now().UnixNano(), ClusterVersion: fsm.ClusterVersion,
+		Memory: ir.cfg.Memory,
+	}
+	if s := ir.peers.tls.Current(); s != nil {
+		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}
+	}
+	if r := ir.raft.Get(); r != nil {
+		addr, _ := r.LeaderWithID()
+		in.Leader, in.LastIndex, in.IneligibleReason = string(addr), r.LastIndex(), ir.votes.ineligibleReason()
+		for _, s := range r.GetConfiguration().Configuration().Servers {
+			in.Servers = append(in.Servers, string(s.ID))
+		}
+	}
+	return in
+}
+
+// localProgress returns the state of this node's log.
+func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
+	r := ir.raft.Get()
+	if r == nil {
+		return nodeinfo.LogProgress{MayNotVote: true}
+	}
+	p := nodeinfo.LogProgress{Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions(), Stored: ir.acks.Committed()}
+	p.LastTerm = localraft.LastLogTerm(r)
+	if last := r.LastContact(); r.State() != raft.Leader && !last.IsZero() {
+		p.LastContact = time.Since(last)
+	}
+	return p
+}
+
+// knownPositions returns the log ends that members reported when this node last led. It omits
+// positions that this node's log contradicts or does not reach. Those entries were never committed,
+// so their node may have truncated them, and must not mistake itself for an old copy.
+func (ir *infoReporter) knownPositions() map[string]raftlog.Position {
+	known := ir.members.Reports().Positions()
+	maps.DeleteFunc(known, func(_ string, p raftlog.Position) bool {
+		if last, err := ir.raft.Store().LastIndex(); err == nil && p.Index > last {
+			return true
+		}
+		var l raft.Log
+		// An entry that was compacted into a snapshot was committed.
+		return ir.raft.Store().GetLog(p.Index, &l) == nil && l.Term != p.Term
+	})
+	return known
+}

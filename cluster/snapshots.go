@@ -1,0 +1,25 @@
+package cluster
+
+import (
+	"context"
+	"io"
+
+	"github.com/tokengrove/grove/fsm"
+)
+
+// SaveSnapshot exports a state that contains every write acknowledged before the call. See
+// backup.Service.Save.
+func (n *Node) SaveSnapshot(ctx context.Context) (fsm.SnapshotExport, error) {
+	return n.backup.Save(ctx)
+}
+
+// RestoreSnapshot replaces the state of the whole cluster with a snapshot. After an Invalid or
+// Unavailable error nothing was restored. See backup.Service.Restore.
+func (n *Node) RestoreSnapshot(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
+	return n.backup.Restore(ctx, body, force)
+}
+
+// PreviewRestore reports the effects of RestoreSnapshot, and changes nothing.
+func (n *Node) PreviewRestore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
+	return n.backup.Preview(ctx, body, force)
+}

@@ -1,0 +1,46 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"sync"
+
+	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/idtoken"
+	"github.com/tokengrove/grove/engine/notifier"
+	"github.com/tokengrove/grove/engine/periodic"
+	"github.com/tokengrove/grove/engine/revoker"
+	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// leaderTasks returns the work that the leader does outside the cluster: revoking the credentials
+// of ended leases, running periodic tasks and sending expiry notices.
+func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config, broker *audit.Broker) func(context.Context, *cluster.Node) {
+	log := func(string, ...any) {}
+	if api.Logger != nil {
+		log = func(text string, args ...any) { api.Logger.Warn(text, args...) }
+	}
+	var once sync.Once
+	var revocations *revoker.Worker
+	var periodicTasks *periodic.Worker
+	return func(ctx context.Context, n *cluster.Node) {
+		once.Do(func() {
+			sealer := n.Keys() // the same keys that API requests use
+			revocations = revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
+			periodicTasks = periodic.New(periodic.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
+		})
+		var tasks sync.WaitGroup
+		tasks.Go(func() { revocations.Run(ctx, n) })
+		tasks.Go(func() {
+			vouched := (&request.Node{Store: n}).Vouched
+			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now, Vouched: vouched})
+		})
+		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now}
+		tasks.Go(func() { rotator.Run(ctx) })
+		periodicTasks.Run(ctx, n)
+		tasks.Wait()
+	}
+}

@@ -1,0 +1,97 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// waitAndStop waits until ctx ends or a node fails, then stops all nodes. It calls onHangup for
+// each SIGHUP.
+func waitAndStop(ctx context.Context, env *process.Env, hangup <-chan os.Signal, onHangup func(), ins ...*instance) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	failed := make(chan error, len(ins))
+	for _, in := range ins {
+		go func() {
+			select {
+			case err := <-in.failed:
+				failed <- fmt.Errorf("node %s failed and is stopping: %w", in.node.ID(), err)
+			case <-ctx.Done():
+			}
+		}()
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return errors.Join(notifySystemd(env, "STOPPING=1"), stopAll(ins))
+		case err := <-failed:
+			return errors.Join(err, stopAll(ins))
+		case <-hangup:
+			onHangup()
+		}
+	}
+}
+
+// stopAll stops the nodes concurrently, so that a node waiting for a quorum does not delay the
+// others.
+func stopAll(ins []*instance) error {
+	errs := make(chan error, len(ins))
+	for _, in := range ins {
+		go func() { errs <- in.stop() }()
+	}
+	var all error
+	for range ins {
+		all = errors.Join(all, <-errs)
+	}
+	return all
+}
+
+// stop transfers leadership, drains the API, leaves the cluster if configured, closes the node and
+// waits for its goroutines. Each step has a timeout.
+func (in *instance) stop() error {
+	flushed := in.flushUses() // if all nodes stop at once, the quorum does not outlast the drain
+	if in.transferLeadership {
+		in.node.Yield(context.Background())
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	close(in.done)
+	in.events.Close() // streams would delay the drain
+	var err error
+	for _, s := range in.servers {
+		if e := s.Shutdown(ctx); e != nil { // timed out: drop the remaining connections
+			err = errors.Join(err, s.Close())
+		}
+	}
+	if flushed {
+		in.flushUses()
+	}
+	if in.leave {
+		if e := in.node.Leave(context.Background()); e != nil {
+			in.log.Error("cannot leave the cluster: this node remains a member", "error", e)
+		}
+	}
+	err = errors.Join(err, in.node.Close())
+	in.running.Wait()
+	in.auditBroker.Close()
+	return err
+}
+
+// flushTimeout bounds how long flushUses delays a shutdown without a quorum.
+const flushTimeout = time.Second
+
+// flushUses replicates the last uses of tokens that only this node knows.
+func (in *instance) flushUses() (ok bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	if err := in.node.FlushUses(ctx); err != nil {
+		in.log.Info("the most recent uses of tokens are not recorded", "error", err)
+		return false
+	}
+	return true
+}
