@@ -144,7 +144,7 @@ func TestNonVoter(t *testing.T) {
 		if err == nil {
 			t.Fatal("a non-voter was promoted")
 		}
-		return strings.Contains(err.Error(), "does not want a vote")
+		return strings.Contains(err.Error(), "is a permanent non-voter")
 	})
 }
 

@@ -38,7 +38,7 @@ func (rr *raftRunner) compareClusterID() (known bool, err error) {
 	var of fsm.Identity
 	rr.replica.View(func(m *fsm.Machine) { of = m.Identity() })
 	if own := rr.identity.clusterID(); of.ClusterID != "" && of.ClusterID != own {
-		return true, fmt.Errorf("the log in %s is of cluster %s, the data directory is of cluster %s", rr.cfg.DataDir, of.ClusterID, own)
+		return true, fmt.Errorf("the log in %s belongs to cluster %s, but the data directory belongs to cluster %s", rr.cfg.DataDir, of.ClusterID, own)
 	}
 	return of.ClusterID != "", nil
 }

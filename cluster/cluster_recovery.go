@@ -87,7 +87,7 @@ func (rc *recovery) lastConfigurationIndex(store *raftlog.Store, snaps raft.Snap
 		return 0, err
 	}
 	if rc.identity.current.Bootstrapping || last == 0 && len(kept) == 0 {
-		return 0, errors.New("this node has no data to recover. Delete the file here, and the node joins as a new one")
+		return 0, errors.New("this node has no data to recover. Delete the file so that the node joins as a new member")
 	}
 	var snapshot uint64
 	if len(kept) > 0 {
@@ -147,7 +147,7 @@ func (rc *recovery) checkOwnAddress(servers []raft.Server) error {
 	}
 	for _, s := range servers {
 		if _, p, _ := net.SplitHostPort(string(s.Address)); string(s.ID) == rc.raft.ID() && p != port {
-			return fmt.Errorf("the address of this node, %s, is %s in it, but its cluster address is %s. %s", s.ID, s.Address, rc.raft.Addr(), peersFormatHint)
+			return fmt.Errorf("the address of this node, %s, is %s in the list, but its cluster address is %s. %s", s.ID, s.Address, rc.raft.Addr(), peersFormatHint)
 		}
 	}
 	return nil

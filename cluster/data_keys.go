@@ -34,7 +34,7 @@ func (kr *dataKeyRotator) rotateDataKeys(ctx context.Context) {
 	for ctx.Err() == nil {
 		if why := kr.newDataKeyReason(); why != "" {
 			if err := kr.addDataKey(ctx); err == nil {
-				kr.cfg.Logger.Info("the cluster has a new data key", "reason", why, "term", kr.dataKeys().Last().Term)
+				kr.cfg.Logger.Info("added a data key", "reason", why, "term", kr.dataKeys().Last().Term)
 			} else if ctx.Err() == nil {
 				kr.cfg.Logger.Warn("failed to add a data key, will retry", "reason", why, "error", err)
 			}
@@ -85,7 +85,7 @@ func (kr *dataKeyRotator) monitorSealKey() {
 		if r := kr.dataKeys(); r != seen {
 			seen = r
 			if err := kr.keyring.Check(); err != nil {
-				kr.cfg.Logger.Error("this node cannot open all data keys: login methods and batch tokens that need them are refused here", "error", err)
+				kr.cfg.Logger.Error("failed to decrypt a data key: this node refuses the logins and batch tokens that need it", "error", err)
 			}
 		}
 		select {

@@ -42,7 +42,7 @@ type joinSecret struct {
 }
 
 // errNoJoinSecret refuses a node that has neither a join token nor a cluster key.
-const errNoJoinSecret rpc.RefusedError = "this node has nothing that lets it in: give it a join token (`grove operator join-token` on a member makes one), or the cluster key that the members have"
+const errNoJoinSecret rpc.RefusedError = "this node has no credentials to join the cluster: give it a join token (run `grove operator join-token` on a member), or set cluster_key to the key of the members"
 
 // empty reports whether there is neither a token nor a cluster key.
 func (t *joinSecret) empty() bool { return t.token == nil && !t.clusterKey }
@@ -89,7 +89,7 @@ func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *
 	case err != nil:
 		return err
 	case c.Name.Cluster != p.ClusterID:
-		return rpc.RefusedError(fmt.Sprintf("the API address reports cluster %s, but the issued certificate is of cluster %s", p.ClusterID, c.Name.Cluster))
+		return rpc.RefusedError(fmt.Sprintf("the API address reports cluster %s, but the issued certificate belongs to cluster %s", p.ClusterID, c.Name.Cluster))
 	}
 	return j.peers.tls.StoreIssued(c)
 }
@@ -126,7 +126,7 @@ func (ca *caService) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
 	defer cancel()
 	out, err := ca.issueCertificate(ctx, io.LimitReader(conn, maxCertificateRequest), st)
 	if err != nil {
-		ca.cfg.Logger.Warn("refused a node that wants to join", "from", conn.RemoteAddr(), "error", err)
+		ca.cfg.Logger.Warn("refused a join request", "from", conn.RemoteAddr(), "error", err)
 	}
 	rpc.WriteOutcome(conn, out, err)
 }
@@ -136,7 +136,7 @@ func (ca *caService) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
 func (ca *caService) issueCertificate(ctx context.Context, r io.Reader, st tls.ConnectionState) ([]byte, error) {
 	tag, der, err := rpc.ReadFrame(bufio.NewReader(r))
 	if err != nil || tag != tagCertificateRequest {
-		return nil, rpc.RefusedError("malformed request for a certificate")
+		return nil, rpc.RefusedError("malformed certificate request")
 	}
 	node, key, err := pki.ParseRequest(der)
 	if err != nil {

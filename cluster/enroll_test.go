@@ -54,13 +54,13 @@ func TestJoinTokens(t *testing.T) {
 	api := c.Nodes[0].API()
 	text := c.JoinToken(time.Hour)
 	n := startOutsideNode(t, "a", cluster.Join{})
-	checkRefused(t, "nothing", "nothing that lets it in", func() error { return n.Join(ctx, api, "", false) })
+	checkRefused(t, "nothing", "no credentials to join", func() error { return n.Join(ctx, api, "", false) })
 	checkRefused(t, "not a token", "malformed join token", func() error { return n.Join(ctx, api, "hvs.secret", false) })
 	checkJoins(t, n, api, text)
 	waitForMembership(t, n)
 	checkRefused(t, "a used token", "used already", func() error { return startOutsideNode(t, "b", cluster.Join{}).Join(ctx, api, text, false) })
 	text = c.JoinToken(time.Hour)
-	checkRefused(t, "the ID of a member", "member already", func() error { return startOutsideNode(t, "a", cluster.Join{}).Join(ctx, api, text, false) })
+	checkRefused(t, "the ID of a member", "already a member", func() error { return startOutsideNode(t, "a", cluster.Join{}).Join(ctx, api, text, false) })
 	b := startOutsideNode(t, "b", cluster.Join{})
 	harness.Await(t, "it has credentials, and is cut off before it is a member", func() bool { return b.Enroll(ctx, api, text) == nil })
 	// The other node's refused attempt has not consumed the token.
@@ -91,7 +91,7 @@ func TestMembersDoNotJoin(t *testing.T) {
 	before := read()
 	for _, api := range []string{other.URL, n.API()} {
 		err := n.Join(ctx, api, c.JoinToken(time.Hour), true)
-		if !isRefusal(err, fsm.Invalid, "in a cluster already") {
+		if !isRefusal(err, fsm.Invalid, "already in a cluster") {
 			t.Errorf("joining %s: %v", api, err)
 		}
 	}
@@ -153,7 +153,7 @@ func TestJoinTokenOfAnother(t *testing.T) {
 	b := startWith(t, harness.Options{Nodes: 1, NoKey: true})
 	text := a.JoinToken(time.Hour)
 	n := startOutsideNode(t, "x", cluster.Join{})
-	checkError(t, n.Join(ctx, b.Nodes[0].API(), text, false), "does not show the authority that the join token names")
+	checkError(t, n.Join(ctx, b.Nodes[0].API(), text, false), "does not present the CA that the join token names")
 	checkJoins(t, n, a.Nodes[0].API(), text)
 }
 
@@ -162,13 +162,13 @@ func TestClusterKeys(t *testing.T) {
 	c := start(t, 1)
 	api := c.Nodes[0].API()
 	other := startOutsideNode(t, "a", cluster.Join{Key: strings.Repeat("x", 40)})
-	checkError(t, other.Join(ctx, api, "", false), "does not prove the cluster key")
+	checkError(t, other.Join(ctx, api, "", false), "failed to authenticate with the cluster key")
 	none := startWith(t, harness.Options{Nodes: 1, NoKey: true})
 	n := startOutsideNode(t, "a", cluster.Join{Key: harness.Key})
-	checkError(t, n.Join(ctx, none.Nodes[0].API(), "", false), "does not prove the cluster key")
+	checkError(t, n.Join(ctx, none.Nodes[0].API(), "", false), "failed to authenticate with the cluster key")
 	checkJoins(t, n, api, "")
 	waitForMembership(t, n)
-	checkRefused(t, "the ID of a member", "member already", func() error {
+	checkRefused(t, "the ID of a member", "already a member", func() error {
 		return startOutsideNode(t, "a", cluster.Join{Key: harness.Key}).Join(ctx, api, "", false)
 	})
 	checkOpenFails(t, cluster.Config{Join: cluster.Join{Key: "short"}}, "at least 32")

@@ -43,7 +43,7 @@ type identity struct {
 }
 
 // emptyDirectoryHint ends the messages about damaged files.
-const emptyDirectoryHint = "Empty the directory, and the node joins its cluster again"
+const emptyDirectoryHint = "Empty the directory so that the node rejoins its cluster"
 
 // checksumField matches the checksum in an identity file.
 var checksumField = regexp.MustCompile(`"checksum": "([0-9a-f]{8})"`)
@@ -86,11 +86,11 @@ func loadIdentity(dir, wanted string, random io.Reader) (identity, error) {
 func (id identity) validate(dir, wanted string) error {
 	switch {
 	case id.Format > formatVersion:
-		return fmt.Errorf("data directory %s has format version %d, this build knows up to %d: it was written by a newer Grove", dir, id.Format, formatVersion)
+		return fmt.Errorf("data directory %s has format version %d, but this build supports up to %d: it was written by a newer Grove", dir, id.Format, formatVersion)
 	case id.Format < 1 || id.NodeID == "":
 		return fmt.Errorf("data directory: %s is not an identity file", identityFile(dir))
 	case wanted != "" && wanted != id.NodeID:
-		return fmt.Errorf("data directory %s belongs to node %q, the configuration says %q", dir, id.NodeID, wanted)
+		return fmt.Errorf("data directory %s belongs to node %q, but the configured node ID is %q", dir, id.NodeID, wanted)
 	}
 	if id.ClusterID == "" && hasLog(dir) {
 		return fmt.Errorf("data directory %s has a Raft log, but %s names no cluster", dir, identityFile(dir))
@@ -118,7 +118,7 @@ func APIAddr(dir string) (string, error) {
 func newIdentity(dir, wanted string, random io.Reader) (identity, error) {
 	id := identity{Format: formatVersion, NodeID: wanted}
 	if hasLog(dir) {
-		return id, fmt.Errorf("data directory %s has a Raft log, but no %s: it is not Grove's, or incomplete. %s", dir, identityFile(dir), emptyDirectoryHint)
+		return id, fmt.Errorf("data directory %s has a Raft log, but no %s: it is incomplete, or not a Grove data directory. %s", dir, identityFile(dir), emptyDirectoryHint)
 	}
 	r := make([]byte, 16)
 	if _, err := io.ReadFull(random, r); err != nil {

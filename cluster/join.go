@@ -87,7 +87,7 @@ func (n *Node) Join(ctx context.Context, api, token string, nonVoter bool) error
 		return errAlreadyMember()
 	}
 	if !n.joiner.requestMu.TryLock() {
-		return fsm.Errorf(fsm.Unavailable, "joining: another request to join is under way")
+		return fsm.Errorf(fsm.Unavailable, "joining: another join request is in progress")
 	}
 	defer n.joiner.requestMu.Unlock()
 	return n.joiner.join(ctx, joinRequest{api: api, token: token, nonVoter: nonVoter, keepCredentials: n.identity.clusterID() != ""})
@@ -104,7 +104,7 @@ const (
 
 // errAlreadyMember is the error of Join on a node that is in a cluster.
 func errAlreadyMember() error {
-	return fsm.Errorf(fsm.Invalid, "this node is in a cluster already: to have it join one, stop it, empty its data directory and start it again")
+	return fsm.Errorf(fsm.Invalid, "this node is already in a cluster: to join another one, stop the node, empty its data directory and start it again")
 }
 
 // joinRequest holds the parameters of a join.
@@ -136,7 +136,7 @@ func (j *joiner) join(ctx context.Context, req joinRequest) error {
 			return fsm.Errorf(fsm.Unavailable, "joining: %v", err)
 		}
 		if own := j.identity.clusterID(); own != "" && own != p.ClusterID {
-			return fsm.Errorf(fsm.Unavailable, "joining: %s is in cluster %s, the data directory of this node in cluster %s", req.api, p.ClusterID, own)
+			return fsm.Errorf(fsm.Unavailable, "joining: %s is in cluster %s, but the data directory of this node belongs to cluster %s", req.api, p.ClusterID, own)
 		}
 		fresh := !req.keepCredentials && (enroll || j.peers.tls.ClusterID() != p.ClusterID)
 		if fresh {
@@ -154,7 +154,7 @@ func (j *joiner) join(ctx context.Context, req joinRequest) error {
 			enroll = true // the stored credentials may predate a CA rotation
 			continue
 		case errors.As(err, &refused) && req.keepCredentials:
-			return fsm.Errorf(fsm.Invalid, "joining through %s again: %v. With an empty data directory this node joins as a new one", p.Leader, err)
+			return fsm.Errorf(fsm.Invalid, "joining through %s again: %v. With an empty data directory this node joins as a new member", p.Leader, err)
 		case errors.As(err, &refused):
 			return fsm.Errorf(fsm.Invalid, "joining through %s: %v", p.Leader, err)
 		case !errors.Is(err, rpc.ErrNotLeader) || ctx.Err() != nil:
@@ -171,7 +171,7 @@ func (j *joiner) completeJoin(cluster string, admitted uint64, nonVoter bool) er
 	defer j.identity.mu.Unlock()
 	switch {
 	case j.identity.current.ClusterID != "" && j.identity.current.ClusterID != cluster:
-		return fsm.Errorf(fsm.Invalid, "this node is in cluster %s already", j.identity.current.ClusterID)
+		return fsm.Errorf(fsm.Invalid, "this node is already in cluster %s", j.identity.current.ClusterID)
 	case j.raft.Get() == nil:
 		id := j.identity.current
 		id.ClusterID, id.JoinIndex, id.NonVoter = cluster, admitted, id.NonVoter || nonVoter
@@ -231,7 +231,7 @@ func (j *joiner) retryJoin() {
 		if time.Since(warned) >= retryJoinWarnInterval {
 			warned = time.Now()
 			for api, why := range last { // order: each is a message
-				j.cfg.Logger.Warn("this node is still in no cluster", "retry_join", api, "error", why)
+				j.cfg.Logger.Warn("this node has not joined a cluster yet", "retry_join", api, "error", why)
 			}
 		}
 		select {

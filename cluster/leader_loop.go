@@ -109,7 +109,7 @@ func (l *leaderLoop) establishLeadership(ctx context.Context, r *raft.Raft) {
 	}
 	l.leader.SetReady(term)
 	l.leader.Update(r, time.Now())
-	l.cfg.Logger.Info("this node leads", "term", term)
+	l.cfg.Logger.Info("this node is now the leader", "term", term)
 	l.tasks.Go(func() { l.runExpiry(ctx) })
 	l.onReady(ctx, r)
 }

@@ -37,7 +37,7 @@ type leaderTransfer struct {
 // target has just confirmed that it has the whole log. Without such a target nothing changes.
 func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
 	if !lt.mu.TryLock() {
-		return rpc.RefusedError("leadership is being transferred already")
+		return rpc.RefusedError("leadership is being transferred by another request")
 	}
 	defer lt.mu.Unlock()
 	r, err := lt.raft.Leading()
@@ -45,7 +45,7 @@ func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
 		return err
 	}
 	if wait := lt.raft.Scale(2*localraft.ElectionTimeout) - time.Since(lt.lastFailedTransfer); wait > 0 {
-		return rpc.RefusedError("leadership was not transferred a moment ago: wait " + wait.Round(time.Millisecond).String())
+		return rpc.RefusedError("leadership was not transferred: the last attempt failed a moment ago: wait " + wait.Round(time.Millisecond).String())
 	}
 	to, err := lt.selectSuccessor(ctx)
 	if err != nil {
@@ -66,7 +66,7 @@ func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
 	}
 	// The caller must no longer see this node as the leader.
 	lt.leader.Update(r, time.Now())
-	lt.cfg.Logger.Info("another node leads now", "id", to.Member.ID, "took", time.Since(begin))
+	lt.cfg.Logger.Info("another node is now the leader", "id", to.Member.ID, "took", time.Since(begin))
 	return nil
 }
 
@@ -142,7 +142,7 @@ func (lt *leaderTransfer) waitForCatchUp(ctx context.Context, r *raft.Raft, to n
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return to, rpc.RefusedError(fmt.Sprintf("leadership was not transferred: %s has the log up to %d of %d", to.Member.ID, in.LastIndex, r.LastIndex()))
+			return to, rpc.RefusedError(fmt.Sprintf("leadership was not transferred: %s has replicated only %d of %d log entries", to.Member.ID, in.LastIndex, r.LastIndex()))
 		}
 	}
 }
@@ -173,5 +173,5 @@ func (n *Node) Yield(ctx context.Context) {
 		n.cfg.Logger.Warn("failed to transfer leadership before stopping", "error", err)
 		return
 	}
-	n.cfg.Logger.Info("leadership was handed over")
+	n.cfg.Logger.Info("transferred leadership")
 }

@@ -37,12 +37,12 @@ func TestLeave(t *testing.T) {
 	}
 	apply(t, c.Leader(), &fsm.PutAutopilot{MinQuorum: new(uint64(4))})
 	next := slices.DeleteFunc(c.Followers(), func(n *harness.Node) bool { return n == leaver })[0]
-	if err := next.Leave(ctx); !isRefusal(err, fsm.Invalid, "4 must stay") {
+	if err := next.Leave(ctx); !isRefusal(err, fsm.Invalid, "needs at least 4") {
 		t.Errorf("leaving at min_quorum: %v", err)
 	}
 	apply(t, c.Leader(), &fsm.PutAutopilot{MinQuorum: new(uint64(0))})
 	leave(c, next)
 	l := c.Leader()
-	checkError(t, l.Leave(ctx), "3 must stay")
+	checkError(t, l.Leave(ctx), "needs at least 3")
 	create(c, l, 0)
 }

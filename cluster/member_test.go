@@ -231,7 +231,7 @@ func TestDataOfAnotherCluster(t *testing.T) {
 	n.Wipe("acknowledged")
 	replaceLog(t, n, b.Nodes[0].Dir())
 	n.Start()
-	awaitFailure(t, n, "is of cluster")
+	awaitFailure(t, n, "belongs to cluster")
 	if _, err := n.Propose(ctx, newToken(a, 0)); !isRefusal(err, fsm.Unavailable, "") {
 		t.Errorf("a node that has stopped: %v, want Unavailable", err)
 	}

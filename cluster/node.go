@@ -183,7 +183,7 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, rpc.RequestTimeout)
 	defer cancel()
 	if err := n.replica.WaitForIndex(ctx, index); err != nil {
-		return fsm.Errorf(fsm.Unavailable, "index %d is not applied here yet (at %d): %v", index, n.replica.Applied(), err)
+		return fsm.Errorf(fsm.Unavailable, "index %d is not applied on this node yet (at %d): %v", index, n.replica.Applied(), err)
 	}
 	return nil
 }

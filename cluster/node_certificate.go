@@ -28,7 +28,7 @@ func (ca *caService) renewCertificates() {
 		case err != nil:
 			ca.cfg.Logger.Error("failed to renew the node certificate", "error", err)
 		case done:
-			ca.cfg.Logger.Info("the certificate of this node was renewed", "until", ca.peers.tls.Current().Certificate.NotAfter)
+			ca.cfg.Logger.Info("renewed the node certificate", "until", ca.peers.tls.Current().Certificate.NotAfter)
 		}
 	}
 }

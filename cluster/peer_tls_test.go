@@ -147,7 +147,7 @@ func TestForeignNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer outside.Close()
-	if _, err := outside.peers.port.Dial(peertls.ProtoCalls, a.Addr(), time.Minute); err == nil || !strings.Contains(err.Error(), "in no cluster") {
+	if _, err := outside.peers.port.Dial(peertls.ProtoCalls, a.Addr(), time.Minute); err == nil || !strings.Contains(err.Error(), "not in a cluster") {
 		t.Errorf("a node without a cluster dials: %v", err)
 	}
 	if _, err := a.peers.port.Dial(peertls.ProtoCalls, outside.Addr(), time.Minute); err == nil {

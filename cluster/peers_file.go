@@ -27,7 +27,7 @@ func parsePeers(b []byte, self raft.ServerID) (c raft.Configuration, err error) 
 	d.DisallowUnknownFields()
 	if err = d.Decode(&peers); err == nil {
 		if _, end := d.Token(); end != io.EOF {
-			err = errors.New("something follows the list")
+			err = errors.New("unexpected text after the list of servers")
 		}
 	}
 	for _, p := range peers {
@@ -43,9 +43,9 @@ func parsePeers(b []byte, self raft.ServerID) (c raft.Configuration, err error) 
 	switch {
 	case err != nil:
 	case !slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter }):
-		err = errors.New("no server has a vote")
+		err = errors.New("no server is a voter")
 	case !slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.ID == self }):
-		err = fmt.Errorf("this node, %s, is not in it", self)
+		err = fmt.Errorf("this node, %s, is not in the list", self)
 	}
 	if err != nil {
 		return c, fmt.Errorf("%w. %s", err, peersFormatHint)
@@ -64,7 +64,7 @@ func checkPeer(others []raft.Server, s raft.Server) error {
 	}
 	for _, o := range others {
 		if o.ID == s.ID {
-			return fmt.Errorf("%s is in it twice", s.ID)
+			return fmt.Errorf("%s is listed twice", s.ID)
 		}
 		if o.Address == s.Address {
 			return fmt.Errorf("%s and %s have the same address, %s", o.ID, s.ID, s.Address)

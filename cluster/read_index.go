@@ -125,7 +125,7 @@ func (ri *readIndexer) voterInTerm(ctx context.Context, term uint64, s raft.Serv
 func (ri *readIndexer) serveTerm(context.Context, []byte) ([]byte, error) {
 	r := ri.raft.Get()
 	if r == nil {
-		return nil, rpc.RefusedError("this node is in no cluster")
+		return nil, rpc.RefusedError("this node is not in a cluster")
 	}
 	return binary.BigEndian.AppendUint64(nil, r.CurrentTerm()), nil
 }

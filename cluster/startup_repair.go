@@ -75,7 +75,7 @@ func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 		return nil, err
 	}
 	for _, err := range damage {
-		rc.cfg.Logger.Error("the data directory is damaged. Unreadable data is deleted, and the other nodes are asked for it", "error", err)
+		rc.cfg.Logger.Error("the data directory is damaged. Deleting the unreadable data and fetching it from the other nodes", "error", err)
 	}
 	if err := snapshots.DeleteDamaged(); err != nil || empty {
 		return nil, err
@@ -99,7 +99,7 @@ func (rc *recovery) checkRepairable(votes *raftlog.Stable, found *raftlog.Recove
 	case err == nil:
 		return nil
 	case missing && !rc.othersHaveLog(found, latest):
-		return fmt.Errorf("%w. No other node has the log entries from %d to %d. To go on without them, write this node into %s as the only member "+
+		return fmt.Errorf("%w. No other node has the log entries from %d to %d. To continue without them, list this node in %s as the only member "+
 			"(docs/cluster.md, \"Losing the majority\")", damage, max(found.Last, latest.Index)+1, found.Missing.Index, peersFile(rc.cfg.DataDir))
 	case empty || rc.identity.isBootstrapping():
 		return nil

@@ -132,7 +132,7 @@ func (g *voteGuard) hasAcknowledgedEntries() bool {
 		return false
 	}
 	if g.missing.until.CompareAndSwap(until, nil) {
-		g.cfg.Logger.Info("this node has the log entries again that it had lost, and votes", "until", until.Index)
+		g.cfg.Logger.Info("this node has recovered its lost log entries and votes again", "until", until.Index)
 	}
 	return !g.missing.comparing.Load()
 }

@@ -3,7 +3,7 @@ package engine
 import "fmt"
 
 // errNoSealer prevents a node without an encryption key from storing secrets in clear.
-var errNoSealer = Unreachable("this node has no key to seal secrets with yet")
+var errNoSealer = Unreachable("this node has no key for encrypting secrets yet")
 
 // Seal encrypts a secret for storage under name. Open can decrypt it only with the same name and in
 // the same mount.

@@ -105,7 +105,7 @@ func parseNumUses(v Values, name string) (uint32, error) {
 	case n < 0:
 		return 0, Invalid("'%s' cannot be negative", name)
 	case n > maxUses:
-		return 0, Invalid("field %s: at most %d uses can be counted", name, maxUses)
+		return 0, Invalid("field %s: at most %d uses are allowed", name, maxUses)
 	}
 	return uint32(n), nil
 }

@@ -35,7 +35,7 @@ func waitForIndex(rq *request.Context) error {
 		}
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil {
-			return apierror.BadRequest("header %s: %q is not an index, a decimal number", h, v)
+			return apierror.BadRequest("header %s: %q is not a log index: want a decimal number", h, v)
 		}
 		if err := rq.Node.Store.WaitIndex(rq.Ctx, n); err != nil {
 			return apierror.AsUnavailable(err)

@@ -125,7 +125,7 @@ func TestRenewOfALogin(t *testing.T) {
 	s.clock = s.clock.Add(time.Minute)
 	s.post(id, "auth/token/renew-self", nil).refused(400, "past the max TTL")
 	s.delete(rootID, "auth/ci/users/bob").want(204)
-	s.post(id, "auth/token/renew-self", nil).refused(400, "does not exist any more")
+	s.post(id, "auth/token/renew-self", nil).refused(400, "no longer exists")
 }
 
 func TestLockOutOfAUser(t *testing.T) {

@@ -60,10 +60,10 @@ const (
 
 func (l *Limits) validate() error {
 	if l.Requests < 0 || l.Waiting < 0 || l.Wait < 0 || l.BodyBytes < 0 || l.Memory < 0 {
-		return errors.New("limits of requests cannot be negative")
+		return errors.New("request limits cannot be negative")
 	}
 	if l.BodyBytes != 0 && l.BodyBytes < field.MaxBody {
-		return fmt.Errorf("max_body_memory = %d is below the largest body, %d bytes", l.BodyBytes, field.MaxBody)
+		return fmt.Errorf("max_body_memory = %d is below the maximum size of a body, %d bytes", l.BodyBytes, field.MaxBody)
 	}
 	l.Requests = cmp.Or(l.Requests, defaultRequests)
 	l.Waiting = cmp.Or(l.Waiting, defaultWaiting)

@@ -16,7 +16,7 @@ import (
 const maxAttempts = 20
 
 var (
-	errTooManyAttempts = apierror.New(http.StatusServiceUnavailable, "policies, roles or mounts change faster than this request can be authorised")
+	errTooManyAttempts = apierror.New(http.StatusServiceUnavailable, "policies, roles or mounts change faster than this request can be authorized")
 	errTooManyLogins   = apierror.New(http.StatusTooManyRequests, "too many logins from this address: try again later")
 )
 

@@ -177,4 +177,4 @@ func routeLabel(rt *request.Route) string {
 	return strings.Trim(path, "/")
 }
 
-var errUnprintable = apierror.New(http.StatusBadRequest, "the path has a character that cannot be printed, such as a control character: names consist of letters, digits, signs and plain spaces")
+var errUnprintable = apierror.New(http.StatusBadRequest, "the path has a character that cannot be printed, such as a control character: names consist of letters, digits, punctuation, symbols and plain spaces")

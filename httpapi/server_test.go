@@ -135,7 +135,7 @@ func (s *fakeStore) WaitIndex(ctx context.Context, index uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if index > s.index {
-		return fsm.Errorf(fsm.Unavailable, "index %d is not applied here yet", index)
+		return fsm.Errorf(fsm.Unavailable, "index %d is not applied on this node yet", index)
 	}
 	s.catchUp()
 	return ctx.Err()
@@ -177,7 +177,7 @@ func (c *fakeCluster) Init(ctx context.Context, init fsm.Initialize) error {
 
 func (c *fakeCluster) Join(_ context.Context, addr, token string, nonVoter bool) error {
 	if c.status.Initialized {
-		return fsm.Errorf(fsm.Invalid, "this node is in a cluster already")
+		return fsm.Errorf(fsm.Invalid, "this node is already in a cluster")
 	}
 	if nonVoter {
 		token += " without a vote"

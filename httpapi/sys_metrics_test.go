@@ -55,7 +55,7 @@ func TestMetrics(t *testing.T) {
 		t.Errorf("%d gauges, %d samples, %v", len(sum.Gauges), len(sum.Samples), err)
 	}
 	s.store.barrier = nil
-	s.get(rootID, "sys/metrics?format=xml").refused(400, "prometheus is allowed")
+	s.get(rootID, "sys/metrics?format=xml").refused(400, "use prometheus")
 }
 
 // TestTokenCountWithDeadTokens: counting under the lock and in a frozen copy both exclude dead

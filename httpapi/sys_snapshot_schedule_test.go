@@ -46,8 +46,8 @@ func TestAutomaticSnapshotsRefused(t *testing.T) {
 	for want, change := range map[string]obj{
 		`storage_type "aws-s3": only "local" is allowed`: {"storage_type": "aws-s3"},
 		`storage_type "": only "local" is allowed`:       {"storage_type": nil},
-		`path_prefix "backup": an absolute path`:         {"path_prefix": "backup"},
-		`path_prefix "": an absolute path`:               {"path_prefix": nil},
+		`path_prefix "backup": want the absolute path`:   {"path_prefix": "backup"},
+		`path_prefix "": want the absolute path`:         {"path_prefix": nil},
 		"interval 0s: 1s or more is allowed":             {"interval": nil},
 		"retain 0: 1 to 10000 is allowed":                {"retain": -3},
 		"retain 10001: 1 to 10000 is allowed":            {"retain": 1 << 40},

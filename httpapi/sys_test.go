@@ -265,7 +265,7 @@ func TestMembersDoNotJoin(t *testing.T) {
 	r := newAuditedServer(t)
 	r.enable("f", r.file)
 	before := len(r.lines())
-	r.post("", "sys/storage/raft/join", obj{"leader_api_addr": "http://b", "join_token": "gjt.x", "non_voter": true}).refused(400, "in a cluster already")
+	r.post("", "sys/storage/raft/join", obj{"leader_api_addr": "http://b", "join_token": "gjt.x", "non_voter": true}).refused(400, "already in a cluster")
 	lines := r.lines()[before:]
 	if len(r.cluster.asked) > 0 || len(lines) != 2 || lines[0]["request.path"] != "sys/storage/raft/join" {
 		t.Errorf("the cluster was asked to %q; recorded were %v", r.cluster.asked, lines)

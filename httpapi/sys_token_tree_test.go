@@ -41,7 +41,7 @@ func TestForest(t *testing.T) {
 	s.get(rootID, "sys/grove/forest?path=auth/token").want(200).is("data.tokens", 2).is("data.trees", 2)
 
 	s.get(rootID, "sys/grove/forest?accessor=none").refused(400, "invalid accessor")
-	s.get(rootID, "sys/grove/forest?path=a&accessor="+accessor(other)).refused(400, "accessor and path exclude each other")
+	s.get(rootID, "sys/grove/forest?path=a&accessor="+accessor(other)).refused(400, "accessor and path are mutually exclusive")
 	s.get(rootID, "sys/grove/forest?limit=10001").refused(400, "limit 10001: 0 to 10000 branches can be shown")
 	s.get(s.tokenWithPolicy(`path "sys/grove/forest" { capabilities = ["read"] }`), "sys/grove/forest").refused(403, "permission denied")
 }

@@ -195,7 +195,7 @@ func TestInvalidLocksAreRefused(t *testing.T) {
 		{obj{"ttl": "-1h"}, "want a duration"},
 		{obj{"until": "2001-01-01"}, "next 100 years"},
 		{obj{"until": "9999-01-01"}, "next 100 years"},
-		{obj{"ttl": "1h", "until": "2030-01-01"}, "not both"},
+		{obj{"ttl": "1h", "until": "2030-01-01"}, "mutually exclusive"},
 		{obj{"simulate": true}, `unknown field "simulate"`},
 	} {
 		s.lockTeam(tc.body).refused(400, tc.want)

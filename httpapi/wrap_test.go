@@ -155,7 +155,7 @@ func TestWrapFails(t *testing.T) {
 	s.store.beforePropose = func() {
 		s.store.beforePropose = func() { s.store.propose = func() error { return fsm.Errorf(fsm.Unavailable, "no leader") } }
 	}
-	s.call("POST", rootID, "auth/token/renew", obj{"token": child}, wrapHeader, "60").refused(500, "the request was done, but its response could not be wrapped: no leader")
+	s.call("POST", rootID, "auth/token/renew", obj{"token": child}, wrapHeader, "60").refused(500, "the request succeeded, but its response could not be wrapped: no leader")
 }
 
 func TestWrapTTL(t *testing.T) {

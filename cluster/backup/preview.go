@@ -19,7 +19,7 @@ func (svc *Service) Preview(ctx context.Context, body io.Reader, force bool) (re
 		return report, localraft.NoClusterError()
 	}
 	if !svc.previewSem.TryAcquire() {
-		return report, fsm.Errorf(fsm.Unavailable, "another restore is being previewed at this node: try again later")
+		return report, fsm.Errorf(fsm.Unavailable, "another restore is being previewed on this node: try again later")
 	}
 	defer svc.previewSem.Release()
 	m, err := decodeSnapshot(body)

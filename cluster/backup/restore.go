@@ -27,7 +27,7 @@ const restoreListLimit = 1000
 // rpc.NotApplied is true for the error, nothing was restored.
 func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bool) (fsm.RestoreReport, error) {
 	if !svc.restoreSem.TryAcquire() {
-		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: try again when that is done")
+		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: try again when that restore has finished")
 	}
 	defer svc.restoreSem.Release()
 	m, err := readSnapshot(file)
@@ -86,7 +86,7 @@ func (svc *Service) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machi
 	}
 	file, size, err := svc.spoolState(image)
 	if err != nil {
-		return c, rpc.RefusedError(fmt.Sprintf("the state to restore could not be written, and nothing was changed: %v", err))
+		return c, rpc.RefusedError(fmt.Sprintf("failed to write the restored state; nothing was changed: %v", err))
 	}
 	defer closeAndRemove(file)
 	svc.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster, "snapshot_time", c.At.Time(),

@@ -121,7 +121,7 @@ func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 		return fsm.SnapshotExport{}, err
 	}
 	if !svc.saveSem.TryAcquire() {
-		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "%d snapshots are being saved at this node already: try again later", maxSaves)
+		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "%d snapshots are already being saved on this node: try again later", maxSaves)
 	}
 	f, err := svc.cfg.Node.Freeze()
 	if err != nil {

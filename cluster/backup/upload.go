@@ -115,7 +115,7 @@ func (svc *Service) spoolUpload(r io.Reader) (*os.File, int64, error) {
 		case errors.Is(err, snapshot.ErrCorrupt):
 			return nil, 0, fsm.Errorf(fsm.Invalid, "invalid snapshot, nothing was changed: %v", err)
 		}
-		return nil, 0, fsm.Errorf(fsm.Invalid, "the snapshot broke off after %d bytes; nothing was restored: %v", size, err)
+		return nil, 0, fsm.Errorf(fsm.Invalid, "the snapshot upload was interrupted after %d bytes; nothing was restored: %v", size, err)
 	}
 	return f, size, nil
 }

@@ -76,7 +76,7 @@ func (cm *Monitor) clockSkew() time.Duration {
 // Check returns an error if the local clock is too far off to stamp entries.
 func (cm *Monitor) Check() error {
 	if d := cm.clockSkew(); d.Abs() > cm.voters.limit {
-		return fmt.Errorf("its clock is %s from the median of the voters, %s are allowed", d.Round(time.Millisecond), cm.voters.limit)
+		return fmt.Errorf("its clock is %s from the median of the voters, and the limit is %s", d.Round(time.Millisecond), cm.voters.limit)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (cm *Monitor) Run(transferLeadership func(context.Context) error) {
 		cm.logClockSkew()
 		if _, err := cm.cfg.Raft.Leading(); err == nil && cm.Check() != nil {
 			if err := transferLeadership(cm.cfg.Tasks.Context()); err != nil {
-				cm.cfg.Logger.Error("this node leads with a wrong clock, refuses writes, and cannot hand over", "error", err)
+				cm.cfg.Logger.Error("the leader's clock is wrong and leadership cannot be transferred: refusing writes", "error", err)
 			}
 		}
 		select {

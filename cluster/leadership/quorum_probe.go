@@ -93,9 +93,9 @@ func (l *Tracker) noLeaderReason() string {
 	}
 	switch s := l.latestProbe(); {
 	case s.responding > s.voters/2:
-		return fmt.Sprintf("%d of %d voters answer, but they have elected no leader: start the others, and see the logs", s.responding, s.voters)
+		return fmt.Sprintf("%d of %d voters answer, but they have elected no leader: start the other voters and check their logs", s.responding, s.voters)
 	case s.voters > 0:
 		return fmt.Sprintf("%d of %d voters answer, %d are needed", s.responding, s.voters, s.voters/2+1)
 	}
-	return "the cluster has no quorum, or an election is going on"
+	return "the cluster has no quorum, or an election is in progress"
 }

@@ -72,10 +72,10 @@ func (svc *Service) addServer(ctx context.Context, r *raft.Raft, in nodeinfo.Inf
 	case known && s.Address == addr:
 		return nil
 	case known && s.Suffrage == raft.Voter:
-		svc.cfg.Logger.Info("a node has moved", "id", id, "from", s.Address, "to", addr)
+		svc.cfg.Logger.Info("a node changed its address", "id", id, "from", s.Address, "to", addr)
 		return membershipError(svc.cfg.Raft.WaitForFuture(r.AddVoter(id, addr, 0, ChangeTimeout)))
 	}
-	svc.cfg.Logger.Info("a node joins", "id", id, "address", addr)
+	svc.cfg.Logger.Info("adding a node to the cluster", "id", id, "address", addr)
 	return membershipError(svc.cfg.Raft.WaitForFuture(r.AddNonvoter(id, addr, 0, ChangeTimeout)))
 }
 
@@ -89,7 +89,7 @@ func (svc *Service) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error
 	case known && svc.IncarnationOf(in.Member.ID) != "" && in.Incarnation != svc.IncarnationOf(in.Member.ID):
 		return rpc.RefusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", id))
 	case in.Returning && !known:
-		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster (any more)", id))
+		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster, or was removed", id))
 	case !known && in.Trust.Version < trust.Version:
 		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s predate a rotation of the cluster's CA: join with a new join token", id))
 	}
@@ -136,7 +136,7 @@ func (svc *Service) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claima
 	if err := svc.cfg.ConfirmLeadership(); err != nil {
 		return fmt.Errorf("no majority answers: %w", err)
 	}
-	svc.cfg.Logger.Warn("a new node replaces the member that had its address", "id", claimant, "address", addr, "other", old)
+	svc.cfg.Logger.Warn("replacing a member with a new node at the same address", "id", claimant, "address", addr, "other", old)
 	return membershipError(svc.cfg.Raft.WaitForFuture(r.RemoveServer(old, 0, ChangeTimeout)))
 }
 

@@ -55,7 +55,7 @@ func (svc *Service) CheckMemberGone(ctx context.Context, r *raft.Raft, node pki.
 			return nil
 		}
 	}
-	return rpc.RefusedError(fmt.Sprintf("node %s is a member already, and answers: remove it first (`grove operator raft remove-peer`), or give the new node another node_id. If this is that node with its data lost, wait a few seconds", node.Node))
+	return rpc.RefusedError(fmt.Sprintf("node %s is already a member and is reachable: remove it first (`grove operator raft remove-peer`), or give the new node another node_id. If that node has lost its data and is rejoining, wait a few seconds", node.Node))
 }
 
 // timeSinceContact returns the time since a member last answered, at most the time since this node

@@ -83,7 +83,7 @@ func (svc *Service) logMemoryLevel(logged fsm.MemoryLevel) fsm.MemoryLevel {
 	case level == fsm.MemoryLow && logged == fsm.MemoryOK:
 		svc.cfg.Logger.Warn("the memory budget is almost used up", append(figures, "remedy", s.Remedy())...)
 	case s.Percent() < memoryRecoveredPercent && logged != fsm.MemoryOK:
-		svc.cfg.Logger.Info("the memory budget has room again", figures...)
+		svc.cfg.Logger.Info("memory usage is within the budget again", figures...)
 	default:
 		return logged
 	}

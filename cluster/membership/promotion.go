@@ -68,11 +68,11 @@ func (svc *Service) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID,
 	case in.Member.ID != string(id):
 		return fmt.Errorf("node %s answers at its address", in.Member.ID)
 	case in.NonVoter || in.MayNotVote:
-		return fmt.Errorf("it does not want a vote, or has lost its log")
+		return fmt.Errorf("it is a permanent non-voter, or has lost its log")
 	case in.Applied+svc.maxTrailingLogs() < r.LastIndex():
 		return fmt.Errorf("it is at entry %d, the leader at %d", in.Applied, r.LastIndex())
 	}
-	svc.cfg.Logger.Info("a node has caught up and gets a vote", "id", id)
+	svc.cfg.Logger.Info("promoting a node to voter: it has caught up", "id", id)
 	return svc.cfg.Raft.WaitForFuture(r.AddVoter(id, addr, 0, ChangeTimeout))
 }
 

@@ -60,7 +60,7 @@ func (svc *Service) ServeLeave(ctx context.Context, arg []byte) ([]byte, error) 
 	case !ok:
 		return nil, nil
 	case s.Suffrage == raft.Voter && voters <= least:
-		return nil, rpc.RefusedError(fmt.Sprintf("node %s stays a member: the cluster has %d voters, and %d must stay", id, voters, least))
+		return nil, rpc.RefusedError(fmt.Sprintf("node %s stays a member: the cluster has %d voters, and needs at least %d", id, voters, least))
 	}
 	if err := svc.cfg.Raft.WaitForFuture(r.RemoveServer(raft.ServerID(id), 0, ChangeTimeout)); err != nil {
 		return nil, membershipError(err)
@@ -94,6 +94,6 @@ func (svc *Service) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 	if err := svc.cfg.Raft.WaitForFuture(p.raft.RemoveServer(id, 0, ChangeTimeout)); err != nil {
 		return err
 	}
-	svc.cfg.Logger.Warn("a dead node was taken out of the cluster", "id", id, "silent for", p.timeSinceContact(string(id)).Round(time.Second))
+	svc.cfg.Logger.Warn("removed a dead node from the cluster", "id", id, "silent for", p.timeSinceContact(string(id)).Round(time.Second))
 	return nil
 }

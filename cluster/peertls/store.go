@@ -72,9 +72,9 @@ func Load(cfg Config, id Owner) (*Store, error) {
 	case c == nil:
 		return t, nil
 	case id.ClusterID != "" && c.Name.Cluster != id.ClusterID && !id.Bootstrapping:
-		return nil, fmt.Errorf("the credentials in %s are of cluster %s, the data directory is of cluster %s", cfg.DataDir, c.Name.Cluster, id.ClusterID)
+		return nil, fmt.Errorf("the credentials in %s belong to cluster %s, but the data directory belongs to cluster %s", cfg.DataDir, c.Name.Cluster, id.ClusterID)
 	case c.Name.Node != id.NodeID:
-		return nil, fmt.Errorf("the credentials in %s are of node %s, the data directory is of node %s", cfg.DataDir, c.Name.Node, id.NodeID)
+		return nil, fmt.Errorf("the credentials in %s belong to node %s, but the data directory belongs to node %s", cfg.DataDir, c.Name.Node, id.NodeID)
 	}
 	if err := t.activate(c); err != nil {
 		return nil, err

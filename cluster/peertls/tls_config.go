@@ -28,7 +28,7 @@ var (
 	// ErrOtherNode means that a dial reached a member other than the expected one.
 	ErrOtherNode = errors.New("another node answers")
 	// errWrongKey means that the peer did not prove the cluster key.
-	errWrongKey = errors.New("the peer does not prove the cluster key: it has another one, or none")
+	errWrongKey = errors.New("the peer failed to authenticate with the cluster key: its key is different or missing")
 )
 
 // activate builds the TLS configurations for new connections. Sessions of the previous
@@ -64,7 +64,7 @@ func (t *Store) activate(c *pki.Credentials) error {
 	s.server.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
 		switch {
 		case len(h.SupportedProtos) != 1:
-			return nil, errors.New("the peer names no protocol of the cluster port")
+			return nil, errors.New("the peer offers no protocol that the cluster port supports")
 		case h.SupportedProtos[0] == ProtoKey:
 			return byKey, nil
 		case h.SupportedProtos[0] == ProtoToken:
@@ -107,7 +107,7 @@ func (t *Store) verifyClusterKey(cs tls.ConnectionState) error {
 var noClusterTLS = &tls.Config{
 	MinVersion: tls.VersionTLS13,
 	GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return nil, errors.New("this node is in no cluster yet")
+		return nil, errors.New("this node is not in a cluster yet")
 	},
 }
 
@@ -124,7 +124,7 @@ func (t *Store) serverConfig() *tls.Config {
 func (t *Store) ClientConfig(proto, expect string) (*tls.Config, error) {
 	s := t.current.Load()
 	if s == nil {
-		return nil, errors.New("this node is in no cluster yet")
+		return nil, errors.New("this node is not in a cluster yet")
 	}
 	c := s.client.Clone()
 	c.NextProtos = []string{proto}

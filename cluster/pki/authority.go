@@ -67,7 +67,7 @@ func (a Authority) Fingerprint() Fingerprint { return sha256.Sum256(a.Certificat
 func (a Authority) WithKey(seed []byte) (Authority, error) {
 	key, err := keyOfSeed(seed)
 	if err == nil && !key.Public().(ed25519.PublicKey).Equal(a.Certificate.PublicKey) {
-		err = errors.New("the key is not that of the certificate")
+		err = errors.New("the private key does not match the certificate")
 	}
 	return Authority{Certificate: a.Certificate, Key: key}, err
 }
@@ -75,7 +75,7 @@ func (a Authority) WithKey(seed []byte) (Authority, error) {
 // Issue signs a certificate for a node's public key. The certificate never outlives the authority.
 func (a Authority) Issue(random io.Reader, n Name, key ed25519.PublicKey, now time.Time, life time.Duration) (*x509.Certificate, error) {
 	if a.Key == nil {
-		return nil, errors.New("this node does not hold the key of the authority")
+		return nil, errors.New("this node does not hold the key of the CA")
 	}
 	serial, err := newSerial(random)
 	if err != nil {
@@ -111,7 +111,7 @@ func sign(random io.Reader, t, parent *x509.Certificate, key ed25519.PublicKey, 
 func newKey(random io.Reader) (ed25519.PrivateKey, error) {
 	seed := make([]byte, ed25519.SeedSize)
 	if _, err := io.ReadFull(random, seed); err != nil {
-		return nil, fmt.Errorf("making a key: %w", err)
+		return nil, fmt.Errorf("generating a key: %w", err)
 	}
 	return ed25519.NewKeyFromSeed(seed), nil
 }
@@ -119,7 +119,7 @@ func newKey(random io.Reader) (ed25519.PrivateKey, error) {
 func newSerial(random io.Reader) (*big.Int, error) {
 	b := make([]byte, 16)
 	if _, err := io.ReadFull(random, b); err != nil {
-		return nil, fmt.Errorf("numbering a certificate: %w", err)
+		return nil, fmt.Errorf("generating a certificate serial number: %w", err)
 	}
 	b[0] &= 0x7f // positive
 	b[15] |= 1   // not zero

@@ -43,7 +43,7 @@ func (b *Bundle) WithAuthorities(version uint64, certificates [][]byte, issuer i
 	for _, der := range certificates {
 		c, err := x509.ParseCertificate(der)
 		if err != nil {
-			return next, fmt.Errorf("certificate of an authority: %w", err)
+			return next, fmt.Errorf("CA certificate: %w", err)
 		}
 		a := Authority{Certificate: c}
 		if held, ok := b.Find(a.Fingerprint()); ok {
@@ -52,7 +52,7 @@ func (b *Bundle) WithAuthorities(version uint64, certificates [][]byte, issuer i
 		next.Authorities = append(next.Authorities, a)
 	}
 	if issuer < 0 || issuer >= len(next.Authorities) {
-		return next, fmt.Errorf("issuer %d is not one of the %d authorities", issuer, len(next.Authorities))
+		return next, fmt.Errorf("issuer %d is not one of the %d CAs", issuer, len(next.Authorities))
 	}
 	return next, nil
 }
@@ -68,7 +68,7 @@ func (b *Bundle) Verify(cluster string, leaf *x509.Certificate, usage x509.ExtKe
 	var stranger x509.UnknownAuthorityError
 	switch {
 	case errors.As(err, &stranger):
-		return Name{}, fmt.Errorf("%w: its certificate is not signed by the cluster's authority", ErrForeignPeer)
+		return Name{}, fmt.Errorf("%w: its certificate is not signed by the cluster's CA", ErrForeignPeer)
 	case err != nil:
 		return Name{}, fmt.Errorf("the peer's certificate: %w", err)
 	}

@@ -150,7 +150,7 @@ func (c *Credentials) grant() grantJSON {
 // credentials is the inverse of grant, with the node's key.
 func (g grantJSON) credentials(seed []byte) (*Credentials, error) {
 	if g.Format > formatVersion {
-		return nil, fmt.Errorf("format version %d, this build knows up to %d: written by a newer Grove", g.Format, formatVersion)
+		return nil, fmt.Errorf("format version %d, but this build supports up to %d: written by a newer Grove", g.Format, formatVersion)
 	}
 	c := &Credentials{Name: Name{g.ClusterID, g.NodeID, g.Incarnation}, Bundle: Bundle{Version: g.Version, Issuer: g.Issuer}}
 	var err error
@@ -163,11 +163,11 @@ func (g grantJSON) credentials(seed []byte) (*Credentials, error) {
 	for i, j := range g.Authorities {
 		var a Authority
 		if a.Certificate, err = x509.ParseCertificate(j.Certificate); err != nil {
-			return nil, fmt.Errorf("authority %d: certificate: %w", i, err)
+			return nil, fmt.Errorf("CA %d: certificate: %w", i, err)
 		}
 		if len(j.Key) > 0 {
 			if a, err = a.WithKey(j.Key); err != nil {
-				return nil, fmt.Errorf("authority %d: key: %w", i, err)
+				return nil, fmt.Errorf("CA %d: key: %w", i, err)
 			}
 		}
 		c.Bundle.Authorities = append(c.Bundle.Authorities, a)
@@ -193,17 +193,17 @@ func keyOfSeed(seed []byte) (ed25519.PrivateKey, error) {
 // because it can be renewed.
 func (c *Credentials) validate() error {
 	if c.Bundle.Issuer < 0 || c.Bundle.Issuer >= len(c.Bundle.Authorities) {
-		return errors.New("no authority that signs")
+		return errors.New("no issuing CA")
 	}
 	if c.Bundle.Issuing().Key == nil {
-		return errors.New("the key of the authority that signs is missing")
+		return errors.New("the key of the issuing CA is missing")
 	}
 	if !c.Key.Public().(ed25519.PublicKey).Equal(c.Certificate.PublicKey) {
-		return errors.New("the key is not that of the certificate")
+		return errors.New("the private key does not match the certificate")
 	}
 	n, err := c.Bundle.Verify(c.Name.Cluster, c.Certificate, x509.ExtKeyUsageServerAuth, c.Certificate.NotBefore)
 	if err == nil && n != c.Name {
-		err = fmt.Errorf("the certificate is of node %q of cluster %q, want %q of %q", n.Node, n.Cluster, c.Name.Node, c.Name.Cluster)
+		err = fmt.Errorf("the certificate belongs to node %q of cluster %q, want %q of %q", n.Node, n.Cluster, c.Name.Node, c.Name.Cluster)
 	}
 	return err
 }
@@ -236,7 +236,7 @@ func Load(dir string) (*Credentials, error) {
 		c, err = f.credentials(f.Key)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("credentials: %s is damaged (put a copy back, or take the node out of the cluster and join it again with an empty data directory): %w", name, err)
+		return nil, fmt.Errorf("credentials: %s is damaged (restore the file, or remove the node from the cluster and join it again with an empty data directory): %w", name, err)
 	}
 	return c, nil
 }

@@ -27,7 +27,7 @@ func NewApplicant(random io.Reader, node, incarnation string) (*Applicant, error
 func (a *Applicant) Request(random io.Reader) ([]byte, error) {
 	der, err := x509.CreateCertificateRequest(random, &x509.CertificateRequest{Subject: pkix.Name{CommonName: a.Node, SerialNumber: a.Incarnation}}, a.key)
 	if err != nil {
-		return nil, fmt.Errorf("making a certificate request: %w", err)
+		return nil, fmt.Errorf("creating a certificate request: %w", err)
 	}
 	return der, nil
 }

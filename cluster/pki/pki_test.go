@@ -76,11 +76,11 @@ func TestVerify(t *testing.T) {
 		"own":                          {a.Certificate, now, false, ""},
 		"a clock half an hour behind":  {a.Certificate, now.Add(-30 * time.Minute), false, ""},
 		"another node":                 {issue(Name{"a", "n2", "b"}), now, false, ""},
-		"another cluster of that name": {newTestCredentials(t, "a", "n1").Certificate, now, true, "not signed by the cluster's authority"},
+		"another cluster of that name": {newTestCredentials(t, "a", "n1").Certificate, now, true, "not signed by the cluster's CA"},
 		"another cluster's name":       {issue(Name{"b", "n1", "b"}), now, true, "names cluster b"},
 		"expired":                      {a.Certificate, now.Add(week + time.Second), false, "expired"},
 		"not valid yet":                {a.Certificate, now.Add(-2 * time.Hour), false, "not yet valid"},
-		"signed by itself":             {bare.Leaf, now, true, "not signed by the cluster's authority"},
+		"signed by itself":             {bare.Leaf, now, true, "not signed by the cluster's CA"},
 		"the authority itself":         {a.Bundle.Issuing().Certificate, now, false, "names no node"},
 	} {
 		_, err := a.Bundle.Verify("a", c.leaf, x509.ExtKeyUsageServerAuth, c.at)

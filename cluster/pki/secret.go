@@ -34,7 +34,7 @@ type JoinToken struct {
 func NewJoinToken(random io.Reader, authority Fingerprint) (JoinToken, error) {
 	t := JoinToken{Authority: authority}
 	if _, err := io.ReadFull(random, t.secret[:]); err != nil {
-		return t, fmt.Errorf("minting a join token: %w", err)
+		return t, fmt.Errorf("generating a join token: %w", err)
 	}
 	return t, nil
 }
@@ -70,7 +70,7 @@ func (t JoinToken) VerifyMember(chain []*x509.Certificate, now time.Time) (Name,
 			return b.Verify(n.Cluster, chain[0], x509.ExtKeyUsageServerAuth, now)
 		}
 	}
-	return Name{}, fmt.Errorf("%w: it does not show the authority that the join token names; the token is from another cluster, or from before a rotation: create a new one", ErrForeignPeer)
+	return Name{}, fmt.Errorf("%w: it does not present the CA that the join token names; the token is from another cluster, or from before a rotation: create a new one", ErrForeignPeer)
 }
 
 // Key returns the key pair that proves possession of the token.
@@ -84,7 +84,7 @@ func (t JoinToken) Hash() [32]byte { return HashKey(t.Key().Public().(ed25519.Pu
 func ClusterKey(secret string) (ed25519.PrivateKey, error) {
 	secret = strings.TrimSpace(secret)
 	if len(secret) < MinClusterKey {
-		return nil, fmt.Errorf("a cluster key has at least %d characters, and is random: openssl rand -hex 32", MinClusterKey)
+		return nil, fmt.Errorf("a cluster key must be random and have at least %d characters: generate one with openssl rand -hex 32", MinClusterKey)
 	}
 	return deriveKey([]byte(secret), "cluster key"), nil
 }

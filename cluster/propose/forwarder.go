@@ -104,7 +104,7 @@ func (f *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, err
 	}
 	p := &proposal{item: fsm.Item{Kind: k, Body: body}, start: time.Now(), done: make(chan proposalResult, 1)}
 	if !f.enqueue(p) {
-		return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "this node is overloaded: too many commands wait")
+		return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "this node is overloaded: too many commands are waiting")
 	}
 	return f.waitForResult(ctx, p)
 }
@@ -119,7 +119,7 @@ func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result,
 		case a := <-p.done:
 			return a.result, a.err
 		case <-ctx.Done():
-			return f.abandon(p, "not done within the request's deadline")
+			return f.abandon(p, "not completed within the request's deadline")
 		case <-f.cfg.Tasks.Done():
 			return f.abandon(p, "this node is shutting down")
 		case <-t.C:

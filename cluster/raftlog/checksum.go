@@ -44,7 +44,7 @@ func VerifyChecksum(l *raft.Log) error {
 	case len(l.Extensions) == 0:
 		return nil
 	case len(l.Extensions) != checksumBytes || l.Extensions[0] != checksumVersion:
-		return fmt.Errorf("log entry %d: %w: unknown form of checksum", l.Index, ErrDamaged)
+		return fmt.Errorf("log entry %d: %w: unknown checksum format", l.Index, ErrDamaged)
 	case binary.LittleEndian.Uint32(l.Extensions[1:]) != checksum(l):
 		return fmt.Errorf("log entry %d: %w: its checksum does not match", l.Index, ErrDamaged)
 	}

@@ -57,7 +57,7 @@ func OpenStable(dir string) (*Stable, error) {
 
 // votesLostError tells the operator how to recover a node that has lost the record of its vote.
 func votesLostError(dir string, why error) error {
-	return fmt.Errorf("%w. Without this file the node's last vote is unknown. Empty the data directory %s, and the node joins the cluster again", why, dir)
+	return fmt.Errorf("%w. Without this file the node's last vote is unknown. Empty the data directory %s so that the node rejoins the cluster", why, dir)
 }
 
 // CheckVotes returns an error if the term or the vote in raft.db is older than one that the node

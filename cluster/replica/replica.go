@@ -131,7 +131,7 @@ func (r *Replica) Stop(err error) {
 	if !r.stopError.CompareAndSwap(nil, &err) {
 		return
 	}
-	r.cfg.Logger.Error("this replica cannot be trusted any more and stops", "error", err)
+	r.cfg.Logger.Error("the state cannot be trusted: stopping replica", "error", err)
 	r.failed <- err
 	close(r.stopped)
 }

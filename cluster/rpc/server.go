@@ -85,7 +85,7 @@ func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream) {
 	in := bufio.NewReaderSize(st, 4096)
 	kind, arg, err := ReadFrame(in)
 	if err != nil {
-		c.cfg.Logger.Warn("bad call", "from", st.RemoteAddr(), "error", err)
+		c.cfg.Logger.Warn("invalid call from a peer", "from", st.RemoteAddr(), "error", err)
 		return
 	}
 	if kind == CallRestore {

@@ -29,7 +29,7 @@ type Key [KeyLength]byte
 func NewKey(random io.Reader) (Key, error) {
 	var k Key
 	if _, err := io.ReadFull(random, k[:]); err != nil {
-		return k, fmt.Errorf("making a seal key: %w", err)
+		return k, fmt.Errorf("generating a seal key: %w", err)
 	}
 	return k, nil
 }
@@ -100,7 +100,7 @@ func sealInto(head []byte, c cipher.AEAD, random io.Reader, plain, context []byt
 	n := len(head)
 	out := append(make([]byte, 0, n+c.NonceSize()+len(plain)+c.Overhead()), head...)[:n+c.NonceSize()]
 	if _, err := io.ReadFull(random, out[n:]); err != nil {
-		return nil, fmt.Errorf("making a nonce: %w", err)
+		return nil, fmt.Errorf("generating a nonce: %w", err)
 	}
 	return c.Seal(out, out[n:], plain, context), nil
 }

@@ -54,7 +54,7 @@ func (k *Keyring) Seal(plain, context []byte) ([]byte, error) {
 	r := k.currentRing()
 	last := r.Last()
 	if last.Term == 0 {
-		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not made yet: try again in a moment")
+		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not initialized yet: try again in a moment")
 	}
 	c, err := k.cipher(r, last)
 	if err != nil {
@@ -106,7 +106,7 @@ func (k *Keyring) Mint() (keyring.Key, error) {
 	case own.IsZero():
 		return next, fsm.Errorf(fsm.Unavailable, "this node has no seal key yet")
 	case next.Cluster == "":
-		return next, fsm.Errorf(fsm.Unavailable, "this node is in no cluster yet")
+		return next, fsm.Errorf(fsm.Unavailable, "this node is not in a cluster yet")
 	}
 	data, err := NewKey(k.random)
 	if err != nil {

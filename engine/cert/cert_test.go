@@ -331,7 +331,7 @@ func TestRenew(t *testing.T) {
 	renews("policies have changed")
 	w.Write("config", values{"disable_binding": true})
 	w.Must(engine.Delete, "certs/web", nil)
-	renews(`certificate entry "web" does not exist any more`)
+	renews(`certificate entry "web" no longer exists`)
 }
 
 func TestConfig(t *testing.T) {

@@ -123,7 +123,7 @@ func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record
 	case err != nil:
 		return engine.RenewalTTLs{}, err
 	case e == nil:
-		return engine.RenewalTTLs{}, engine.Invalid("certificate entry %q does not exist any more, not renewing", name)
+		return engine.RenewalTTLs{}, engine.Invalid("certificate entry %q no longer exists, not renewing", name)
 	case !engine.SamePolicies(e.Policies, rec.Policies):
 		return engine.RenewalTTLs{}, engine.Invalid("policies have changed, not renewing")
 	}

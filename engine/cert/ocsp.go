@@ -204,7 +204,7 @@ func (q *ocspQuery) send(ctx context.Context, server string) error {
 	}
 	a, err := ocsp.ParseResponseForCert(b, q.cert, nil)
 	if err != nil || !matchesIssuer(a.TBSResponseData, q.cert, q.issuer, a.IssuerHash) {
-		return errors.New("answers with something other than the status of the certificate")
+		return errors.New("returned a response that is not the status of the certificate")
 	}
 	return q.checkResponse(a)
 }

@@ -94,13 +94,13 @@ func TestOCSP(t *testing.T) {
 		"issued in the future":       {func(_ *testMount, r *responder) { r.thisUpdate = r.thisUpdate.Add(hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
 		"older than the maximum age": {func(_ *testMount, r *responder) { r.thisUpdate = r.thisUpdate.Add(-3 * hour) }, fsm.Unavailable, "a status that is outdated or not yet valid", false},
 		"no next update":             {set: func(_ *testMount, r *responder) { r.nextUpdate = time.Time{} }},
-		"other serial number":        {func(_ *testMount, r *responder) { r.serial = big.NewInt(7) }, fsm.Unavailable, "something other than the status", false},
+		"other serial number":        {func(_ *testMount, r *responder) { r.serial = big.NewInt(7) }, fsm.Unavailable, "not the status", false},
 		"other issuer": {func(w *testMount, r *responder) {
 			s := w.authority("another")
 			r.issuer = s.Cert
 			r.signWith(s.Cert, s.Key())
 			w.Write("certs/web", values{"ocsp_ca_certificates": s.PEM()})
-		}, fsm.Unavailable, "something other than the status", false},
+		}, fsm.Unavailable, "not the status", false},
 		"down": {func(w *testMount, _ *responder) {
 			w.Write("certs/web", values{"ocsp_servers_override": []string{"http://" + enginetest.ClosedPort(w)}})
 		}, fsm.Unavailable, "refuses connections", false},

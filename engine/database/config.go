@@ -212,7 +212,7 @@ func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]str
 	}
 	p := d.plugins[c.Plugin]
 	if p == nil {
-		return nil, engine.Invalid("plugin_name %q is not known: allowed are %s", c.Plugin, strings.Join(d.pluginNames(), ", "))
+		return nil, engine.Invalid("plugin_name %q is unknown: want one of %s", c.Plugin, strings.Join(d.pluginNames(), ", "))
 	}
 	if err := a.updateValues(rq, p.Fields().Kinds()); err != nil {
 		return nil, err

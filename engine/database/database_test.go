@@ -218,7 +218,7 @@ func TestConfig(t *testing.T) {
 	for text, v := range map[string]engine.Values{
 		"wrong password":   {"password": "no"},
 		"port 13":          {"port": int64(13), "verify_connection": false},
-		"allowed are fake": {"plugin_name": "other"},
+		"want one of fake": {"plugin_name": "other"},
 	} {
 		w.Refused(fsm.Invalid, text, engine.Write, "config/main", v)
 	}
@@ -249,7 +249,7 @@ func TestRootRotation(t *testing.T) {
 		t.Fatal("the server has not changed it")
 	}
 	w.issue()
-	w.Refused(fsm.Unavailable, "being changed already", engine.Write, "rotate-root/main", nil)
+	w.Refused(fsm.Unavailable, "already being changed", engine.Write, "rotate-root/main", nil)
 
 	w.Now = w.Now.Add(rotationTimeout)
 	w.down = true
@@ -348,7 +348,7 @@ func TestStatic(t *testing.T) {
 	w.loseReplies = true
 	w.Refused(fsm.Unavailable, "no answer", engine.Write, "rotate-role/app", nil)
 	w.loseReplies = false
-	w.Refused(fsm.Unavailable, "being changed already", engine.Write, "rotate-role/app", nil)
+	w.Refused(fsm.Unavailable, "already being changed", engine.Write, "rotate-role/app", nil)
 	w.Now = w.Now.Add(rotationTimeout)
 	w.Write("rotate-role/app", nil)
 	w.Is(w.Must(engine.Read, "static-creds/app", nil), "password", w.passwords["app"])

@@ -63,7 +63,7 @@ func (c *config) newPassword(rq *engine.Request) (string, error) {
 	case p == nil:
 		return "", engine.Invalid("password policy %q does not exist: write it to sys/policies/password/%s, or change password_policy of the connection", c.PasswordPolicy, c.PasswordPolicy)
 	case p.HasAny(unquotable):
-		return "", engine.Invalid("password policy %q allows characters that cannot be put into a statement: take %s out of its charsets", c.PasswordPolicy, unquotable)
+		return "", engine.Invalid("password policy %q allows characters that cannot be put into a statement: remove %s from its charsets", c.PasswordPolicy, unquotable)
 	}
 	return p.Generate(rq.Rand)
 }

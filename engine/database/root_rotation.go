@@ -62,7 +62,7 @@ func (db *database) checkRootRotation(now token.Instant) error {
 	case url != "" && !strings.Contains(url, "{{password}}"):
 		return engine.Invalid("connection_url has a password in it: replace it with {{password}} and set the password field")
 	case db.config.Pending > 0 && now < db.config.Pending.Add(rotationTimeout):
-		return engine.Unreachable("the password of connection %q is being changed already: try again in a minute", db.name)
+		return engine.Unreachable("the password of connection %q is already being changed: try again in a minute", db.name)
 	}
 	return checkQuotable("username", db.Username)
 }

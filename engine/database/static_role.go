@@ -148,7 +148,7 @@ func (d *backend) rotateRole(_ context.Context, rq *engine.Request) (*engine.Res
 	}
 	// Refuse overlapping attempts: the database could apply a delayed one after a later rotation.
 	if s.Next != nil && s.Error == "" && rq.Now < s.Pending.Add(rotationTimeout) {
-		return nil, engine.Unreachable("the password of role %q is being changed already: try again in a minute", name)
+		return nil, engine.Unreachable("the password of role %q is already being changed: try again in a minute", name)
 	}
 	return &engine.Response{Then: d.applyStaticPassword(name)}, s.beginRotation(rq, name)
 }
@@ -231,7 +231,7 @@ func (db *database) checkUnshared(rq *engine.Request, username string) error {
 			return err
 		}
 		if sameServer[s.DB] && s.Username == username {
-			return engine.Invalid("static role %q has username %q already: two roles would overwrite each other's password", name, username)
+			return engine.Invalid("static role %q already has username %q: two roles would overwrite each other's password", name, username)
 		}
 	}
 	return nil

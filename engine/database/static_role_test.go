@@ -19,8 +19,8 @@ func TestUserHasOneRole(t *testing.T) {
 	}
 	w.Write("static-roles/app", role("main", "app"))
 	w.Write("static-roles/app", role("main", "app"))
-	w.Refused(fsm.Invalid, `"app" has username`, engine.Write, "static-roles/web", role("main", "app"))
-	w.Refused(fsm.Invalid, `"app" has username`, engine.Write, "static-roles/web", role("same", "app"))
+	w.Refused(fsm.Invalid, `"app" already has username`, engine.Write, "static-roles/web", role("main", "app"))
+	w.Refused(fsm.Invalid, `"app" already has username`, engine.Write, "static-roles/web", role("same", "app"))
 	w.Refused(fsm.Invalid, "is the account of connection", engine.Write, "static-roles/web", role("main", "root"))
 	w.Write("static-roles/there", role("other", "app"))
 	w.Write("static-roles/root", role("other", "root"))

@@ -69,7 +69,7 @@ func TestLogin(t *testing.T) {
 	w.Write("config", values{"token_bound_cidrs": []string{"198.51.100.0/24"}})
 	w.Forbidden("login", values{"token": pat})
 	w.Sealer, w.From = nil, "198.51.100.7:1"
-	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "login", values{"token": pat})
+	w.Refused(fsm.Unavailable, "no key for encrypting", engine.Write, "login", values{"token": pat})
 }
 
 // An invalid token and the token of a non-member get the same response.

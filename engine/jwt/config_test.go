@@ -32,10 +32,10 @@ func TestConfig(t *testing.T) {
 	w.Is(data, "oidc_response_mode", "")    // a write resets omitted fields,
 	w.Is(data, "namespace_in_state", false) // except this one
 	w.Sealer = nil
-	w.Refused(fsm.Unavailable, "no key to seal secrets with", engine.Write, "config", values{
+	w.Refused(fsm.Unavailable, "no key for encrypting secrets", engine.Write, "config", values{
 		"oidc_discovery_url": w.issuer.url, "oidc_discovery_ca_pem": w.issuer.ca, "oidc_client_id": "grove", "oidc_client_secret": "s3cret",
 	})
-	w.Refused(fsm.Unavailable, "no key to seal secrets with", engine.Write, "oidc/auth_url", values{"redirect_uri": redirect})
+	w.Refused(fsm.Unavailable, "no key for encrypting secrets", engine.Write, "oidc/auth_url", values{"redirect_uri": redirect})
 }
 
 func TestRefusedConfigs(t *testing.T) {

@@ -237,7 +237,7 @@ func TestClusterFails(t *testing.T) {
 	w := newTestMount(t, nil)
 	text := w.issue(web)
 	failures := testservices.Failures()
-	failures["no review"] = testservices.Failure{Handler: func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"kind":"Status"}`) }, Text: "something other than a TokenReview"}
+	failures["no review"] = testservices.Failure{Handler: func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"kind":"Status"}`) }, Text: "not a TokenReview"}
 	for name, f := range failures {
 		w.cluster.Break(f.Handler)
 		for _, role := range []string{"web", "none"} {
@@ -269,7 +269,7 @@ func TestConfig(t *testing.T) {
 	for text, v := range map[string]values{
 		"no host provided":                   {},
 		"kubernetes_host: want https://":     {"kubernetes_host": "ftp://x"},
-		"kubernetes_ca_cert: there is no":    {"kubernetes_host": "x", "kubernetes_ca_cert": "x"},
+		"kubernetes_ca_cert: no certificate": {"kubernetes_host": "x", "kubernetes_ca_cert": "x"},
 		"pem_keys: key 1: data does not":     {"kubernetes_host": "x", "pem_keys": []string{"x"}},
 		"pem_keys has at most 16 keys":       {"kubernetes_host": "x", "pem_keys": make([]string, 17)},
 		"token_reviewer_jwt is not a bearer": {"kubernetes_host": "x", "token_reviewer_jwt": "a b"},
@@ -280,7 +280,7 @@ func TestConfig(t *testing.T) {
 	w.Write("config", values{"kubernetes_host": "10.0.0.1:6443"})
 	w.Is(w.Must(engine.Read, "config", nil), "token_reviewer_jwt_set", false) // omitted, so cleared
 	w.Sealer = nil
-	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "config", values{"kubernetes_host": "x", "token_reviewer_jwt": "t"})
+	w.Refused(fsm.Unavailable, "no key for encrypting", engine.Write, "config", values{"kubernetes_host": "x", "token_reviewer_jwt": "t"})
 
 	w.Store = storage.Store{} // a new mount
 	w.Refused(fsm.NotFound, "", engine.Read, "config", nil)

@@ -57,7 +57,7 @@ func reviewToken(ctx context.Context, s *remote.Server, reviewer, text string, a
 		return nil, err
 	}
 	if r.Kind != "TokenReview" {
-		return nil, engine.Unreachable("the Kubernetes API answers with something other than a TokenReview")
+		return nil, engine.Unreachable("the Kubernetes API returned a response that is not a TokenReview")
 	}
 	return r.Status.account(audiences), nil
 }

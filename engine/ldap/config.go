@@ -96,7 +96,7 @@ var fixedFields = map[string]struct {
 	value bool
 	why   string
 }{
-	"deny_null_bind":               {true, "a bind without a password proves nothing"},
+	"deny_null_bind":               {true, "a bind without a password does not authenticate the user"},
 	"use_token_groups":             {false, "groups are found with groupfilter; (member:1.2.840.113556.1.4.1941:={{.UserDN}}) finds nested ones in Active Directory"},
 	"use_pre111_group_cn_behavior": {false, "the legacy behavior is not supported"},
 }

@@ -32,7 +32,7 @@ func TestConfig(t *testing.T) {
 	}
 	w.NotStored("s3cret")
 	w.Sealer = nil
-	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "config", values{"bindpass": "another"})
+	w.Refused(fsm.Unavailable, "no key for encrypting", engine.Write, "config", values{"bindpass": "another"})
 }
 
 func TestConfigRefuses(t *testing.T) {

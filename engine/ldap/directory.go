@@ -41,7 +41,7 @@ func (c *config) open(rq *engine.Request) (*directory, error) {
 	if c.Server.CA != "" {
 		d.tls.RootCAs = x509.NewCertPool()
 		if !d.tls.RootCAs.AppendCertsFromPEM([]byte(c.Server.CA)) {
-			return nil, engine.Invalid("certificate: there is no certificate in PEM form")
+			return nil, engine.Invalid("certificate: no certificate in PEM format was found")
 		}
 	}
 	return d, d.loadClientCert(rq)

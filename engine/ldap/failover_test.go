@@ -29,15 +29,15 @@ func TestServerFails(t *testing.T) {
 		config     values
 	}{
 		{"silent", "did not answer in time", silent, nil},
-		{"hangs up", "broke off", func(net.Conn) {}, nil},
-		{"speaks something else", "broke off", func(c net.Conn) { io.WriteString(c, "HTTP/1.1 400 s3cret\r\n\r\n") }, nil},
+		{"hangs up", "closed the connection", func(net.Conn) {}, nil},
+		{"speaks something else", "closed the connection", func(c net.Conn) { io.WriteString(c, "HTTP/1.1 400 s3cret\r\n\r\n") }, nil},
 		{"never ends", "more than", func(c net.Conn) { // announces a string of 2 GiB
 			c.Write([]byte{0x30, 0x84, 0x7f, 0xff, 0xff, 0xff, 4, 0x84, 0x7f, 0xff, 0xff, 0xf9})
 			for err := error(nil); err == nil; {
 				_, err = c.Write(make([]byte, 1<<16))
 			}
 		}, nil},
-		{"no TLS", "does not speak TLS", func(c net.Conn) { io.WriteString(c, "s3cret, s3cret"); silent(c) }, values{"url": strings.Replace(w.dir.URL, "ldap:", "ldaps:", 1)}},
+		{"no TLS", "does not support TLS", func(c net.Conn) { io.WriteString(c, "s3cret, s3cret"); silent(c) }, values{"url": strings.Replace(w.dir.URL, "ldap:", "ldaps:", 1)}},
 		{"no StartTLS", "does not offer StartTLS", nil, values{"url": w.dir.URL, "starttls": true}},
 		{"silent at StartTLS", "did not answer in time", silent, nil},
 		{"closed port", "refuses connections", nil, values{"url": "ldap://" + enginetest.ClosedPort(t), "starttls": false}},

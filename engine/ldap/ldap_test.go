@@ -211,7 +211,7 @@ func TestRenew(t *testing.T) {
 	w.dir.Find("(|(memberUid=amy)(member=" + amy + ")(uniqueMember=" + amy + "))")
 	w.RenewalFails(fsm.Invalid, "policies have changed", l)
 	w.dir.Find("(uid=amy)")
-	w.RenewalFails(fsm.Invalid, "is not in the directory any more", l)
+	w.RenewalFails(fsm.Invalid, "is no longer in the directory", l)
 	w.Write("config", values{"bindpass": "wrong"})
 	w.RenewalFails(fsm.Unavailable, "rejects binddn and bindpass", l)
 	w.Write("config", values{"bindpass": ""})

@@ -217,7 +217,7 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 	case err != nil:
 		return engine.RenewalTTLs{}, err
 	case user == nil:
-		return engine.RenewalTTLs{}, engine.Invalid("user %q is not in the directory any more, not renewing", name)
+		return engine.RenewalTTLs{}, engine.Invalid("user %q is no longer in the directory, not renewing", name)
 	}
 	policies, err := c.resolvePolicies(rq.Storage, name, user.groups)
 	switch {

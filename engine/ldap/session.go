@@ -44,7 +44,7 @@ func (s *session) classifyError(err error) *serverError {
 	case s.ctx.Err() != nil || s.deadlineReached():
 		return &serverError{"did not answer in time", true}
 	}
-	return &serverError{"broke off the connection, or does not speak LDAP", true}
+	return &serverError{"closed the connection, or is not an LDAP server", true}
 }
 
 // deadlineReached reports whether the deadline has passed or is imminent. The connection may time

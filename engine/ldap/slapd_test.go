@@ -65,7 +65,7 @@ func TestRealCertificates(t *testing.T) {
 		"another authority, StartTLS": {values{"certificate": other.PEM(), "url": s.URL, "starttls": true}, "certificate that is not trusted"},
 		"system roots":                {values{"certificate": ""}, "certificate that is not trusted"},
 		"another name":                {values{"url": strings.Replace(s.SecureURL, "127.0.0.1", "localhost", 1)}, "certificate that is not trusted"},
-		"no client certificate":       {nil, "broke off"},
+		"no client certificate":       {nil, "closed the connection"},
 		"client certificate":          {values{"client_tls_cert": s.Certificate, "client_tls_key": s.Key}, ""},
 		"not verified":                {values{"certificate": "", "insecure_tls": true, "client_tls_cert": s.Certificate, "client_tls_key": s.Key}, ""},
 	} {
@@ -97,6 +97,6 @@ func TestRealRenewal(t *testing.T) {
 	})
 	w.RenewalFails(fsm.Invalid, "policies have changed", l)
 	s.Change(t, func(c *ldap.Conn) error { return c.Del(ldap.NewDelRequest(amy, nil)) })
-	w.RenewalFails(fsm.Invalid, "not in the directory any more", l)
+	w.RenewalFails(fsm.Invalid, "no longer in the directory", l)
 	w.wantDenied("amy", "amy-pw", "amy")
 }

@@ -44,7 +44,7 @@ func (k unknownKeys) check(allowed string) error {
 	if len(k) == 0 {
 		return nil
 	}
-	return fmt.Errorf("unknown key %q: allowed are %s", slices.Sorted(maps.Keys(k))[0], allowed)
+	return fmt.Errorf("unknown key %q: want one of %s", slices.Sorted(maps.Keys(k))[0], allowed)
 }
 
 // Parse parses a policy. It rejects a policy that no password can satisfy.

@@ -31,7 +31,7 @@ func NewClient(ca string, b Bounds) (*http.Client, error) {
 			}
 		}
 		if !conf.RootCAs.AppendCertsFromPEM([]byte(ca)) {
-			return nil, errors.New("there is no certificate in PEM form")
+			return nil, errors.New("no certificate in PEM format was found")
 		}
 	}
 	t := http.DefaultTransport.(*http.Transport).Clone()

@@ -28,7 +28,7 @@ func Reason(err error) string {
 	case errors.As(err, &trust):
 		return "presents a certificate that is not trusted or does not match its name"
 	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
-		return "does not speak TLS"
+		return "does not support TLS"
 	case errors.As(err, &long):
 		return fmt.Sprintf("answers with more than %d bytes", long.Limit)
 	case errors.As(err, &name):
@@ -36,5 +36,5 @@ func Reason(err error) string {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "refuses connections"
 	}
-	return "cannot be reached, or broke off the connection"
+	return "cannot be reached, or closed the connection"
 }

@@ -118,14 +118,14 @@ func TestFailures(t *testing.T) {
 		{"500", base, ca, "/500", "status 500"},
 		{"no JSON", base, ca, "/text", "not answer with the expected JSON"},
 		{"oversized", base, ca, "/long", "more than 2097152 bytes"},
-		{"cut off", base, ca, "/cut", "broke off"},
+		{"cut off", base, ca, "/cut", "closed the connection"},
 		{"redirect to another server", base, ca, "/abroad", "redirects to another server"},
 		{"redirect loop", base, ca, "/circle", "redirects to another server"},
 		{"redirect within the server", base, ca, "/around", ""},
 		{"slow", base, ca, "/slow", "did not answer in time"},
 		{"closed port", "https://" + enginetest.ClosedPort(t), ca, "/", "refuses connections"},
 		{"not trusted", base, "", "/", "certificate that is not trusted"},
-		{"no TLS", "https://" + plain.Listener.Addr().String(), ca, "/", "does not speak TLS"},
+		{"no TLS", "https://" + plain.Listener.Addr().String(), ca, "/", "does not support TLS"},
 		// The resolver rejects an empty label without sending a query.
 		{"no such name", "https://s3cret..invalid", ca, "/", "cannot be resolved"},
 	} {

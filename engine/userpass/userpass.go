@@ -252,7 +252,7 @@ func (m *method) Renew(_ context.Context, rq *engine.Request, rec *token.Record)
 	case err != nil:
 		return engine.RenewalTTLs{}, err
 	case u == nil:
-		return engine.RenewalTTLs{}, engine.Invalid("user %q does not exist any more, not renewing", rec.Login.Data)
+		return engine.RenewalTTLs{}, engine.Invalid("user %q no longer exists, not renewing", rec.Login.Data)
 	case !engine.SamePolicies(u.Policies, rec.Policies):
 		return engine.RenewalTTLs{}, engine.Invalid("policies have changed, not renewing")
 	}

@@ -75,7 +75,7 @@ func TestPolicies(t *testing.T) {
 	w.RenewalFails(fsm.Invalid, "policies have changed", l)
 	w.Refused(fsm.Invalid, "username does not exist", engine.Write, "users/eve/policies", values{"policies": []string{"x"}})
 	w.Must(engine.Delete, "users/bob", nil)
-	w.RenewalFails(fsm.Invalid, "does not exist any more", l)
+	w.RenewalFails(fsm.Invalid, "no longer exists", l)
 }
 
 func TestPasswords(t *testing.T) {

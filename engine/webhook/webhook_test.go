@@ -234,7 +234,7 @@ func TestConfigRefusals(t *testing.T) {
 	}
 	sealer := w.Sealer
 	w.Sealer = nil
-	w.Refused(fsm.Unavailable, "no key to seal", engine.Write, "config", engine.Values{"secret": secret})
+	w.Refused(fsm.Unavailable, "no key for encrypting", engine.Write, "config", engine.Values{"secret": secret})
 	w.Sealer = sealer
 	w.Refused(fsm.NotFound, "", engine.Read, "config", nil)
 	generated, _ := w.Write("config", engine.Values{"allowed_hosts": []string{"a.example"}})["secret"].(string)

@@ -46,7 +46,7 @@ func reviewRule(r *policy.Rule) (warning string, err error) {
 	path := shorten(patternText(r))
 	switch template := strings.Contains(r.Path, "{{"); {
 	case template && r.Capabilities == policy.Deny:
-		return "", fmt.Errorf("path %q: a deny on a template would never hold, because Grove has no identities: deny a path without {{…}}", path)
+		return "", fmt.Errorf("path %q: a deny on a template would never apply, because Grove has no identities: deny a path without {{…}}", path)
 	case template:
 		return fmt.Sprintf("path %q never matches: Grove has no identities to fill in its template", path), nil
 	}
@@ -60,7 +60,7 @@ func reviewRule(r *policy.Rule) (warning string, err error) {
 func unreachableReason(path string) string {
 	switch {
 	case strings.HasPrefix(path, "v1/"):
-		return "never matches: paths in policies begin behind /v1/"
+		return "never matches: paths in policies start after /v1/"
 	case strings.Contains(path, "*"):
 		return "never matches: * stands for anything only at the end, and + for one segment"
 	case path != strings.TrimSpace(path):

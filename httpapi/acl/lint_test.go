@@ -15,7 +15,7 @@ func TestReview(t *testing.T) {
 		`path "*" { capabilities = ["read"] }`:                           nil,
 		`path "" { capabilities = ["read"] }`:                            nil,
 		`# nothing`:                                                      {"no path"},
-		`path "v1/auth/x" { capabilities = ["deny"] }`:                   {`path "v1/auth/x" never matches: paths in policies begin behind /v1/`},
+		`path "v1/auth/x" { capabilities = ["deny"] }`:                   {`path "v1/auth/x" never matches: paths in policies start after /v1/`},
 		`path "auth/*/create" { capabilities = ["read"] }`:               {"+ for one segment"},
 		`path "a " { capabilities = ["read"] }`:                          {"with that space"},
 		"path \"caf\u00e9/日本\" { capabilities = [\"deny\"] }":            nil,
@@ -40,7 +40,7 @@ func TestReview(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q", text, got, err, want)
 		}
 	}
-	if _, err := Review(&mustParse(t, `path "a/{{identity.entity.id}}" { capabilities = ["deny"] }`)[0]); err == nil || !strings.Contains(err.Error(), "would never hold") {
+	if _, err := Review(&mustParse(t, `path "a/{{identity.entity.id}}" { capabilities = ["deny"] }`)[0]); err == nil || !strings.Contains(err.Error(), "would never apply") {
 		t.Errorf("a deny on a template: %v", err)
 	}
 }

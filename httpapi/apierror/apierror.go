@@ -63,7 +63,7 @@ var (
 
 // ErrStale reports that a decision rests on state that may be out of date. The pipeline passes a
 // read barrier and evaluates the request again.
-var ErrStale = errors.New("authorisation epoch has moved")
+var ErrStale = errors.New("the authorization epoch has changed")
 
 // AsUnavailable turns a timeout or cancellation into a 503. It is for waits that change nothing.
 func AsUnavailable(err error) error {

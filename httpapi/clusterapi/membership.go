@@ -49,7 +49,7 @@ var joinFields = engine.Fields{
 
 // errNotJoined hides why a join failed. The route is unauthenticated, and a detailed error would
 // reveal which addresses this node can reach.
-var errNotJoined = apierror.New(http.StatusServiceUnavailable, "this node has not joined: it found no cluster at leader_api_addr, or no member that lets it in. Its log says why")
+var errNotJoined = apierror.New(http.StatusServiceUnavailable, "this node has not joined: there is no cluster at leader_api_addr, or no member accepted its credentials. See the log of this node")
 
 // joinRaft joins this node to a cluster. It fails if the node is already a member of one.
 func (a *API) joinRaft(rq *request.Context) (*wire.Response, error) {
@@ -101,7 +101,7 @@ func withJoinTLS(rq *request.Context) (context.Context, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name}
 	if ca != "" {
 		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM([]byte(ca)) {
-			return nil, apierror.BadRequest("leader_ca_cert has no certificate: the text of a PEM file is needed")
+			return nil, apierror.BadRequest("leader_ca_cert has no certificate: want the content of a PEM file")
 		}
 	}
 	if cert+key != "" {

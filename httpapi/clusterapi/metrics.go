@@ -25,7 +25,7 @@ func (a *API) readMetrics(rq *request.Context) (*wire.Response, error) {
 		b, err := r.Text()
 		return &wire.Response{Raw: &engine.Raw{ContentType: metric.TextType, Body: b}}, err
 	case format != "":
-		return nil, apierror.BadRequest("metric response format %q unknown: prometheus is allowed, and none, for JSON", format)
+		return nil, apierror.BadRequest("metric response format %q unknown: use prometheus, or omit the format for JSON", format)
 	}
 	s, err := r.Summary(rq.Node.Now())
 	return &wire.Response{PlainBody: s}, err

@@ -38,7 +38,7 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 	}
 	// Mark the request as charged: the caller's token may not exist in the restored state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, c.Applied
-	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, used up or never made here and WORK AGAIN; "+
+	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, used up or never created in this cluster and WORK AGAIN; "+
 		"%d tokens created since the snapshot are gone. Revoke the tokens that must not work. Check the clock of every node: tokens that have expired since stay invalid.",
 		c.At.Time().UTC().Format(time.RFC3339), c.Tokens, c.Returned, c.Lost)
 	warnOfEffects(rq, &c)

@@ -37,7 +37,7 @@ func writeSchedule(rq *request.Context) (*wire.Response, error) {
 	case rq.Fields.Text("storage_type") != "local":
 		return nil, apierror.BadRequest("storage_type %q: only \"local\" is allowed", rq.Fields.Text("storage_type"))
 	case !filepath.IsAbs(s.PathPrefix):
-		return nil, apierror.BadRequest("path_prefix %q: an absolute path of a folder is needed", s.PathPrefix)
+		return nil, apierror.BadRequest("path_prefix %q: want the absolute path of a directory", s.PathPrefix)
 	case len(s.FilePrefix) > maxFilePrefix:
 		return nil, apierror.BadRequest("file_prefix: at most %d bytes are allowed", maxFilePrefix)
 	case space < 0:

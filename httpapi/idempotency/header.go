@@ -13,7 +13,7 @@ const maxKeyLength = 255
 // or a quoted string with the escapes \" and \\ as in the IETF draft.
 func ParseHeader(vs []string) (string, error) {
 	if len(vs) != 1 {
-		return "", apierror.BadRequest("header Idempotency-Key: one is allowed, there are %d", len(vs))
+		return "", apierror.BadRequest("header Idempotency-Key: only one is allowed, got %d", len(vs))
 	}
 	text := strings.TrimSpace(vs[0])
 	if strings.HasPrefix(text, `"`) {

@@ -59,7 +59,7 @@ func (k *Request) DeriveKeys(caller token.ID, salt token.Salt, in Input) error {
 	k.salt = salt
 	body, err := json.Marshal(in.Data) // its keys are sorted
 	if err != nil {
-		return fmt.Errorf("digesting a request: %w", err)
+		return fmt.Errorf("hashing a request: %w", err)
 	}
 	k.Key = k.mac("key", []byte(k.Header))
 	k.Digest = k.mac("request", fmt.Appendf(nil, "%d %d %q %s", in.Op, in.WrapTTL, in.Path, body))
@@ -71,7 +71,7 @@ func (k *Request) DeriveKeys(caller token.ID, salt token.Salt, in Input) error {
 func (k *Request) Reset(rand io.Reader) error {
 	k.Memo = Memo{}
 	if _, err := io.ReadFull(rand, k.nonce[:]); err != nil {
-		return fmt.Errorf("a nonce for an idempotency key: %w", err)
+		return fmt.Errorf("generating a nonce for an idempotency key: %w", err)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var errBatchLease = apierror.BadRequest("batch tokens cannot have leases here: a lease ends with its token, which must be stored; ask with a service token")
+var errBatchLease = apierror.BadRequest("batch tokens cannot have leases here: a lease ends with its token, which must be stored; use a service token")
 
 // externalTimeout limits one call to an external system. Together with the other timeouts, it
 // ensures that a request has committed or abandoned its intent within lease.IntentLife.

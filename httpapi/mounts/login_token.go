@@ -82,7 +82,7 @@ func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, e
 	at := &rq.Mount.Request.Mount
 	g, ok := fsm.TTLRules{TTL: l.TTL, Period: l.Period, ExplicitMax: l.ExplicitMax, Default: at.DefaultTTL, Max: request.MinNonZero(at.MaxTTL, l.MaxTTL)}.Bounded().Resolve(rq.State.Now)
 	if !ok {
-		return rec, apierror.BadRequest("the TTLs of this login leave no time to live")
+		return rec, apierror.BadRequest("the TTL settings of this login result in a token that has already expired")
 	}
 	rq.WarnCapped(g.Asked, g.Max, g.PeriodCapped)
 	rec.TTL = g.TTL

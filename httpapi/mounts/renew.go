@@ -34,7 +34,7 @@ func issuingMount(rq *request.Context, path, uuid string) *request.Mount {
 func LoginRenewal(rq *request.Context, rec *token.Record) (*fsm.Transact, error) {
 	s := issuingMount(rq, rec.Path, rec.Login.Mount)
 	if s == nil || s.Engine.Method == nil {
-		return nil, apierror.BadRequest("the mount that issued this token is not there any more")
+		return nil, apierror.BadRequest("the mount that issued this token no longer exists")
 	}
 	path, fields := rq.Path, rq.Fields
 	rq.Mount, rq.Path, rq.Fields = s, rec.Path, engine.Values{}

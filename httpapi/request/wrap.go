@@ -150,7 +150,7 @@ func (rq *Context) wrapFailure(err error) error {
 	if !rq.Outcome.Decided {
 		return err
 	}
-	return apierror.New(http.StatusInternalServerError, "the request was done, but its response could not be wrapped: "+apierror.From(err).Error())
+	return apierror.New(http.StatusInternalServerError, "the request succeeded, but its response could not be wrapped: "+apierror.From(err).Error())
 }
 
 // CheckWrapAfterEffect must precede a write whose response depends on the command's result. It

@@ -186,7 +186,7 @@ func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
 func lockEnd(ttl, until string, now token.Instant) (token.Instant, error) {
 	switch {
 	case ttl != "" && until != "":
-		return 0, apierror.BadRequest("a lock has a ttl or an until, not both")
+		return 0, apierror.BadRequest("ttl and until are mutually exclusive")
 	case ttl != "":
 		d, err := filter.ParseDuration(ttl)
 		if err != nil {

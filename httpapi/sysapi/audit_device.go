@@ -60,7 +60,7 @@ func auditDevice(rq *request.Context) (table.Device, error) {
 		return d, apierror.BadRequest("an audit device has at most %d options, and %d bytes in all", maxAuditOptions, maxAuditBytes)
 	}
 	if _, err := io.ReadFull(rq.Node.Rand, d.Salt[:]); err != nil {
-		return d, fmt.Errorf("making a salt: %w", err)
+		return d, fmt.Errorf("generating a salt: %w", err)
 	}
 	return d, nil
 }
@@ -75,7 +75,7 @@ func enableAudit(rq *request.Context) (*wire.Response, error) {
 	case err != nil:
 		return nil, err
 	case d.Options["skip_test"] != "" && !rq.Node.SupportsVersion(1):
-		return nil, apierror.BadRequest("the option skip_test is possible once all servers run this release")
+		return nil, apierror.BadRequest("the option skip_test is available once all servers run this release")
 	case rq.State.AuditTable.Overlaps(d.Path):
 		return nil, apierror.BadRequest("path already in use: invalid configuration")
 	}
@@ -115,7 +115,7 @@ func changeAudit(rq *request.Context, c fsm.Command) error {
 		return err
 	}
 	if err := rq.Node.Store.WaitIndex(rq.Ctx, r.Index); err != nil {
-		return fsm.Errorf(fsm.OutcomeUnknown, "the audit devices were changed, but this node has not caught up with it: %v", err)
+		return fsm.Errorf(fsm.OutcomeUnknown, "the audit devices were changed, but this node has not applied the change yet: %v", err)
 	}
 	rq.State.AuditTable = rq.Node.AuditTable()
 	rq.Node.SyncAudit(rq.State.AuditTable)

@@ -164,7 +164,7 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 	case kind == "":
 		return nil, apierror.BadRequest("plugin_name must be provided for plugin backend")
 	case rq.Fields.Boolean("local") && !rq.Node.SupportsVersion(1):
-		return nil, apierror.BadRequest("local mounts are possible once all servers run this release")
+		return nil, apierror.BadRequest("local mounts are available once all servers run this release")
 	case rq.Fields.Pairs("options")["version"] != "":
 		return nil, apierror.BadRequest(c.versionText, kind)
 	case c.types(&rq.Node.Engines)[kind] == nil:

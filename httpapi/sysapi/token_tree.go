@@ -40,9 +40,9 @@ func ReadTokenTrees(rq *request.Context) (*wire.Response, error) {
 	case limit < 0 || limit > fsm.MaxBranches:
 		return nil, apierror.BadRequest("limit %d: 0 to %d branches can be shown", limit, fsm.MaxBranches)
 	case path != "" && rq.Fields.Text("accessor") != "":
-		return nil, apierror.BadRequest("accessor and path exclude each other: name the top of a tree, or where trees were issued")
+		return nil, apierror.BadRequest("accessor and path are mutually exclusive: give the accessor of a tree's top token, or the path that issued the tokens")
 	case rq.Fields.Text("filter") != "" && path+rq.Fields.Text("accessor") != "":
-		return nil, apierror.BadRequest("filter excludes accessor and path: make them conditions of the filter")
+		return nil, apierror.BadRequest("filter cannot be combined with accessor or path: make them conditions of the filter")
 	}
 	s, err := tokenTreeStats(rq, path, int(limit))
 	if err != nil {

@@ -185,7 +185,7 @@ func (d *tokenDraft) checkSizes() error {
 		}
 	}
 	if rq.Fields.Integer("num_uses") > request.MaxNumUses {
-		return apierror.BadRequest("field num_uses: at most %d uses can be counted", request.MaxNumUses)
+		return apierror.BadRequest("field num_uses: at most %d uses are allowed", request.MaxNumUses)
 	}
 	size := 0
 	for k, v := range rq.Fields.Pairs("meta") {

@@ -97,7 +97,7 @@ func (d *tokenDraft) warnMissingPolicies(index uint64) error {
 		return nil
 	}
 	if err := d.rq.Node.Store.WaitIndex(d.rq.Ctx, index); err != nil {
-		return fsm.Errorf(fsm.OutcomeUnknown, "the token was created, but this node has not caught up with it: %v", err)
+		return fsm.Errorf(fsm.OutcomeUnknown, "the token was created, but this node has not applied the change yet: %v", err)
 	}
 	d.addPolicyWarnings(d.missingPolicies())
 	return nil

@@ -87,14 +87,14 @@ func readCubbyhole(rq *request.Context) (*wire.Response, error) {
 	}
 	plain, err := b.Open(e.Value, name)
 	if err != nil {
-		return nil, fmt.Errorf("entry of a cubbyhole: %w", err)
+		return nil, fmt.Errorf("decoding a cubbyhole entry: %w", err)
 	}
 	if err := rq.ReserveResponse(limit.DecodedSize(plain)); err != nil {
 		return nil, err
 	}
 	data, err := field.ReadJSON(plain)
 	if err != nil {
-		return nil, fmt.Errorf("entry of a cubbyhole: %w", err)
+		return nil, fmt.Errorf("decoding a cubbyhole entry: %w", err)
 	}
 	if name == fsm.WrappedResponseKey && rq.Caller.HasPolicy(policy.Wrapping) {
 		rq.Warn("Reading from 'cubbyhole/response' is deprecated. Please use sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other benefits.")

@@ -41,7 +41,7 @@ func setTokenFields(rq *request.Context, ro *tokenRole) error {
 	case n < 0:
 		return apierror.BadRequest("error parsing role fields: 'token_num_uses' cannot be negative")
 	case n > request.MaxNumUses:
-		return apierror.BadRequest("field token_num_uses: at most %d uses can be counted", request.MaxNumUses)
+		return apierror.BadRequest("field token_num_uses: at most %d uses are allowed", request.MaxNumUses)
 	}
 	ro.TokenNumUses = uint32(n)
 	return nil

@@ -93,7 +93,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	c.restart(victim)
 	c.awaitVoters(3)
 	c.await("the new address is in the configuration", func() bool { return c.has(fmt.Sprintf("127.0.0.1:%d", victim.Port()+1)) })
-	t.Log("a node has moved")
+	t.Log("a node changed its address")
 
 	victim.Kill()
 	if _, err := c.Replace(2); err != nil {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -97,6 +98,9 @@ func startPreviousRelease(t *testing.T) *cluster {
 	return c
 }
 
+// divergenceMessage matches the errors that either release logs if the replicas differ.
+var divergenceMessage = regexp.MustCompile(`ALARM|a replica failed the consistency check|the replicas differ`)
+
 // stop ends the nodes, and shows their logs after a failure.
 func (c *cluster) stop() {
 	c.Kill()
@@ -106,7 +110,7 @@ func (c *cluster) stop() {
 			c.t.Error(err)
 		}
 		for line := range strings.Lines(string(log)) {
-			if strings.Contains(line, "ALARM") || strings.HasPrefix(line, "panic:") {
+			if divergenceMessage.MatchString(line) || strings.HasPrefix(line, "panic:") {
 				c.t.Errorf("%s logged %s", n.Name, line)
 			}
 		}

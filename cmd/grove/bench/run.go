@@ -167,7 +167,7 @@ func (r *run) cleanUp(ctx context.Context) error {
 		}
 		c.nextNode()
 	}
-	return fmt.Errorf("the tokens of the run are left behind, for %s at most: revoking their parent (accessor %s): %w", parentTTL, r.accessor, err)
+	return fmt.Errorf("the tokens of the run remain until they expire, in at most %s: revoking their parent (accessor %s): %w", parentTTL, r.accessor, err)
 }
 
 // cleanupContext returns a context with cleanupTimeout that survives the cancellation of ctx.

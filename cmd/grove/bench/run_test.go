@@ -138,7 +138,7 @@ func TestFaults(t *testing.T) {
 		}, "lookup: no request succeeded: connection", "connection", 40},
 		"no clean-up": {func(w http.ResponseWriter, r *http.Request) bool {
 			return r.URL.Path == pathRevoke && respondWith(500, "")(w, r)
-		}, "left behind, for 24h0m0s at most: revoking their parent (accessor a1): 500", "", 0},
+		}, "remain until they expire, in at most 24h0m0s: revoking their parent (accessor a1): 500", "", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

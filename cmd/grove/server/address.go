@@ -38,7 +38,7 @@ func nextPort(addr string) (string, error) {
 	}
 	n, err := net.LookupPort("tcp", p)
 	if err != nil || n >= 65535 {
-		return "", fmt.Errorf("address %q: no port after it for the cluster", addr)
+		return "", fmt.Errorf("address %q: the next port, which is the default cluster port, does not exist", addr)
 	}
 	if n > 0 {
 		n++

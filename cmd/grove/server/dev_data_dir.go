@@ -55,7 +55,7 @@ func (s devLayout) checkAndSave(file string) error {
 			return nil
 		}
 		if old.Nodes > 1 || s.Nodes < old.Nodes {
-			return fmt.Errorf("%s was made with -dev-nodes=%d -dev-listen-address=%s: start it with the same flags", filepath.Dir(file), old.Nodes, old.Listen)
+			return fmt.Errorf("%s was created with -dev-nodes=%d -dev-listen-address=%s: start it with the same flags", filepath.Dir(file), old.Nodes, old.Listen)
 		}
 	}
 	if b, err = json.Marshal(s); err != nil {

@@ -51,7 +51,7 @@ func TestNodeConfigRefuses(t *testing.T) {
 	}{
 		"no key file":    {config{Listeners: plainAt("127.0.0.1:1"), Join: joinSecrets{KeyFile: "/none"}}, "cluster_key_file: open /none"},
 		"empty key file": {config{Listeners: plainAt("127.0.0.1:1"), Join: joinSecrets{KeyFile: "/dev/null"}}, "/dev/null is empty"},
-		"last port":      {config{Listeners: plainAt("127.0.0.1:65535")}, "no port after it"},
+		"last port":      {config{Listeners: plainAt("127.0.0.1:65535")}, "the next port"},
 		"no certificate": {config{Listeners: []listenerBlock{{Address: "127.0.0.1:1", TLS: tlsBlock{CertFile: "/none", KeyFile: "/none"}}}}, "listener 127.0.0.1:1: certificate /none"},
 		"join CA":        {config{Listeners: plainAt("127.0.0.1:1"), Storage: &storageBlock{Joins: []joinBlock{{APIAddr: "https://b:1", CAFile: "/none"}}}}, "leader_ca_cert_file"},
 		"join CA text":   {config{Listeners: plainAt("127.0.0.1:1"), Storage: &storageBlock{Joins: []joinBlock{{APIAddr: "https://b:1", CAText: "x"}}}}, "leader_ca_cert: no certificate"},

@@ -42,7 +42,7 @@ func connectionError(ctx context.Context, err error) error {
 	case errors.As(err, &e):
 		return serverError(e, "the connection", e.Message)
 	case errors.Is(err, driver.ErrNoTLS):
-		return engine.Unreachable("the database does not speak TLS")
+		return engine.Unreachable("the database does not support TLS")
 	}
 	return engine.Unreachable("the database %s", remote.Reason(err))
 }

@@ -30,7 +30,7 @@ func engineError(err error, secret string) error {
 		return err
 	case errors.As(err, &refusal):
 	case strings.Contains(err.Error(), noTLS):
-		return engine.Unreachable("the database does not speak TLS")
+		return engine.Unreachable("the database does not support TLS")
 	default:
 		return engine.Unreachable("the database %s", remote.Reason(err))
 	}

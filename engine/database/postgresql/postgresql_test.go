@@ -187,7 +187,7 @@ func TestPlugin(t *testing.T) {
 	}})
 	must(t, err)
 	defer secure.Close()
-	databasetest.Refused(t, secure.Ping(t.Context()), fsm.Unavailable, "does not speak TLS")
+	databasetest.Refused(t, secure.Ping(t.Context()), fsm.Unavailable, "does not support TLS")
 	k.Test(t)
 }
 

@@ -97,7 +97,7 @@ func TestTLS(t *testing.T) {
 		"trusted":     {engine.Values{"tls": true, "ca_cert": at.CA}, ""},
 		"unverified":  {engine.Values{"tls": true, "insecure_tls": true}, ""},
 		"not trusted": {engine.Values{"tls": true}, "certificate that is not trusted"},
-		"no TLS":      {engine.Values{}, "broke off"},
+		"no TLS":      {engine.Values{}, "closed the connection"},
 	} {
 		maps.Copy(c.values, values(at.Host, at.Port))
 		db, err := New().Open(&database.Connection{Username: at.Username, Password: at.Password, Values: c.values})
