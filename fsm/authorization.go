@@ -3,181 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
-
-	"github.com/tokengrove/grove/fsm/ordered"
-	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/role"
-	"github.com/tokengrove/grove/fsm/setting"
 )
-
-// Rules holds the policies and roles, which decide the permissions and properties of tokens. It
-// also holds the settings, and tracks the changes that make an authorisation stale.
-type Rules struct {
-	policies ordered.Map[policy.Policy]
-	roles    ordered.Map[role.Role]
-	settings setting.Table
-	epoch    uint64 // of the last change of a policy, role, mount or audit device
-	changes  changes
-}
-
-func newRules() Rules {
-	return Rules{changes: changes{last: map[string]uint64{}}}
-}
-
-// Policy returns a stored policy. The root policy is not stored.
-func (r *Rules) Policy(name string) (policy.Policy, bool) { return r.policies.Get(name) }
-
-// PolicyNames returns the names of all stored policies, sorted.
-func (r *Rules) PolicyNames() []string { return r.policies.Keys() }
-
-// Role returns a token role.
-func (r *Rules) Role(name string) (role.Role, bool) { return r.roles.Get(name) }
-
-// RoleNames returns the names of all token roles, sorted.
-func (r *Rules) RoleNames() []string { return r.roles.Keys() }
-
-// Roles yields the token roles, sorted by name.
-func (f *Frozen) Roles(yield func(name string, r role.Role) bool) { f.rules.roles.All(yield) }
-
-// frozenRules is an immutable copy of Rules.
-type frozenRules struct {
-	policies ordered.Map[policy.Policy]
-	roles    ordered.Map[role.Role]
-	changes  changeQueue
-	settings setting.Table
-}
-
-func (r *Rules) freeze() frozenRules {
-	return frozenRules{r.policies, r.roles, r.changes.queue, r.settings}
-}
-
-// PutPolicy writes a policy and increments the authorisation epoch.
-type PutPolicy struct {
-	Caller Caller        `cbor:"1,keyasint"`
-	Policy policy.Policy `cbor:"2,keyasint"`
-}
-
-func (*PutPolicy) Kind() Kind       { return KindPutPolicy }
-func (c *PutPolicy) caller() Caller { return c.Caller }
-
-func (c *PutPolicy) apply(m *Machine, _ *applyContext) Result {
-	switch c.Policy.Name {
-	case "":
-		return refuse(Invalid, "a policy needs a name")
-	case policy.Root:
-		return refuse(Invalid, "cannot update %q policy", policy.Root)
-	}
-	putCounted(&m.rules.policies, c.Policy.Name, c.Policy, policyFootprint)
-	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Policy.Name}})
-	return m.rules.bumpEpoch(policyKey(c.Policy.Name))
-}
-
-// DeletePolicy deletes a policy and increments the authorisation epoch. A missing policy is no
-// error.
-type DeletePolicy struct {
-	Caller Caller `cbor:"1,keyasint"`
-	Name   string `cbor:"2,keyasint"`
-}
-
-func (*DeletePolicy) Kind() Kind       { return KindDeletePolicy }
-func (c *DeletePolicy) caller() Caller { return c.Caller }
-
-func (c *DeletePolicy) apply(m *Machine, _ *applyContext) Result {
-	switch c.Name {
-	case policy.Root:
-		return refuse(Invalid, "cannot delete %q policy", policy.Root)
-	case policy.Default:
-		return refuse(Invalid, "cannot delete default policy")
-	}
-	if _, ok := m.rules.policies.Get(c.Name); !ok {
-		return Result{}
-	}
-	m.rules.policies = m.rules.policies.Delete(c.Name)
-	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Name}})
-	return m.rules.bumpEpoch(policyKey(c.Name))
-}
-
-// PutRole writes a token role and increments the authorisation epoch.
-type PutRole struct {
-	Caller Caller    `cbor:"1,keyasint"`
-	Role   role.Role `cbor:"2,keyasint"`
-}
-
-func (*PutRole) Kind() Kind       { return KindPutRole }
-func (c *PutRole) caller() Caller { return c.Caller }
-
-// stale reports a change of the role, which the proposer read before writing it.
-func (c *PutRole) stale(m *Machine, epoch uint64) bool {
-	return m.rules.changes.changedSince(roleKey(c.Role.Name), epoch)
-}
-
-func (c *PutRole) apply(m *Machine, _ *applyContext) Result {
-	if c.Role.Name == "" {
-		return refuse(Invalid, "a role needs a name")
-	}
-	putCounted(&m.rules.roles, c.Role.Name, c.Role, roleFootprint)
-	return m.rules.bumpEpoch(roleKey(c.Role.Name))
-}
-
-// DeleteRole deletes a token role and increments the authorisation epoch. A missing role is no
-// error.
-type DeleteRole struct {
-	Caller Caller `cbor:"1,keyasint"`
-	Name   string `cbor:"2,keyasint"`
-}
-
-func (*DeleteRole) Kind() Kind       { return KindDeleteRole }
-func (c *DeleteRole) caller() Caller { return c.Caller }
-
-func (c *DeleteRole) apply(m *Machine, _ *applyContext) Result {
-	if _, ok := m.rules.roles.Get(c.Name); !ok {
-		return Result{}
-	}
-	m.rules.roles = m.rules.roles.Delete(c.Name)
-	return m.rules.bumpEpoch(roleKey(c.Name))
-}
-
-// Settings returns the configuration of built-in features.
-func (r *Rules) Settings() setting.Table { return r.settings }
-
-// PutSetting writes a setting, or deletes it if the value is empty. The result is Stale if one of
-// Reads has changed.
-type PutSetting struct {
-	Caller Caller         `cbor:"1,keyasint,omitzero"`
-	Entry  setting.Entry  `cbor:"2,keyasint"`
-	Reads  []setting.Read `cbor:"3,keyasint,omitempty"`
-}
-
-func (*PutSetting) Kind() Kind       { return KindPutSetting }
-func (c *PutSetting) caller() Caller { return c.Caller }
-
-func (c *PutSetting) conflicts(m *Machine) bool {
-	return slices.ContainsFunc(c.Reads, func(r setting.Read) bool { return m.rules.settings.Read(r.Key) != r })
-}
-
-func (c *PutSetting) apply(m *Machine, _ *applyContext) Result {
-	if m.meta.version < FilterVersion {
-		return refuse(Invalid, "a setting needs cluster version %d", FilterVersion)
-	}
-	if err := m.rules.putSetting(c.Entry); err != nil {
-		return refuse(Invalid, "%v", err)
-	}
-	return Result{}
-}
-
-func (r *Rules) putSetting(e setting.Entry) (err error) {
-	r.settings, err = r.settings.With(e)
-	return err
-}
-
-func (fr *frozenRules) settingRows(yield func(RowKind, any) error) error {
-	for key, value := range fr.settings.Below("") {
-		if err := yield(RowSetting, setting.Entry{Key: key, Value: value}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // maxChanges is the number of policies, roles and mounts whose last change is remembered.
 const maxChanges = 8192
@@ -258,12 +84,6 @@ func (r *Rules) bumpEpoch(key string) Result {
 	return Result{}
 }
 
-// staleChecker is implemented by commands that rely on more than the caller's policies.
-type staleChecker interface {
-	// stale reports whether state that the command was built from has changed after epoch.
-	stale(m *Machine, epoch uint64) bool
-}
-
 // decisionStale reports whether the authorisation of c at epoch is outdated: one of the caller's
 // policies has changed since, or other state that the command relies on. Unrelated changes do not
 // count, so writing many policies does not delay all other requests.
@@ -294,14 +114,15 @@ func (r *Rules) PoliciesChanged(names []string, epoch uint64) bool {
 	return epoch < r.changes.floor || epoch > r.epoch || slices.ContainsFunc(names, func(p string) bool { return r.changes.changedSince(policyKey(p), epoch) })
 }
 
-// conflictChecker is implemented by commands that depend on state that the proposer has read.
-type conflictChecker interface {
-	// conflicts reports whether that state has changed.
-	conflicts(m *Machine) bool
-}
-
 // readsChanged reports whether state that c depends on has changed since the proposer read it.
-func readsChanged(m *Machine, c Command) bool {
+func (m *Machine) readsChanged(c Command) bool {
 	r, ok := c.(conflictChecker)
 	return ok && r.conflicts(m)
+}
+
+// tokenPoliciesChanged reports whether a policy of a new token has changed since epoch. The memo
+// contains warnings about policies that do not exist.
+func (r *Rules) tokenPoliciesChanged(c Command, epoch uint64) bool {
+	g, ok := c.(policyGranter)
+	return ok && r.PoliciesChanged(g.grantedPolicies(), epoch)
 }

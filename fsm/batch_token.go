@@ -2,10 +2,8 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -109,7 +107,7 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 // alive, and its path was not revoked after it was issued.
 func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	now = m.meta.now(now)
-	if b.deadline() <= now || m.keys.revokedPaths.Revokes(b.Path, b.Issued) {
+	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) {
 		return false
 	}
 	if b.Parent == "" {
@@ -122,125 +120,4 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 // StateVersion returns the number of restores and the current log index.
 func (m *Machine) StateVersion() revokedpath.Version {
 	return revokedpath.Version{Restores: m.maintenance.lastRestore.StoreEpoch, Index: m.meta.index}
-}
-
-// revokeBatchTokens revokes the batch tokens that e covers.
-func (s *keyState) revokeBatchTokens(e revokedpath.Entry, clusterVersion uint32) {
-	if clusterVersion >= 1 {
-		s.revokedPaths.MergeLargestMount()
-	}
-	s.revokedPaths.Add(e)
-}
-
-// BatchLogin is a login that issues a batch token. The token is not stored. In one step, apply
-// checks that the user is not locked out and writes the storage of the login method. Transact must
-// have no Login and no Renew.
-type BatchLogin struct {
-	Transact Transact `cbor:"1,keyasint"`
-	Alias    string   `cbor:"2,keyasint,omitempty"` // as in Login
-}
-
-func (*BatchLogin) Kind() Kind                  { return KindBatchLogin }
-func (c *BatchLogin) caller() Caller            { return c.Transact.caller() }
-func (c *BatchLogin) conflicts(m *Machine) bool { return c.Transact.conflicts(m) }
-
-func (c *BatchLogin) apply(m *Machine, x *applyContext) Result {
-	t := &c.Transact
-	if t.Login != nil || t.Renew != nil {
-		return refuse(Invalid, "the login of a batch token has no other effect")
-	}
-	user := lockout.User{Mount: t.UUID, Alias: c.Alias}
-	if m.mounts.lockouts.lockedNow(m.mounts.byPath.At(t.Mount), user) {
-		return refuse(Forbidden, "permission denied")
-	}
-	r := t.apply(m, x)
-	if r.Code == 0 {
-		m.mounts.lockouts.failures.Clear(user)
-	}
-	return r
-}
-
-// IssueBatch records that a batch token was issued for a request with an idempotency key. Without a
-// key, no log entry is needed. With one, the answer is remembered like that of a write, and the
-// rules are checked again.
-type IssueBatch struct {
-	Caller   Caller   `cbor:"1,keyasint"`
-	Role     string   `cbor:"2,keyasint,omitempty"`
-	Policies []string `cbor:"3,keyasint,omitempty"`
-}
-
-func (*IssueBatch) Kind() Kind       { return KindIssueBatch }
-func (c *IssueBatch) caller() Caller { return c.Caller }
-
-// stale reports a change of the role, of the mount's TTLs or of a policy, all of which shaped the
-// token and its answer.
-func (c *IssueBatch) stale(m *Machine, epoch uint64) bool {
-	return m.rules.changes.changedSince(mountKey(tokenMount), epoch) || (c.Role != "" && m.rules.changes.changedSince(roleKey(c.Role), epoch)) || m.rules.PoliciesChanged(c.Policies, epoch)
-}
-
-// apply repeats the checks of the proposer.
-func (c *IssueBatch) apply(m *Machine, x *applyContext) Result {
-	switch {
-	case x.caller == 0:
-		return refuse(Invalid, "a batch token has a creator")
-	case m.tokens.forest.Token(x.caller).Limited():
-		return refuse(Invalid, "restricted use token cannot generate child tokens")
-	}
-	return Result{}
-}
-
-// ByBatch is a command whose caller is a batch token. The machine does not store batch tokens: the
-// proposer has opened the token and sends its content along. The wrapped command keeps its own kind
-// and bytes. Its Caller has an epoch, but no token.
-type ByBatch struct {
-	Token BatchToken `cbor:"1,keyasint"`
-	Inner Kind       `cbor:"2,keyasint"`
-	Body  []byte     `cbor:"3,keyasint"`
-
-	command Command // the decoded Inner and Body
-}
-
-// refusedForBatchToken are commands that need a stored caller.
-var refusedForBatchToken = []Kind{KindInitialize, KindCreateToken, KindWriteCubbyhole, KindDeleteCubbyhole, KindOnce, KindBeginLease, KindCommitLease, KindIssueLease, KindIssueBatch, KindByBatch, KindWrap, KindForRequest}
-
-// NewByBatch wraps c, which must have an epoch and no caller.
-func NewByBatch(b *BatchToken, c Command) (*ByBatch, error) {
-	kind, body, err := EncodeCommand(c)
-	if err != nil {
-		return nil, err
-	}
-	o := &ByBatch{Token: *b, Inner: kind, Body: body}
-	return o, o.afterDecode()
-}
-
-func (*ByBatch) Kind() Kind { return KindByBatch }
-
-// afterDecode decodes the wrapped command.
-func (c *ByBatch) afterDecode() error {
-	if slices.Contains(refusedForBatchToken, c.Inner) {
-		return fmt.Errorf("a command of kind %d is not for a batch token", c.Inner)
-	}
-	var err error
-	if c.command, err = DecodeCommand(c.Inner, c.Body); err != nil {
-		return err
-	}
-	if a, ok := c.command.(interface{ caller() Caller }); !ok || !a.caller().Token.IsZero() {
-		return fmt.Errorf("a command of kind %d that has no caller, or another one than a batch token", c.Inner)
-	}
-	return nil
-}
-
-// apply applies the wrapped command if the batch token is valid and the authorisation is current.
-func (c *ByBatch) apply(m *Machine, x *applyContext) Result {
-	if !m.BatchAlive(&c.Token, m.meta.at) {
-		return refuse(Forbidden, "permission denied")
-	}
-	epoch := callerOf(c.command).Epoch
-	if m.decisionStale(c.command, epoch, func(changed func(string) bool) bool { return slices.ContainsFunc(c.Token.Policies, changed) }) {
-		return Result{Stale: true}
-	}
-	if readsChanged(m, c.command) || isSuspended(c.command, m.tokens.BatchLocks(&c.Token, m.meta.at)) {
-		return Result{Stale: true}
-	}
-	return m.applyEffect(c.command, &applyContext{index: x.index, at: x.at})
 }

@@ -55,9 +55,16 @@ func TestKeyringAfterRestore(t *testing.T) {
 		"of an earlier build": {&keyring.Ring{}, false, 2, revokedpath.Version{}},
 		"own, without keys":   {&keyring.Ring{}, true, 2, at},
 	} {
-		s, now := keyState{ring: c.snapshot}, keyState{ring: ring(2)}
-		if from := s.mergeKeyring(&now, c.same, at); s.ring.Last().Seal[0] != c.want || from != c.from {
-			t.Errorf("%s: keys %+v, from %v", name, s.ring.Last(), from)
+		m, now := New(), New()
+		m.meta.identity.ClusterID, now.meta.identity.ClusterID = "other", "this"
+		if c.same {
+			m.meta.identity.ClusterID = "this"
+		}
+		m.keys.ring, now.keys.ring = c.snapshot, ring(2)
+		m.maintenance.lastRestore.StoreEpoch, m.meta.index = at.Restores, at.Index
+		m.MergeClusterState(now)
+		if from := m.revokedPaths.LostRanges()[0].From; m.keys.ring.Last().Seal[0] != c.want || from != c.from {
+			t.Errorf("%s: keys %+v, from %v", name, m.keys.ring.Last(), from)
 		}
 	}
 }

@@ -64,12 +64,12 @@ func newLargeState(t *testing.T) *largeState {
 		c.m.dedup.answers.KeepAfterDeath(h, idempotency.AfterDeath{Deadline: c.at.Add(time.Hour), Path: fmt.Sprint("auth/crowded/login/", i)})
 	}
 	for i := range lockout.MaxUsers {
-		c.m.mounts.lockouts.failures.Fail(lockout.User{Mount: c.auth.UUID, Alias: fmt.Sprint(i)}, lockout.Rule{Threshold: 5}, c.at)
+		c.m.lockouts.failures.Fail(lockout.User{Mount: c.auth.UUID, Alias: fmt.Sprint(i)}, lockout.Rule{Threshold: 5}, c.at)
 	}
 	for i := range uint32(MaxSessions - 2) {
 		var id SessionID
 		binary.BigEndian.PutUint32(id[:], i+1)
-		c.m.dedup.sessions[id] = &session{node: fmt.Sprint(i), used: c.at, results: map[uint64]Result{}}
+		c.m.sessions[id] = &session{node: fmt.Sprint(i), used: c.at, results: map[uint64]Result{}}
 	}
 	for i := range 20 {
 		c.issueLeases(c.secrets, c.root, numbered(fmt.Sprint("role/", i), 1000)...)

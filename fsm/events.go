@@ -134,28 +134,6 @@ func (es *entryEvents) addTree(typ EventType, cause string, t forest.Token) {
 // next one.
 func (m *Machine) Events() []Event { return m.meta.events.list }
 
-// endTree revokes a token with its descendants. A token that has already ended with an ancestor
-// gets no second event.
-func (ts *Tokens) endTree(ref forest.Ref, typ EventType, cause string) {
-	if t := ts.forest.Token(ref); !t.RevokedWithin(maxTreeEvents) {
-		ts.meta.events.addTree(typ, cause, t)
-	}
-	ts.forest.Revoke(ref)
-}
-
-// expire is Forest.Expire at the machine's time, with events.
-func (ts *Tokens) expire(limit int) (n uint64) {
-	for range limit {
-		ref := forest.NextDue(ts.forest, ts.meta.at)
-		if ref == 0 {
-			break
-		}
-		ts.endTree(ref, EventTokenExpired, "")
-		n++
-	}
-	return n
-}
-
 // addEvent adds the event for a change of a lease; see lease.Table.OnChange.
 func (ls *Leases) addEvent(old, l *lease.Lease) {
 	var e Event

@@ -23,7 +23,7 @@ func TestStoredFiltersKeepTheirDialect(t *testing.T) {
 	b.snapshotAndRestore()
 
 	b.wantLocked(map[token.Hash]bool{h: true})
-	notice, _ := b.m.Tokens().Notices().Get("n")
+	notice, _ := b.m.Notices().Get("n")
 	if due, err := b.m.Freeze().DueExpiries(&notice, b.at); err != nil || len(due) != 1 {
 		t.Errorf("the stored notice announces %v, error %v, want one token", due, err)
 	}

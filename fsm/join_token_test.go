@@ -53,7 +53,7 @@ func TestJoinTokensAreBounded(t *testing.T) {
 	b.wantRefused(Invalid, "are open", one)
 	b.at = b.at.Add(time.Minute)
 	b.mustApply(one)
-	if n := len(b.m.membership.enrollment.tokens); n != 1 {
+	if n := len(b.m.membership.joinTokens); n != 1 {
 		t.Errorf("%d tokens are kept, want the open one", n)
 	}
 }

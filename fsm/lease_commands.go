@@ -17,6 +17,9 @@ type IssueLease struct {
 func (*IssueLease) Kind() Kind                  { return KindIssueLease }
 func (c *IssueLease) caller() Caller            { return c.Step.Caller }
 func (c *IssueLease) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
+func (*IssueLease) traits() traits              { return traits{needsStoredCaller: true} }
+
+func (*IssueLease) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *IssueLease) apply(m *Machine, x *applyContext) Result {
 	if x.caller != 0 && m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
@@ -36,6 +39,9 @@ type BeginLease struct {
 func (*BeginLease) Kind() Kind                  { return KindBeginLease }
 func (c *BeginLease) caller() Caller            { return c.Step.Caller }
 func (c *BeginLease) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
+func (*BeginLease) traits() traits              { return traits{needsStoredCaller: true, uncharged: true} }
+
+func (*BeginLease) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *BeginLease) apply(m *Machine, x *applyContext) Result {
 	if x.caller != 0 && m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() <= 1 {
@@ -53,6 +59,7 @@ type CommitLease struct {
 
 func (*CommitLease) Kind() Kind       { return KindCommitLease }
 func (c *CommitLease) caller() Caller { return c.Caller }
+func (*CommitLease) traits() traits   { return traits{needsStoredCaller: true, anyEpoch: true} }
 
 // apply commits the lease, or revokes the external thing if that is not possible.
 func (c *CommitLease) apply(m *Machine, x *applyContext) Result {
@@ -106,6 +113,8 @@ func (*RenewLease) Kind() Kind                  { return KindRenewLease }
 func (c *RenewLease) caller() Caller            { return c.Step.Caller }
 func (c *RenewLease) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
 
+func (c *RenewLease) growth(m *Machine) growth { return c.Step.growth(m) }
+
 // apply extends the lease, but never past its maximum TTL.
 func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
 	l, ok := m.leases.findLive(c.ID, x.at)
@@ -143,6 +152,7 @@ type RevokeLease struct {
 
 func (*RevokeLease) Kind() Kind       { return KindRevokeLease }
 func (c *RevokeLease) caller() Caller { return c.Caller }
+func (*RevokeLease) traits() traits   { return traits{relievesBudget: true} }
 
 func (c *RevokeLease) apply(m *Machine, _ *applyContext) Result {
 	l, ok := m.leases.table.Row(c.ID)

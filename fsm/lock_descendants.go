@@ -21,7 +21,7 @@ func (ts *Tokens) withCoveredTrees(l *compiledLock, p *forest.Preselection) *com
 		return l
 	}
 	// Only a filter of the original dialect can be too expensive, and it covers no descendants.
-	trees, _ := ts.selectTrees(forest.NewLiveView(ts.forest, ts.meta.at), l.selector.Filter, p)
+	trees, _ := ts.selectTrees(ts.forest.LiveView(ts.meta.at), l.selector.Filter, p)
 	return &compiledLock{l.Lock, forest.Lock{Filter: l.selector.Filter, Covered: ts.forest.TokenSet(trees)}}
 }
 

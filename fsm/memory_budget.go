@@ -44,50 +44,7 @@ func (b MemoryBudget) Limit() int64 { return cmp.Or(b.Configured, b.Automatic) }
 // evictingLimit returns the bytes of a table that evicts, 0 if there is no budget.
 func (b MemoryBudget) evictingLimit() int { return int(min(b.Limit()/evictingShare, 1<<30)) }
 
-func (b MemoryBudget) check(version uint32) error {
-	if b != (MemoryBudget{}) && version < MemoryBudgetVersion {
-		return fmt.Errorf("a memory budget at cluster version %d", version)
-	}
-	if !validBudget(b.Automatic) || !validBudget(b.Configured) || b.ReserveStart != 0 && b.ReserveStart < b.Limit() {
-		return fmt.Errorf("the memory budget %+v is invalid", b)
-	}
-	return nil
-}
-
 func validBudget(n int64) bool { return n == 0 || MinMemoryBudget <= n && n <= MaxMemoryBudget }
-
-func (b MemoryBudget) rows(yield func(RowKind, any) error) error {
-	if b == (MemoryBudget{}) {
-		return nil
-	}
-	return yield(RowMemoryBudget, b)
-}
-
-// restore sets the budget from its only row.
-func (b *MemoryBudget) restore(row MemoryBudget) error {
-	if *b != (MemoryBudget{}) || row == (MemoryBudget{}) {
-		return errors.New("an empty memory budget, or a second one")
-	}
-	*b = row
-	return nil
-}
-
-// applyEffect is the only caller of the apply method of a command, and the only place that refuses
-// growth. The command that fills the budget may exceed it: a full budget thus refuses small and
-// large growth alike, and freeing one object makes room for another of its size.
-func (m *Machine) applyEffect(c Command, x *applyContext) Result {
-	if g, ok := c.(grower); ok && m.budget.Limit() > 0 {
-		if used := m.MemoryUsed(); used < m.budget.Limit() {
-			m.budget.ReserveStart = 0
-		} else if !m.budget.admit(g.growth(m), used) {
-			if c.Kind() == KindOnce {
-				return refuse(Unavailable, "%s. Lookups, renewals and revocations go on without an idempotency key", m.budget.Refusal())
-			}
-			return refuse(Unavailable, "%s", m.budget.Refusal())
-		}
-	}
-	return c.apply(m, x)
-}
 
 // admit reports whether a full budget has a reserve left for growth of that kind.
 func (b *MemoryBudget) admit(g growth, used int64) bool {
@@ -124,61 +81,6 @@ func FormatBytes(n int64) string {
 	return strings.TrimSuffix(fmt.Sprintf("%d.%d", tenths/10, tenths%10), ".0") + " MiB"
 }
 
-// MemoryLevel tells how close the state is to its budget.
-type MemoryLevel string
-
-// The levels of memory usage.
-const (
-	MemoryOK   MemoryLevel = "ok"
-	MemoryLow  MemoryLevel = "low"  // at least lowMemoryPercent of the budget is used
-	MemoryFull MemoryLevel = "full" // growth is refused
-)
-
-const lowMemoryPercent = 80
-
-// MemoryStatus is the budget with its usage.
-type MemoryStatus struct {
-	MemoryBudget
-	Used int64
-}
-
-// Memory returns the memory budget and its usage in constant time.
-func (m *Machine) Memory() MemoryStatus { return MemoryStatus{m.budget, m.MemoryUsed()} }
-
-// Percent returns the used part of the budget, rounded down. It is 0 without a budget.
-func (s MemoryStatus) Percent() int64 {
-	if s.Limit() == 0 {
-		return 0
-	}
-	return s.Used * 100 / s.Limit()
-}
-
-// Level returns the level of the usage.
-func (s MemoryStatus) Level() MemoryLevel {
-	switch percent := s.Percent(); {
-	case percent >= 100:
-		return MemoryFull
-	case percent >= lowMemoryPercent:
-		return MemoryLow
-	}
-	return MemoryOK
-}
-
-// Warning describes a low or full budget and its remedy. It is empty at MemoryOK.
-func (s MemoryStatus) Warning() string {
-	if s.Level() == MemoryOK {
-		return ""
-	}
-	return fmt.Sprintf("The cluster uses %d%% of its memory budget of %s; from 100%% on it refuses new tokens and data. %s.",
-		s.Percent(), FormatBytes(s.Limit()), s.Remedy())
-}
-
-// FreesMemorySoon reports whether dead tokens or leases still count against the budget. Later log
-// entries remove them.
-func (m *Machine) FreesMemorySoon() bool {
-	return m.tokens.forest.Pending() || m.ReclaimPending() || m.leases.table.RevocationCounts().Pending > 0
-}
-
 // DeriveMemoryBudget sets the automatic budget. The leader proposes it.
 type DeriveMemoryBudget struct {
 	Bytes int64  `cbor:"1,keyasint"`
@@ -199,6 +101,7 @@ type PutMemoryBudget struct {
 
 func (*PutMemoryBudget) Kind() Kind       { return KindPutMemoryBudget }
 func (c *PutMemoryBudget) caller() Caller { return c.Caller }
+func (*PutMemoryBudget) traits() traits   { return traits{relievesBudget: true} }
 
 func (c *PutMemoryBudget) apply(m *Machine, _ *applyContext) Result {
 	return m.setBudget(MemoryBudget{Automatic: m.budget.Automatic, Node: m.budget.Node, Configured: c.Bytes})
@@ -215,3 +118,44 @@ func (m *Machine) setBudget(b MemoryBudget) Result {
 	m.budget = b
 	return Result{}
 }
+
+func (b MemoryBudget) check(m *Machine) error {
+	if b != (MemoryBudget{}) && m.meta.version < MemoryBudgetVersion {
+		return fmt.Errorf("a memory budget at cluster version %d", m.meta.version)
+	}
+	if !validBudget(b.Automatic) || !validBudget(b.Configured) || b.ReserveStart != 0 && b.ReserveStart < b.Limit() {
+		return fmt.Errorf("the memory budget %+v is invalid", b)
+	}
+	return nil
+}
+
+// memory counts nothing: the budget has a fixed size.
+func (*MemoryBudget) memory() []memoryCount { return nil }
+
+// merge keeps the present budget. The reserves start anew above the restored state.
+func (b *MemoryBudget) merge(mg *restoreMerge) {
+	*b = mg.present.budget
+	b.ReserveStart = 0
+}
+
+// RowMemoryBudget is the kind of the snapshot rows of the memory budget.
+const RowMemoryBudget RowKind = 170
+
+func (b *MemoryBudget) rowTypes(*Restorer) []rowType {
+	return []rowType{{RowMemoryBudget, "memory_budget", decoding(b.restore)}}
+}
+
+// restore sets the budget from its only row.
+func (b *MemoryBudget) restore(row MemoryBudget) error {
+	if *b != (MemoryBudget{}) || row == (MemoryBudget{}) {
+		return errors.New("an empty memory budget, or a second one")
+	}
+	*b = row
+	return nil
+}
+
+func (b MemoryBudget) freeze(*Machine) frozenArea { return b }
+func (b MemoryBudget) rows() []rowSet {
+	return []rowSet{rowIf(b != MemoryBudget{}, RowMemoryBudget, b)}
+}
+func (MemoryBudget) portable() frozenArea { return nil }

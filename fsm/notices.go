@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -98,7 +99,7 @@ func (n *NoticeState) HasPassed(now token.Instant) (passed bool) {
 type Notices struct{ byName ordered.Map[NoticeState] }
 
 // Notices returns the expiry notices.
-func (ts *Tokens) Notices() Notices { return ts.notices }
+func (m *Machine) Notices() Notices { return *areaOf[*Notices](m) }
 
 // Get returns the notice with that name.
 func (ns Notices) Get(name string) (NoticeState, bool) { return ns.byName.Get(name) }
@@ -121,12 +122,26 @@ func (c *PutNotice) caller() Caller { return c.Caller }
 // conflicts reports whether the notice has changed since the proposer read it to fill in the fields
 // that the request omitted.
 func (c *PutNotice) conflicts(m *Machine) bool {
-	old, _ := m.tokens.notices.Get(c.Notice.Name)
+	old, _ := m.Notices().Get(c.Notice.Name)
 	return old.Version != c.Notice.Version
 }
 
+func (c *PutNotice) growth(m *Machine) growth {
+	if _, ok := m.Notices().Get(c.Notice.Name); ok {
+		return upkeepGrowth
+	}
+	return ordinaryGrowth
+}
+
+func (c *PutNotice) preselection() PreselectionRequest {
+	if c.Notice.Dialect == filter.Original {
+		return ""
+	}
+	return PreselectionRequest(forParsing + c.Notice.Filter)
+}
+
 func (c *PutNotice) apply(m *Machine, _ *applyContext) Result {
-	n, known := m.tokens.notices.Get(c.Notice.Name)
+	n, known := m.Notices().Get(c.Notice.Name)
 	switch err := c.Notice.check(m.tokens.preselections.take(c.preselection())); {
 	case m.meta.version < FilterVersion:
 		return refuse(Invalid, "a notice needs cluster version %d", FilterVersion)
@@ -134,12 +149,12 @@ func (c *PutNotice) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, "the notice needs cluster version %d", DialectVersion)
 	case err != nil:
 		return refuse(Invalid, "%v", err)
-	case !known && m.tokens.notices.byName.Len() >= maxNotices:
+	case !known && m.Notices().byName.Len() >= maxNotices:
 		return refuse(Invalid, "there are %d notices: delete one first", maxNotices)
 	}
 	next := c.Notice
 	next.Version, next.Sent, next.LastError = n.Version+1, n.Sent, ""
-	m.tokens.notices.put(NoticeState{next, n.sent})
+	areaOf[*Notices](m).put(NoticeState{next, n.sent})
 	return Result{}
 }
 
@@ -153,7 +168,8 @@ func (*DeleteNotice) Kind() Kind       { return KindDeleteNotice }
 func (c *DeleteNotice) caller() Caller { return c.Caller }
 
 func (c *DeleteNotice) apply(m *Machine, _ *applyContext) Result {
-	m.tokens.notices.byName = m.tokens.notices.byName.Delete(c.Name)
+	ns := areaOf[*Notices](m)
+	ns.byName = ns.byName.Delete(c.Name)
 	return Result{}
 }
 
@@ -167,7 +183,7 @@ type RecordNotices struct {
 func (*RecordNotices) Kind() Kind { return KindRecordNotices }
 
 func (c *RecordNotices) apply(m *Machine, x *applyContext) Result {
-	n, known := m.tokens.notices.Get(c.Name)
+	n, known := m.Notices().Get(c.Name)
 	switch {
 	case !known:
 		return refuse(NotFound, "no notice %q", c.Name)
@@ -189,7 +205,7 @@ func (c *RecordNotices) apply(m *Machine, x *applyContext) Result {
 		return before.Len()-n.sent.Len() < noticeStep
 	})
 	n.LastError = c.Error
-	m.tokens.notices.put(n)
+	areaOf[*Notices](m).put(n)
 	return Result{}
 }
 
@@ -219,46 +235,94 @@ func (f *Frozen) DueExpiries(n *NoticeState, now token.Instant) (due []Expiry, e
 	return due, nil
 }
 
+// check has nothing to do: the commands and the restore of each row enforce the bounds.
+func (*Notices) check(*Machine) error { return nil }
+
+// merge keeps the notices of the snapshot, whose announcements describe the restored tokens.
+func (*Notices) merge(*restoreMerge) {}
+
+func (ns *Notices) memory() []memoryCount {
+	return []memoryCount{{"notices", func() int { return ns.footprint() }}}
+}
+
+// Estimated memory of a notice, including its last error, and of an announced expiry.
+const (
+	noticeBytes     = 2048
+	sentExpiryBytes = footprint.TreeEntry + 32
+)
+
+// footprint inspects each of the few notices.
+func (ns Notices) footprint() (n int) {
+	for _, notice := range ns.All {
+		n += noticeBytes + footprint.Text(len(notice.Filter)+len(notice.Receiver)) + notice.sent.Len()*sentExpiryBytes
+	}
+	return n
+}
+
 // SentExpiryRow is an expiry that a notice has announced.
 type SentExpiryRow struct {
 	Notice string `cbor:"1,keyasint"`
 	Expiry Expiry `cbor:"2,keyasint"`
 }
 
-func (ns Notices) rows(yield func(RowKind, any) error) (err error) {
-	for _, n := range ns.All {
-		if err := yield(RowNotice, n.Notice); err != nil {
-			return err
-		}
+// The kinds of the snapshot rows of expiry notices.
+const (
+	RowNotice     RowKind = 156
+	RowSentExpiry RowKind = 157
+)
+
+func (ns *Notices) rowTypes(*Restorer) []rowType {
+	return []rowType{
+		{RowNotice, "notices", decoding(ns.restoreNotice)},
+		{RowSentExpiry, "sent_notices", decoding(ns.restoreExpiry)},
 	}
-	ns.All(func(name string, n NoticeState) bool {
-		n.sent.From("", func(key string, _ struct{}) bool {
-			err = yield(RowSentExpiry, SentExpiryRow{name, expiryOfKey(key)})
-			return err == nil
-		})
-		return err == nil
-	})
-	return err
 }
 
-// restore adds and verifies a row that rows has yielded.
-func (ns *Notices) restore(kind RowKind, body []byte) error {
-	if kind == RowNotice {
-		return decodeRow(body, func(n Notice) error {
-			if _, known := ns.Get(n.Name); known || ns.byName.Len() >= maxNotices {
-				return fmt.Errorf("notice %q is a duplicate or exceeds the limit", n.Name)
-			}
-			ns.put(NoticeState{Notice: n})
-			return n.check(&Preselection{})
-		})
+func (ns *Notices) restoreNotice(n Notice) error {
+	if _, known := ns.Get(n.Name); known || ns.byName.Len() >= maxNotices {
+		return fmt.Errorf("notice %q is a duplicate or exceeds the limit", n.Name)
 	}
-	return decodeRow(body, func(r SentExpiryRow) error {
-		n, known := ns.Get(r.Notice)
-		if !known || n.Room() == 0 || n.hasSent(r.Expiry) {
-			return fmt.Errorf("unexpected expiry of notice %q", r.Notice)
+	ns.put(NoticeState{Notice: n})
+	return n.check(&Preselection{})
+}
+
+func (ns *Notices) restoreExpiry(r SentExpiryRow) error {
+	n, known := ns.Get(r.Notice)
+	if !known || n.Room() == 0 || n.hasSent(r.Expiry) {
+		return fmt.Errorf("unexpected expiry of notice %q", r.Notice)
+	}
+	n.sent = n.sent.Put(r.Expiry.key(), struct{}{}, 0)
+	ns.put(n)
+	return nil
+}
+
+func (ns *Notices) freeze(*Machine) frozenArea { return *ns }
+func (ns Notices) portable() frozenArea        { return ns }
+
+func (ns Notices) rows() []rowSet {
+	return []rowSet{rowsOf(RowNotice, ns.list()), rowsFrom(RowSentExpiry, ns.sentExpiries)}
+}
+
+// list returns the notices without their announcements, sorted by name.
+func (ns Notices) list() (all []Notice) {
+	for _, n := range ns.All {
+		all = append(all, n.Notice)
+	}
+	return all
+}
+
+// sentExpiries yields the announced expiries, sorted by notice and deadline.
+func (ns Notices) sentExpiries(yield func(SentExpiryRow) bool) {
+	for name, n := range ns.All {
+		for key := range n.sent.All {
+			if !yield(SentExpiryRow{name, expiryOfKey(key)}) {
+				return
+			}
 		}
-		n.sent = n.sent.Put(r.Expiry.key(), struct{}{}, 0)
-		ns.put(n)
-		return nil
-	})
+	}
+}
+
+func (ns Notices) compare(c *restoreComparison) {
+	present := frozenOf[Notices](c.present)
+	compareByName(&c.changes, "notice", ns.list(), present.list(), func(n Notice) (string, uint64) { return n.Name, n.Version })
 }

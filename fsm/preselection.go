@@ -23,43 +23,13 @@ const (
 // PreselectionOf returns the request that prepares c or the command inside of it, "" if there is
 // nothing to prepare.
 func PreselectionOf(c Command) PreselectionRequest {
-	switch c := c.(type) {
-	case interface{ preselection() PreselectionRequest }:
-		return c.preselection()
-	case *ForRequest:
-		return PreselectionOf(c.command)
-	case *Wrap:
-		return PreselectionOf(c.command)
-	case *Once:
-		return PreselectionOf(c.command)
-	case *ByBatch:
-		return PreselectionOf(c.command)
+	if w, ok := c.(wrapper); ok {
+		return PreselectionOf(w.unwrap())
+	}
+	if p, ok := c.(preselector); ok {
+		return p.preselection()
 	}
 	return ""
-}
-
-func (c *RevokeByFilter) preselection() PreselectionRequest {
-	if c.Dialect == filter.Original {
-		return PreselectionRequest(c.Filter)
-	}
-	return PreselectionRequest(forRevocation + c.Filter)
-}
-
-func (c *PutLock) preselection() PreselectionRequest {
-	switch {
-	case c.Lock.Dialect == filter.Original:
-		return ""
-	case c.Lock.Descendants:
-		return PreselectionRequest(forLockedTree + c.Lock.Filter)
-	}
-	return PreselectionRequest(forParsing + c.Lock.Filter)
-}
-
-func (c *PutNotice) preselection() PreselectionRequest {
-	if c.Notice.Dialect == filter.Original {
-		return ""
-	}
-	return PreselectionRequest(forParsing + c.Notice.Filter)
 }
 
 // split returns the first byte if it states a purpose, and the filter with its dialect.
@@ -162,7 +132,7 @@ func (c *preselections) dropExpired(now token.Instant) {
 	c.waiting = slices.DeleteFunc(c.waiting, func(p *Preselection) bool { return now > p.until })
 }
 
-// selectTrees returns the matches of f with their descendants, in a NewLiveView. It scans all
+// selectTrees returns the matches of f with their descendants, in a Forest.LiveView. It scans all
 // tokens unless p, which may be nil, can be updated.
 func (ts *Tokens) selectTrees(view *forest.LiveView, f *filter.Filter, p *forest.Preselection) (*forest.Revocation, error) {
 	env := ts.environment(ts.meta.at)

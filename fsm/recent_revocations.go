@@ -13,9 +13,6 @@ import (
 // free repeats of only those used-up tokens that it selects. Before, it ends all of them.
 const recentRevocationVersion = 4
 
-// RowRecentRevocation is the kind of the rows of type RecentRevocation.
-const RowRecentRevocation RowKind = 180
-
 // The bounds of the recent revocations, which each repeat of a last use evaluates.
 const (
 	maxRecentRevocations = 1024
@@ -80,11 +77,27 @@ func (rs recentRevocations) revokes(t *detachedToken, usedUp token.Instant) bool
 	})
 }
 
-// dropExpired forgets the revocations that are older than every valid receipt.
-func (rs *recentRevocations) dropExpired(now token.Instant) {
-	for len(*rs) > 0 && (*rs)[0].At.Add(receipt.Lifetime) <= now {
+// sweep forgets the revocations that are older than every valid receipt.
+func (rs *recentRevocations) sweep(m *Machine) {
+	for len(*rs) > 0 && (*rs)[0].At.Add(receipt.Lifetime) <= m.meta.at {
 		*rs = (*rs)[1:]
 	}
+}
+
+// check has nothing to do: revokeUsedUp and restore enforce the bounds.
+func (*recentRevocations) check(*Machine) error { return nil }
+
+// merge keeps the revocations of the snapshot, which belong to its receipts.
+func (*recentRevocations) merge(*restoreMerge) {}
+
+// memory counts nothing: recent revocations are few and small.
+func (*recentRevocations) memory() []memoryCount { return nil }
+
+// RowRecentRevocation is the kind of the snapshot rows of recent revocations.
+const RowRecentRevocation RowKind = 180
+
+func (rs *recentRevocations) rowTypes(*Restorer) []rowType {
+	return []rowType{{RowRecentRevocation, "recent_revocations", decoding(rs.restore)}}
 }
 
 // restore adds the next row of a snapshot.
@@ -101,3 +114,7 @@ func (rs *recentRevocations) restore(r RecentRevocation) error {
 	}
 	return nil
 }
+
+func (rs *recentRevocations) freeze(*Machine) frozenArea { return *rs }
+func (rs recentRevocations) rows() []rowSet              { return []rowSet{rowsOf(RowRecentRevocation, rs)} }
+func (rs recentRevocations) portable() frozenArea        { return rs }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"reflect"
 	"slices"
@@ -9,11 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/mount"
-	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/role"
-	"github.com/tokengrove/grove/fsm/setting"
-	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -91,24 +86,35 @@ func (cs *restoreChanges) add(kind string, effect RestoreEffect, name string) {
 	}
 }
 
+// restoreComparer is implemented by frozen areas whose objects a restore can bring back or remove.
+type restoreComparer interface {
+	// compare adds the differences between the restored area and the present one to c.
+	compare(c *restoreComparison)
+}
+
+// restoreComparison holds the states before and after a restore, and collects their differences.
+type restoreComparison struct {
+	restored, present *Frozen
+	now               token.Instant
+	changes           restoreChanges
+}
+
 // DescribeRestore completes the report of MergeClusterState or MergeConfiguration by comparing m,
 // their result, with the present state. It lists at most limit tokens of each sort. It visits all
 // tokens and storage entries, and therefore reads a Frozen.
 func (m *Machine) DescribeRestore(report *RestoreReport, present *Frozen, now token.Instant, limit int) {
 	now = m.meta.now(now)
-	m.tokens.describeRestore(report, present.forest.LiveView(now), now, limit)
-	restored, changes := m.Freeze(), restoreChanges(report.Effects.Changes)
-	changes.compareRules(&restored.rules, &present.rules)
-	changes.compareSettings(restored.rules.settings, present.rules.settings)
-	changes.compareMounts(&restored.mounts, &present.mounts)
-	changes.compareTokenControls(&restored.tokens, &present.tokens, now)
-	if restored.header.Salt == present.header.Salt {
-		changes.compareRevokedPaths(restored.keys.revokedPaths.All(), present.keys.revokedPaths.All())
+	m.tokens.describeRestore(report, present.forest().LiveView(now), now, limit)
+	c := restoreComparison{restored: m.Freeze(), present: present, now: now, changes: report.Effects.Changes}
+	for _, a := range c.restored.areas {
+		if comparer, ok := a.(restoreComparer); ok {
+			comparer.compare(&c)
+		}
 	}
-	slices.SortFunc(changes, func(a, b RestoreChange) int {
+	slices.SortFunc(c.changes, func(a, b RestoreChange) int {
 		return cmp.Or(strings.Compare(a.Kind, b.Kind), cmp.Compare(a.Effect, b.Effect))
 	})
-	report.Effects.Changes = changes
+	report.Effects.Changes = c.changes
 }
 
 // describeRestore counts and lists the tokens that differ from the present ones.
@@ -200,91 +206,4 @@ func compareByName[T, V any](cs *restoreChanges, kind string, restored, present 
 func encoded[T role.Role | mount.Mount](v T) string {
 	b, _ := encMode.Marshal(v) // the value has been in a log entry or a snapshot
 	return string(b)
-}
-
-func (cs *restoreChanges) compareRules(restored, present *frozenRules) {
-	compareByName(cs, "policy", restored.policies.Values(), present.policies.Values(), func(p policy.Policy) (string, string) { return p.Name, p.Text })
-	compareByName(cs, "token_role", restored.roles.Values(), present.roles.Values(), func(r role.Role) (string, string) { return r.Name, encoded(r) })
-}
-
-func (cs *restoreChanges) compareSettings(restored, present setting.Table) {
-	split := func(t setting.Table) (keys, others []setting.Entry) {
-		for key, value := range t.Below("") {
-			if name, isKey := strings.CutPrefix(key, setting.SigningKeyPrefix); isKey {
-				keys = append(keys, setting.Entry{Key: name, Value: value})
-			} else {
-				others = append(others, setting.Entry{Key: key, Value: value})
-			}
-		}
-		return keys, others
-	}
-	describe := func(e setting.Entry) (string, []byte) { return e.Key, e.Value }
-	restoredKeys, restoredOthers := split(restored)
-	presentKeys, presentOthers := split(present)
-	compareByName(cs, changeOfSigningKey, restoredKeys, presentKeys, describe)
-	compareByName(cs, "setting", restoredOthers, presentOthers, describe)
-}
-
-// compareMounts compares the mounts, and the data of those that both states have.
-func (cs *restoreChanges) compareMounts(restored, present *frozenMounts) {
-	compareByName(cs, "mount", restored.mounts.Values(), present.mounts.Values(), func(mt mount.Mount) (string, string) { return mt.Path, encoded(mt) })
-	enabled := make(map[string]bool, present.mounts.Len())
-	for _, mt := range present.mounts.All {
-		enabled[mt.UUID] = true
-	}
-	for _, mt := range restored.mounts.All {
-		if enabled[mt.UUID] {
-			cs.compareStorage(&mt, restored.stores.At(mt.UUID), present.stores.At(mt.UUID))
-		}
-	}
-}
-
-func (cs *restoreChanges) compareStorage(mt *mount.Mount, restored, present storage.Store) {
-	add := func(key string, effect RestoreEffect) {
-		segment, _, _ := strings.Cut(key, "/")
-		cs.add(mt.Type+"/"+segment, effect, mt.Path+key)
-	}
-	restored.Walk("", func(key string, e storage.Entry) bool {
-		if old := present.Find(key); old.Version == 0 {
-			add(key, RestoreReturns)
-		} else if !bytes.Equal(old.Value, e.Value) {
-			add(key, RestoreReverts)
-		}
-		return true
-	})
-	present.Walk("", func(key string, _ storage.Entry) bool {
-		if restored.Find(key).Version == 0 {
-			add(key, RestoreRemoves)
-		}
-		return true
-	})
-}
-
-// compareTokenControls compares the locks that are in force, and the expiry notices.
-func (cs *restoreChanges) compareTokenControls(restored, present *frozenTokens, now token.Instant) {
-	inForce := func(t lockTable) lockTable {
-		return slices.DeleteFunc(slices.Clone(t), func(l *compiledLock) bool { return l.expired(now) })
-	}
-	compareByName(cs, changeOfLock, inForce(restored.locks), inForce(present.locks), func(l *compiledLock) (string, Lock) { return l.Name, l.Lock })
-	notices := func(ns Notices) (all []Notice) {
-		for _, n := range ns.All {
-			all = append(all, n.Notice)
-		}
-		return all
-	}
-	compareByName(cs, "notice", notices(restored.notices), notices(present.notices), func(n Notice) (string, uint64) { return n.Name, n.Version })
-}
-
-// compareRevokedPaths adds the paths that were revoked since the snapshot. The batch tokens that
-// they had issued before the snapshot work again, and cannot be listed.
-func (cs *restoreChanges) compareRevokedPaths(restored, present []revokedpath.Entry) {
-	known := make(map[revokedpath.Entry]bool, len(restored))
-	for _, e := range restored {
-		known[e] = true
-	}
-	for _, e := range present {
-		if !known[e] {
-			cs.add("batch_tokens_of_path", RestoreReturns, e.Prefix)
-		}
-	}
 }

@@ -79,17 +79,17 @@ func TestRestoreKeepsProtections(t *testing.T) {
 			key("rotated", "new")
 			key("added", "new")
 			key("deleted", "")
-			b.m.mounts.lockouts.failures.Fail(amy, lockout.Rule{}, b.m.Now(0))
+			b.m.lockouts.failures.Fail(amy, lockout.Rule{}, b.m.Now(0))
 
 			wantChanges(t, b.restore(past, 10), c.changes...)
 			var locks, keys []string
 			for _, l := range b.m.Tokens().Locks(b.at) {
 				locks = append(locks, l.Name+":"+l.Reason)
 			}
-			for name, value := range b.m.Rules().Settings().Below(setting.SigningKeyPrefix) {
+			for name, value := range b.m.Settings().Below(setting.SigningKeyPrefix) {
 				keys = append(keys, name+":"+string(value))
 			}
-			got := fmt.Sprint(locks, keys, b.m.mounts.lockouts.failures.Has(amy))
+			got := fmt.Sprint(locks, keys, b.m.lockouts.failures.Has(amy))
 			if want := fmt.Sprintf("[%s] [%s] %v", c.locks, c.keys, c.lockedOut); got != want {
 				t.Errorf("locks, keys and lockout are %s, want %s", got, want)
 			}

@@ -41,13 +41,13 @@ func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
 	if r := b.openSession(1<<22, "healthy"); r.Code != 0 {
 		t.Errorf("a healthy node: %s", r.Message)
 	}
-	if got := len(b.m.dedup.sessions); got != MaxNodeSessions+1 {
+	if got := len(b.m.sessions); got != MaxNodeSessions+1 {
 		t.Errorf("%d sessions, want %d of the one node and 1 of the other", got, MaxNodeSessions)
 	}
 	b.check()
 	latest := SessionID{}
 	binary.BigEndian.PutUint32(latest[:], 1<<21+19)
-	if b.m.dedup.sessions[latest] == nil {
+	if b.m.sessions[latest] == nil {
 		t.Error("the session that the node uses is gone")
 	}
 }
@@ -57,7 +57,7 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	b.openSession(1, "n1")
-	s := b.m.dedup.sessions[SessionID{0, 0, 0, 1}]
+	s := b.m.sessions[SessionID{0, 0, 0, 1}]
 	text, seq := string(make([]byte, 1<<20)), uint64(0) // shared to save memory
 	for ; s.bytes < MaxWindowBytes; seq++ {
 		s.remember(seq, &Result{Message: text})

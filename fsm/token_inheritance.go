@@ -57,6 +57,9 @@ type SettleTokens struct {
 
 func (*SettleTokens) Kind() Kind { return KindSettleTokens }
 
+// growth counts settling as a part of the revocation that it prepares.
+func (*SettleTokens) growth(*Machine) growth { return rescueGrowth }
+
 // apply skips dead and settled tokens. A refusal keeps the tokens before it settled, which changes
 // nothing that clients see.
 func (c *SettleTokens) apply(m *Machine, _ *applyContext) Result {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"unicode"
@@ -119,8 +120,8 @@ func (t lockTable) selectors(now token.Instant) (found []*forest.Lock) {
 	return found
 }
 
-// check verifies the order and the bounds.
-func (t lockTable) check() error {
+// checkBounds verifies the order and the bounds.
+func (t lockTable) checkBounds() error {
 	var conditions, patterns, searches int
 	for i, l := range t {
 		if i > 0 && t[i-1].Name >= l.Name {
@@ -143,16 +144,6 @@ func (t lockTable) check() error {
 		return fmt.Errorf("all locks together may search at most %d texts with contains: delete some, or compare with ==", maxLockSearches)
 	}
 	return nil
-}
-
-// restore adds the next row of a snapshot.
-func (t *lockTable) restore(l Lock) error {
-	f, err := l.Compile()
-	if err != nil {
-		return fmt.Errorf("lock %q: %w", l.Name, err)
-	}
-	*t = append(*t, &compiledLock{l, forest.Lock{Filter: f}})
-	return t.check()
 }
 
 // Locks returns the locks that are in force, sorted by name.
@@ -228,37 +219,6 @@ func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
 	return ts.locks.matching(now, ts.detach(new(b.Record(token.Hash{})), b.Parent, now).lockedBy)
 }
 
-// detachedToken evaluates filters for a token that is not in the forest: a batch token or a used-up
-// one. Its uses are not recorded, so it never counts as idle.
-type detachedToken struct {
-	filter.Token
-	parent *forest.Subject // nil for an orphan
-	now    token.Instant
-}
-
-func (ts *Tokens) detach(rec *token.Record, parent token.Accessor, now token.Instant) *detachedToken {
-	t := &detachedToken{Token: filter.Token{Record: rec, LastUsed: now}, now: now}
-	if ref := ts.forest.FindAccessor(parent); ref != 0 {
-		t.parent = new(ts.subject(ref, now))
-		t.Ancestors, t.HasAncestor = []token.Accessor{parent}, t.parent.HasAncestor
-	}
-	return t
-}
-
-// matches evaluates a bounded filter.
-func (t *detachedToken) matches(f *filter.Filter) bool {
-	if t.parent != nil && (f.Uses(filter.Ancestor) || f.Uses(filter.Expires)) {
-		if t.TooDeep = t.parent.Depth(filter.DepthLimit) == filter.DepthLimit; !t.TooDeep {
-			t.InheritedDeadline = t.parent.End()
-		}
-	}
-	return f.Match(&t.Token, t.now)
-}
-
-func (t *detachedToken) lockedBy(l *compiledLock) bool {
-	return t.matches(l.selector.Filter) || l.Descendants && t.parent != nil && t.parent.LockedBy(&l.selector)
-}
-
 // WouldLock reports whether the filter of a lock matches batch, or the service token h if batch is
 // nil.
 func (ts *Tokens) WouldLock(f *filter.Filter, h token.Hash, batch *BatchToken, now token.Instant) bool {
@@ -280,7 +240,7 @@ func (f *Frozen) CountMatches(by *filter.Filter, now token.Instant) (int, error)
 
 // CountLocked returns the number of live service tokens that a lock suspends.
 func (f *Frozen) CountLocked(now token.Instant) (int, error) {
-	if len(f.tokens.locks) == 0 {
+	if len(frozenOf[lockTable](f)) == 0 {
 		return 0, nil
 	}
 	locked, err := filter.Parse("locked == true")
@@ -293,7 +253,7 @@ func (f *Frozen) CountLocked(now token.Instant) (int, error) {
 // isSuspended reports whether the locks of its caller prevent c. The proposer did not know them, so
 // the result must be Stale: nothing is charged or remembered, and the proposer refuses the request
 // after a read barrier.
-func isSuspended(c Command, locks []Lock) bool { return len(locks) > 0 && c.Kind() != KindDeleteLock }
+func isSuspended(c Command, locks []Lock) bool { return len(locks) > 0 && !traitsOf(c).allowsLocked }
 
 // PutLock creates or replaces a lock.
 type PutLock struct {
@@ -303,6 +263,17 @@ type PutLock struct {
 
 func (*PutLock) Kind() Kind       { return KindPutLock }
 func (c *PutLock) caller() Caller { return c.Caller }
+func (*PutLock) traits() traits   { return traits{relievesBudget: true} }
+
+func (c *PutLock) preselection() PreselectionRequest {
+	switch {
+	case c.Lock.Dialect == filter.Original:
+		return ""
+	case c.Lock.Descendants:
+		return PreselectionRequest(forLockedTree + c.Lock.Filter)
+	}
+	return PreselectionRequest(forParsing + c.Lock.Filter)
+}
 
 func (c *PutLock) apply(m *Machine, x *applyContext) Result {
 	prepared := m.tokens.preselections.take(c.preselection())
@@ -324,7 +295,7 @@ func (c *PutLock) apply(m *Machine, x *applyContext) Result {
 		locks = slices.Insert(locks, i, nil)
 	}
 	locks[i] = &compiledLock{c.Lock, forest.Lock{Filter: f}}
-	if err := locks.check(); err != nil {
+	if err := locks.checkBounds(); err != nil {
 		return refuse(Invalid, "%v", err)
 	}
 	locks[i] = m.tokens.withCoveredTrees(locks[i], prepared.selection)
@@ -342,6 +313,7 @@ type DeleteLock struct {
 
 func (*DeleteLock) Kind() Kind       { return KindDeleteLock }
 func (c *DeleteLock) caller() Caller { return c.Caller }
+func (*DeleteLock) traits() traits   { return traits{allowsLocked: true} }
 
 func (c *DeleteLock) apply(m *Machine, _ *applyContext) Result {
 	ts := &m.tokens
@@ -351,4 +323,94 @@ func (c *DeleteLock) apply(m *Machine, _ *applyContext) Result {
 	}
 	ts.removeLock(i, causeRequest)
 	return Result{}
+}
+
+func (*lockTable) sweep(m *Machine) { m.tokens.expireLocks() }
+
+func (t *lockTable) check(m *Machine) error {
+	if m.meta.version < FilterVersion && len(*t) > 0 {
+		return fmt.Errorf("locks at cluster version %d", m.meta.version)
+	}
+	return t.checkBounds()
+}
+
+// lockBytes is the estimated memory of a lock with a typical compiled filter. Locks are few, and
+// their texts are short.
+const lockBytes = 4096
+
+func (t *lockTable) memory() []memoryCount {
+	return []memoryCount{{"locks", func() int { return len(*t) * lockBytes }}}
+}
+
+func (*lockTable) merge(mg *restoreMerge) {
+	ts := &mg.restored.tokens
+	if mg.keepsProtections() {
+		ts.keepLocks(&mg.present.tokens, &mg.kept)
+	}
+	ts.coverDescendants()
+}
+
+// keepLocks adds the present locks to those of the snapshot. A lock that was deleted since the
+// snapshot returns, together with the tokens that it suspended. The present lock wins if two have
+// one name, or if the table has no room for both.
+func (ts *Tokens) keepLocks(now *Tokens, kept *restoreChanges) {
+	for _, l := range now.locks {
+		i, found := ts.locks.search(l.Name)
+		if !l.expired(ts.meta.at) && (!found || !reflect.DeepEqual(ts.locks[i].Lock, l.Lock)) {
+			kept.add(changeOfLock, RestoreKeeps, l.Name)
+		}
+	}
+	locks := slices.DeleteFunc(slices.Clone(now.locks), func(l *compiledLock) bool { return l.expired(ts.meta.at) })
+	for _, l := range ts.locks {
+		i, found := locks.search(l.Name)
+		if found || l.expired(ts.meta.at) {
+			continue
+		}
+		if with := slices.Insert(slices.Clone(locks), i, l); with.checkBounds() == nil {
+			locks = with
+		} else {
+			kept.add(changeOfLock, RestoreOmits, l.Name)
+		}
+	}
+	ts.locks = locks
+}
+
+// RowLock is the kind of the snapshot rows of locks.
+const RowLock RowKind = 153
+
+func (t *lockTable) rowTypes(*Restorer) []rowType {
+	return []rowType{{RowLock, "locks", decoding(t.restore)}}
+}
+
+// restore adds the next row of a snapshot.
+func (t *lockTable) restore(l Lock) error {
+	f, err := l.Compile()
+	if err != nil {
+		return fmt.Errorf("lock %q: %w", l.Name, err)
+	}
+	*t = append(*t, &compiledLock{l, forest.Lock{Filter: f}})
+	return t.checkBounds()
+}
+
+func (*lockTable) link(r *Restorer) error {
+	r.machine.tokens.coverDescendants()
+	return nil
+}
+
+func (t *lockTable) freeze(*Machine) frozenArea { return *t }
+func (t lockTable) portable() frozenArea        { return t }
+
+func (t lockTable) rows() []rowSet {
+	locks := make([]Lock, len(t))
+	for i, l := range t {
+		locks[i] = l.Lock
+	}
+	return []rowSet{rowsOf(RowLock, locks)}
+}
+
+// compare compares the locks that are in force.
+func (t lockTable) compare(c *restoreComparison) {
+	all := func(*compiledLock) bool { return true }
+	present := frozenOf[lockTable](c.present)
+	compareByName(&c.changes, changeOfLock, t.matching(c.now, all), present.matching(c.now, all), func(l Lock) (string, Lock) { return l.Name, l })
 }

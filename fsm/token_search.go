@@ -9,7 +9,6 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -33,16 +32,18 @@ type Search struct {
 // Search returns a search of the tokens that are alive at now.
 func (f *Frozen) Search(now token.Instant) *Search {
 	now = max(f.header.At, now)
+	tokens, locks := frozenOf[frozenTokens](f), frozenOf[lockTable](f)
 	return &Search{
-		view: f.forest.LiveView(now), index: f.Index(), leases: f.leases.table, mounts: f.mounts.mounts, locks: f.tokens.locks,
-		env: forest.Environment{Now: now, TrackedSince: f.tokens.trackedSince, Locks: f.tokens.locks.selectors(now)},
+		view: tokens.forest.LiveView(now), index: f.Index(), locks: locks,
+		leases: frozenOf[frozenLeases](f).table, mounts: frozenOf[frozenMounts](f).mounts,
+		env: forest.Environment{Now: now, TrackedSince: tokens.trackedSince, Locks: locks.selectors(now)},
 	}
 }
 
 // searchInPlace returns a search that is valid until m changes.
-func searchInPlace(m *Machine) *Search {
+func (m *Machine) searchInPlace() *Search {
 	return &Search{
-		view: forest.NewLiveView(m.tokens.forest, m.meta.at), index: m.meta.index,
+		view: m.tokens.forest.LiveView(m.meta.at), index: m.meta.index,
 		leases: m.leases.table.Freeze(), mounts: m.mounts.byPath, locks: m.tokens.locks,
 		env: m.tokens.environment(m.meta.at), find: m.tokens.forest.Find, originalReport: m.meta.version < DialectVersion,
 	}
@@ -190,6 +191,9 @@ func (s *Search) addScope(targets *forest.Selection, scope *Scope) error {
 	return nil
 }
 
+// MaxBranches is the largest number of branches in a TreeStats.
+const MaxBranches = 10_000
+
 // TreeStats measures the trees of the tokens in scope. It describes at most limit branches, down to
 // depth levels below their tops.
 func (s *Search) TreeStats(scope Scope, limit, depth int) (forest.TreeStats, error) {
@@ -199,132 +203,3 @@ func (s *Search) TreeStats(scope Scope, limit, depth int) (forest.TreeStats, err
 	}
 	return s.view.TreeStatsToDepth(slices.Collect(tops.All), limit, depth), nil
 }
-
-// The bounds of a RevocationReport. Reports are replicated results, so a change needs a new
-// ClusterVersion.
-const (
-	maxReportNames  = 100 // paths, and policies
-	maxReportSample = 10
-	maxReportText   = 16 << 10 // bytes of all paths, of all policies, and of the sample
-	// maxReportLeases is the largest number of leases that RevokeByFilter reads for its report.
-	maxReportLeases = 10_000
-)
-
-// RevocationReport describes a revocation. The CBOR keys are on disk: never reuse one.
-type RevocationReport struct {
-	Matched  uint64            `cbor:"1,keyasint"` // tokens that were selected directly
-	Tokens   uint64            `cbor:"2,keyasint"` // including their descendants
-	ByPath   map[string]uint64 `cbor:"3,keyasint"`
-	ByPolicy map[string]uint64 `cbor:"4,keyasint"`
-	// Truncated reports that ByPath or ByPolicy has only the most frequent names.
-	Truncated bool `cbor:"5,keyasint,omitempty"`
-	// Leases counts the leases by the path of their mount.
-	Leases map[string]uint64 `cbor:"6,keyasint"`
-	// LeasesUncounted reports that the cluster has too many leases to count them in apply.
-	LeasesUncounted bool          `cbor:"7,keyasint,omitempty"`
-	Sample          []ListedToken `cbor:"8,keyasint,omitempty"` // oldest first
-	IncludesCaller  bool          `cbor:"9,keyasint,omitempty"`
-	RootTokens      uint64        `cbor:"10,keyasint,omitempty"`
-}
-
-// Preview returns the effect that revoking the scope would have. caller is the requesting token.
-func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, error) {
-	revoked := s.view.NewRevocation(maxReportSample)
-	if err := s.addScope(revoked.Selection, &scope); err != nil {
-		return RevocationReport{}, err
-	}
-	if !scope.KeepChildren {
-		revoked.AddDescendants()
-	}
-	report := s.reportTokens(revoked)
-	report.IncludesCaller, report.Leases = revoked.HasHash(caller), s.countLeases(revoked, &scope)
-	return report, nil
-}
-
-// PreviewLock describes the service tokens that a lock would suspend. Leases are not counted.
-// uncovered is the number of descendants that would keep working.
-func (s *Search) PreviewLock(f *filter.Filter, descendants bool, caller token.Hash) (report RevocationReport, uncovered uint64, err error) {
-	locked := s.view.NewRevocation(maxReportSample)
-	if err := s.addMatches(locked.Selection, f); err != nil {
-		return report, 0, err
-	}
-	if descendants {
-		locked.AddDescendants()
-	}
-	report = s.reportTokens(locked)
-	if report.IncludesCaller = locked.HasHash(caller); !descendants {
-		locked.AddDescendants()
-	}
-	return report, uint64(locked.Len()) - report.Tokens, nil
-}
-
-func (s *Search) reportTokens(revoked *forest.Revocation) RevocationReport {
-	summary := revoked.Summarize(maxReportNames + 1)
-	r := RevocationReport{
-		Matched: summary.Targets, Tokens: uint64(revoked.Len()),
-		ByPath: boundedCounts(summary.Paths), ByPolicy: boundedCounts(summary.Policies),
-	}
-	r.Truncated = len(r.ByPath) < len(summary.Paths) || len(r.ByPolicy) < len(summary.Policies)
-	if !s.originalReport {
-		r.RootTokens = revoked.WithPolicy(policy.Root)
-	}
-	size := 0
-	for _, ref := range summary.Oldest {
-		t := s.describe(ref)
-		t.Record.Login.Data = "" // private to the login method
-		if size+t.Record.Size() <= maxReportText {
-			r.Sample, size = append(r.Sample, t), size+t.Record.Size()
-		}
-	}
-	return r
-}
-
-func boundedCounts(names []forest.NameCount) map[string]uint64 {
-	counts, size := map[string]uint64{}, 0
-	for _, c := range names {
-		if len(counts) < maxReportNames && size+len(c.Name) <= maxReportText {
-			counts[c.Name], size = c.Tokens, size+len(c.Name)
-		}
-	}
-	return counts
-}
-
-// countLeases counts the live leases that are in scope or belong to a revoked token.
-func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[string]uint64 {
-	counts, paths, byOwner := map[string]uint64{}, map[string]string{}, map[token.Hash][]*lease.Lease{}
-	inScope := func(l *lease.Lease) bool { return l.ID == scope.Lease || scope.coversPath(l.ID) }
-	anyInScope := false
-	s.leases.Walk("", "", func(l *lease.Lease) bool {
-		byOwner[l.Owner], anyInScope = append(byOwner[l.Owner], l), anyInScope || inScope(l)
-		return true
-	})
-	if len(byOwner) == 0 {
-		return counts
-	}
-	for _, mt := range s.mounts.All {
-		paths[mt.UUID] = mt.Path
-	}
-	candidates := revoked.All
-	if anyInScope {
-		candidates = s.view.Tokens
-	} else if s.find != nil {
-		candidates = func(yield func(forest.Ref) bool) {
-			for owner := range byOwner { // order: sums
-				if ref := s.find(owner); revoked.Has(ref) && !yield(ref) {
-					return
-				}
-			}
-		}
-	}
-	for ref := range candidates {
-		for _, l := range byOwner[s.view.Hash(ref)] {
-			if (revoked.Has(ref) || inScope(l)) && s.leases.Holds(l, s.env.Now) {
-				counts[paths[l.Mount]]++
-			}
-		}
-	}
-	return counts
-}
-
-// TooManyToReport reports whether RevokeByFilter would leave the leases uncounted.
-func (ls *Leases) TooManyToReport() bool { return ls.table.Len() > maxReportLeases }

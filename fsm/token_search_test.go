@@ -297,7 +297,7 @@ func TestRandomForestsAgainstNaiveFilter(t *testing.T) {
 			c := newRandomForest(t, seed)
 			c.addRestoredFollower()
 			naive, live := c.randomFilter(c.rand.IntN(4)), c.liveTokens()
-			f, env, stored := mustParseFilter(t, naive.text), searchInPlace(c.m).env, c.m.tokens.forest
+			f, env, stored := mustParseFilter(t, naive.text), c.m.searchInPlace().env, c.m.tokens.forest
 			var matches []*filter.Token
 			for _, one := range live {
 				want := naive.holds(one)

@@ -1,12 +1,10 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/lockout"
-	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -97,6 +95,31 @@ func (c *Transact) conflicts(m *Machine) bool {
 		slices.ContainsFunc(c.Listed, func(l Listing) bool { return m.mounts.listingSum(c.UUID, l.Prefix) != l.Sum })
 }
 
+func (c *Transact) growth(m *Machine) growth {
+	if c.Login != nil {
+		return m.rules.growthOfHolder(func(match func(string) bool) bool { return slices.ContainsFunc(c.Login.Token.Policies, match) })
+	}
+	before, after := c.storageChange(m)
+	switch {
+	case storageFootprint(after) <= storageFootprint(before):
+		return noGrowth
+	case after.Len() <= before.Len():
+		return upkeepGrowth
+	}
+	return ordinaryGrowth
+}
+
+// storageChange returns the storage of the mount before and after the writes. Invalid writes change
+// nothing; apply reports them.
+func (c *Transact) storageChange(m *Machine) (before, after storage.Store) {
+	before = m.mounts.stores.At(c.UUID)
+	after, err := c.storageAfterWrites(before, m.meta.index)
+	if err != nil {
+		return before, before
+	}
+	return before, after
+}
+
 // apply checks everything before the first change, so that a refusal has no effect.
 func (c *Transact) apply(m *Machine, x *applyContext) Result {
 	if c.Login != nil && c.Renew != nil {
@@ -157,7 +180,7 @@ func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.St
 // login creates the token.
 func (c *Transact) login(m *Machine, x *applyContext) Result {
 	user := lockout.User{Mount: c.UUID, Alias: c.Login.Alias}
-	if m.mounts.lockouts.lockedNow(m.mounts.byPath.At(c.Mount), user) {
+	if m.lockouts.lockedNow(m.mounts.byPath.At(c.Mount), user) {
 		return refuse(Forbidden, "permission denied")
 	}
 	create := CreateToken{Token: c.Login.Token}
@@ -171,7 +194,7 @@ func (c *Transact) login(m *Machine, x *applyContext) Result {
 	}
 	r := create.insert(m, &applyContext{index: x.index, at: x.at})
 	if r.Code == 0 {
-		m.mounts.lockouts.failures.Clear(user)
+		m.lockouts.failures.Clear(user)
 	}
 	return r
 }
@@ -198,107 +221,19 @@ type Prepare struct {
 func (*Prepare) Kind() Kind                  { return KindPrepare }
 func (c *Prepare) caller() Caller            { return c.Step.Caller }
 func (c *Prepare) conflicts(m *Machine) bool { return c.Step.conflicts(m) }
+func (*Prepare) traits() traits              { return traits{uncharged: true} }
+
+// growth counts the record of a pending change as upkeep: the rotation of a password writes one.
+func (c *Prepare) growth(m *Machine) growth {
+	if c.Step.growth(m) == noGrowth {
+		return noGrowth
+	}
+	return upkeepGrowth
+}
 
 func (c *Prepare) apply(m *Machine, x *applyContext) Result {
 	if c.Step.Login != nil || c.Step.Renew != nil {
 		return refuse(Invalid, "a first step has no effect but what it writes")
 	}
 	return c.Step.apply(m, x)
-}
-
-// Lockouts holds the failed logins of all mounts, and decides which users are locked out.
-type Lockouts struct {
-	failures *lockout.Table
-	meta     *metadata
-}
-
-// RecordLoginFailure counts a failed login. Too many failures lock the user out, as configured for
-// the mount.
-type RecordLoginFailure struct {
-	Mount string `cbor:"1,keyasint"` // path of the mount
-	UUID  string `cbor:"2,keyasint"` // of the mount
-	Alias string `cbor:"3,keyasint"`
-}
-
-func (*RecordLoginFailure) Kind() Kind { return KindRecordLoginFailure }
-
-// apply refuses the failure of a locked-out user. Parallel guesses would otherwise
-// get more answers than sequential ones. It ignores missing mounts and mounts without lockout.
-func (c *RecordLoginFailure) apply(m *Machine, x *applyContext) Result {
-	if c.Alias == "" || len(c.Alias) > lockout.MaxAlias {
-		return refuse(Invalid, "a user's name has 1 to %d bytes, this one has %d", lockout.MaxAlias, len(c.Alias))
-	}
-	mt, ok := m.mounts.mountAt(c.Mount, c.UUID)
-	if !ok {
-		return Result{}
-	}
-	user := lockout.User{Mount: c.UUID, Alias: c.Alias}
-	rule, on := lockoutRule(&mt)
-	if on && m.meta.version >= 1 && !m.mounts.lockouts.failures.Has(user) {
-		m.mounts.lockouts.failures.MakeRoom()
-		m.mounts.lockouts.failures.Trim(m.budget.evictingLimit())
-	}
-	if on && !m.mounts.lockouts.failures.Fail(user, rule, x.at) {
-		return refuse(Forbidden, "permission denied")
-	}
-	return Result{}
-}
-
-// UnlockUser forgets the failed logins of a user. Having none is no error.
-type UnlockUser struct {
-	Caller Caller `cbor:"1,keyasint"`
-	UUID   string `cbor:"2,keyasint"` // of the mount
-	Alias  string `cbor:"3,keyasint"`
-}
-
-func (*UnlockUser) Kind() Kind       { return KindUnlockUser }
-func (c *UnlockUser) caller() Caller { return c.Caller }
-
-func (c *UnlockUser) apply(m *Machine, _ *applyContext) Result {
-	if m.mounts.lockouts.failures.Clear(lockout.User{Mount: c.UUID, Alias: c.Alias}) {
-		return Result{Count: 1}
-	}
-	return Result{}
-}
-
-// lockoutRule returns the lockout settings of a mount, false if they are disabled.
-func lockoutRule(mt *mount.Mount) (lockout.Rule, bool) {
-	l := mt.Tuning.Lockout.Resolved()
-	return lockout.Rule{Threshold: l.Threshold, Duration: l.Duration, Reset: l.Reset}, !l.Disabled
-}
-
-// Failures returns the users with failed logins, sorted by the time of the last failure.
-func (lo *Lockouts) Failures() []lockout.Failures { return lo.failures.All() }
-
-// HasFailures reports whether the user alias of a mount has failed logins.
-func (lo *Lockouts) HasFailures(uuid, alias string) bool {
-	return lo.failures.Has(lockout.User{Mount: uuid, Alias: alias})
-}
-
-// LockedOut reports whether the user alias is locked out of a mount.
-func (lo *Lockouts) LockedOut(mt *mount.Mount, alias string, now token.Instant) bool {
-	rule, on := lockoutRule(mt)
-	return on && lo.failures.Locked(lockout.User{Mount: mt.UUID, Alias: alias}, rule, lo.meta.now(now))
-}
-
-// lockedNow reports whether a user is locked out of a mount.
-func (lo *Lockouts) lockedNow(mt mount.Mount, user lockout.User) bool {
-	rule, on := lockoutRule(&mt)
-	return on && user.Alias != "" && lo.failures.Locked(user, rule, lo.meta.at)
-}
-
-// LockedUsers returns the aliases of the locked-out users of a mount.
-func (lo *Lockouts) LockedUsers(mt *mount.Mount, now token.Instant) []string {
-	rule, on := lockoutRule(mt)
-	if !on {
-		return nil
-	}
-	return lo.failures.LockedAt(mt.UUID, rule, lo.meta.now(now))
-}
-
-func (lo *Lockouts) restore(f lockout.Failures) error {
-	if !lo.failures.Restore(f) {
-		return fmt.Errorf("failures of %q out of order", f.User.Alias)
-	}
-	return nil
 }

@@ -201,7 +201,7 @@ func TestGatewayOptionsWaitForTheClusterVersion(t *testing.T) {
 	s.post(rootID, shopGateway, obj{"preset": "nginx"}).want(204)
 	s.post(rootID, shopGateway, s.get(rootID, shopGateway).is("data.allow_preflight", false).is("data.extra_methods", arr{}).at("data")).want(204)
 	var settings setting.Table
-	s.store.View(func(m *fsm.Machine) { settings = m.Rules().Settings() })
+	s.store.View(func(m *fsm.Machine) { settings = m.Settings() })
 	if stored, _ := settings.Get("gateway/shop"); !bytes.HasSuffix(stored, []byte(`"charge":false}`)) {
 		t.Errorf("stored %s, want no key that version 3 lacks", stored)
 	}

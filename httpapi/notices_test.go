@@ -40,7 +40,7 @@ func (r *auditedServer) runNotifierUntil(done func(n *fsm.NoticeState) bool) {
 	})
 	poll.Until(r.T, "the notice reaches its state", func() bool {
 		var n fsm.NoticeState
-		r.store.View(func(m *fsm.Machine) { n, _ = m.Tokens().Notices().Get("n") })
+		r.store.View(func(m *fsm.Machine) { n, _ = m.Notices().Get("n") })
 		return done(&n)
 	})
 }

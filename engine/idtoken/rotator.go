@@ -47,7 +47,7 @@ func (r *Rotator) Run(ctx context.Context) {
 func (r *Rotator) RotateDue(ctx context.Context) {
 	var settings setting.Table
 	now := token.InstantOf(r.Now())
-	r.Store.View(func(m *fsm.Machine) { settings, now = m.Rules().Settings(), m.Now(now) })
+	r.Store.View(func(m *fsm.Machine) { settings, now = m.Settings(), m.Now(now) })
 	keys, err := r.cache.Keys(settings)
 	if err != nil {
 		r.Log("failed to load the keys of identity tokens", "error", err)

@@ -87,6 +87,6 @@ func (c *Config) waitForTick(ctx context.Context) bool {
 }
 
 func (c *Config) notices() (ns fsm.Notices) {
-	c.Store.View(func(m *fsm.Machine) { ns = m.Tokens().Notices() })
+	c.Store.View(func(m *fsm.Machine) { ns = m.Notices() })
 	return ns
 }

@@ -68,19 +68,19 @@ func (f *Forest) CountAlive(now token.Instant) uint64 {
 // CountAliveWithin is CountAlive with a bounded cost. It returns false as soon as it has found more
 // than most dead tokens.
 func (f *Forest) CountAliveWithin(now token.Instant, most int) (uint64, bool) {
-	_, dead := deadTokens(f, now, most)
+	_, dead := f.deadTokens(now, most)
 	return uint64(f.Len() - dead), dead <= most
 }
 
 // WalkAlive is Walk for the tokens that are alive at now. Its cost does not depend on the depth of
 // the trees.
 func (f *Forest) WalkAlive(now token.Instant, yield func(Ref) bool) {
-	dead, n := deadTokens(f, now, f.Len())
+	dead, n := f.deadTokens(now, f.Len())
 	f.Walk(func(r Ref) bool { return n > 0 && dead.has(r) || yield(r) })
 }
 
 // deadTokens returns the set of dead tokens and its size. It stops when the size exceeds most.
-func deadTokens(f *Forest, now token.Instant, most int) (refSet, int) {
+func (f *Forest) deadTokens(now token.Instant, most int) (refSet, int) {
 	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 && !f.deadlines.anyDue(now) {
 		return nil, 0
 	}

@@ -24,19 +24,19 @@ func (f *Forest) Checks() []func() error {
 		part string
 		run  func() error
 	}{
-		{"hashes", func() error { return checkHashes(f) }},
-		{"accessors", func() error { return checkAccessors(f) }},
-		{"trees", func() error { return checkTrees(f) }},
+		{"hashes", f.checkHashes},
+		{"accessors", f.checkAccessors},
+		{"trees", f.checkTrees},
 		{"paths", func() error { return f.paths.checkLists(f.nextSeq) }},
-		{"deadlines", func() error { return checkDeadlines(f) }},
-		{"creation numbers", func() error { return checkNumbers(f) }},
-		{"properties", func() error { return checkProperties(f) }},
+		{"deadlines", f.checkDeadlines},
+		{"creation numbers", f.checkNumbers},
+		{"properties", f.checkProperties},
 		{"order of paths", f.paths.checkOrder},
 		{"reclaim queue", f.queue.check},
 		{"revoked sets", f.SetRevocations().check},
 		{"requests", f.queue.checkRequests},
-		{"footprint", func() error { return checkFootprint(f) }},
-		{"memory", func() error { return checkMemory(f) }},
+		{"footprint", f.checkFootprint},
+		{"memory", f.checkMemory},
 	} {
 		checks = append(checks, func() error {
 			if err := c.run(); err != nil {
@@ -49,7 +49,7 @@ func (f *Forest) Checks() []func() error {
 }
 
 // checkHashes verifies that the hash index finds exactly the existing tokens.
-func checkHashes(f *Forest) error {
+func (f *Forest) checkHashes() error {
 	for r := range f.Walk {
 		if hash := f.nodes.detail(r).hash; f.Find(hash) != r {
 			return fmt.Errorf("token %s is not found by its hash", hash)
@@ -62,7 +62,7 @@ func checkHashes(f *Forest) error {
 }
 
 // checkAccessors verifies that the accessor index finds exactly the existing tokens.
-func checkAccessors(f *Forest) error {
+func (f *Forest) checkAccessors() error {
 	for r := range f.Walk {
 		if f.index.byAccessor.find(f.index.accessorHash(r), func(i uint32) bool { return f.index.sameAccessor(Ref(i), r) }) != uint32(r) {
 			return fmt.Errorf("token %s is not found by its accessor", f.nodes.detail(r).hash)
@@ -75,7 +75,7 @@ func checkAccessors(f *Forest) error {
 }
 
 // checkNumbers verifies that creation numbers are unique and below that of the next token.
-func checkNumbers(f *Forest) error {
+func (f *Forest) checkNumbers() error {
 	seqs := make([]uint64, 0, f.Len())
 	for r := range f.Walk {
 		n := f.nodes.get(r)
@@ -98,7 +98,7 @@ func checkNumbers(f *Forest) error {
 
 // checkTrees verifies that each parent lists all its children, newest first, and is older than they
 // are.
-func checkTrees(f *Forest) error {
+func (f *Forest) checkTrees() error {
 	children, listed := 0, 0
 	for r := range f.Walk {
 		n, d := f.nodes.get(r), f.nodes.detail(r)
@@ -187,7 +187,7 @@ func (t *pathTable) checkOrder() error {
 }
 
 // checkProperties verifies that properties are stored once, with the right reference count.
-func checkProperties(f *Forest) error {
+func (f *Forest) checkProperties() error {
 	refs := make([]uint32, f.properties.size())
 	for r := range f.Walk {
 		if p := f.nodes.get(r).properties; !f.properties.has(p) {
@@ -215,7 +215,7 @@ func checkProperties(f *Forest) error {
 
 // checkDeadlines verifies the heap order, and that the heap holds exactly the active tokens with a
 // deadline.
-func checkDeadlines(f *Forest) error {
+func (f *Forest) checkDeadlines() error {
 	d := &f.deadlines
 	for i := range d.heap.len {
 		e := d.heap.at(i)
@@ -273,7 +273,7 @@ func (q *reclaimQueue) check() error {
 }
 
 // checkMemory verifies the counters and free lists of the arenas.
-func checkMemory(f *Forest) error {
+func (f *Forest) checkMemory() error {
 	if err := f.nodes.check(); err != nil {
 		return fmt.Errorf("tokens: %w", err)
 	}

@@ -31,7 +31,7 @@ func (x *propertyIndex) size() int {
 }
 
 // checkFootprint verifies the counters of Footprint.
-func checkFootprint(f *Forest) error {
+func (f *Forest) checkFootprint() error {
 	var properties, paths int
 	for i := range f.properties.all {
 		p := f.properties.at(i)

@@ -57,7 +57,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	if parent != 0 && !f.Alive(parent, rec.Created) {
 		return 0, ErrDeadParent
 	}
-	if err := checkInsert(f, rec); err != nil {
+	if err := f.checkInsert(rec); err != nil {
 		return 0, err
 	}
 	f.queue.revokePathIfCovered(rec.Path)
@@ -70,7 +70,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 }
 
 // checkInsert returns an error if rec cannot be added.
-func checkInsert(f *Forest, rec *token.Record) error {
+func (f *Forest) checkInsert(rec *token.Record) error {
 	switch {
 	case rec.Hash.IsZero() || rec.Accessor == "":
 		return ErrNameless

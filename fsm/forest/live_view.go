@@ -24,8 +24,8 @@ func (z *Frozen) LiveView(now token.Instant) *LiveView {
 	return &LiveView{Frozen: z, now: now, alive: newResultCache(len(z.nodes.pages))}
 }
 
-// NewLiveView returns a view of f without freezing it. The view is valid until f changes.
-func NewLiveView(f *Forest, now token.Instant) *LiveView {
+// LiveView returns a view of f without freezing it. The view is valid until f changes.
+func (f *Forest) LiveView(now token.Instant) *LiveView {
 	z := &Frozen{first: f.queue.first, prefixRevocations: f.paths.revocations, revoked: f.revoked}
 	z.nodes.pages, z.nodes.details.pages, z.properties.pages = f.nodes.pages, f.nodes.details.pages, f.properties.pages
 	z.paths.pages, z.lastUses.pages, z.ttlOffsets.pages = f.paths.pages, f.lastUses.pages, f.ttlOffsets.pages

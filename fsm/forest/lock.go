@@ -23,7 +23,7 @@ type TokenSet struct {
 	nextSeq uint64
 }
 
-// TokenSet returns the members of a revocation that was selected in a NewLiveView of f.
+// TokenSet returns the members of a revocation that was selected in a LiveView of f.
 func (f *Forest) TokenSet(selected *Revocation) TokenSet {
 	set := TokenSet{nextSeq: f.nextSeq}
 	for words := range slices.Chunk(selected.members, setPageWords) {

@@ -74,7 +74,7 @@ func (p *Preselection) Scan(yield func()) error {
 	return nil
 }
 
-// Update returns the revocation in view, which must be a new NewLiveView of f. It returns nil if
+// Update returns the revocation in view, which must be a new LiveView of f. It returns nil if
 // the caller has to scan all tokens instead. It needs a successful Scan, and can be called once.
 func (p *Preselection) Update(f *Forest, view *LiveView, env Environment) *Revocation {
 	if f != p.origin || !p.holdsIn(env) || pathsRevoked(p.revoked.view.Frozen, view.Frozen) {
@@ -272,7 +272,7 @@ func (u *update) addChanged(after *Revocation) {
 	v := u.view
 	alive := slices.DeleteFunc(u.changed.list(), func(r uint32) bool { return !v.alive.holds.has(Ref(r)) })
 	var targets []uint32
-	for _, i := range sortByCreation(&v.nodes, alive, u.forest.nextSeq) { // parents first
+	for _, i := range v.nodes.sortByCreation(alive, u.forest.nextSeq) { // parents first
 		r, parent := Ref(i), v.nodes.at(i).parent
 		if parent != 0 {
 			v.children.add(uint32(parent), 1)
@@ -285,12 +285,12 @@ func (u *update) addChanged(after *Revocation) {
 			after.Add(r)
 		}
 	}
-	after.order = mergeByCreation(&v.nodes, after.order, targets)
+	after.order = v.nodes.mergeByCreation(after.order, targets)
 }
 
 // mergeByCreation inserts a few tokens into a long list. Both are sorted by creation. It reads only
 // a few nodes for each insertion, because most reads miss the processor's cache.
-func mergeByCreation(nodes *frozenNodes, list, few []uint32) []uint32 {
+func (nodes *frozenNodes) mergeByCreation(list, few []uint32) []uint32 {
 	end := len(list)
 	list = append(list, few...)
 	for i, r := range slices.Backward(few) {

@@ -100,7 +100,7 @@ func (c *changingForest) randomFilter(depth int) string {
 }
 
 func (c *changingForest) fullScan(f *filter.Filter, env Environment) *Revocation {
-	revoked := NewLiveView(c.Forest, env.Now).NewRevocation(3)
+	revoked := c.Forest.LiveView(env.Now).NewRevocation(3)
 	if err := revoked.AddMatches(f, env); err != nil {
 		c.t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func TestUpdatedPreselectionEqualsAFullScan(t *testing.T) {
 			t.Fatal(err)
 		}
 		env.Now = c.now
-		revoked := p.Update(c.Forest, NewLiveView(c.Forest, c.now), env)
+		revoked := p.Update(c.Forest, c.Forest.LiveView(c.now), env)
 		if revoked == nil {
 			continue
 		}
@@ -191,11 +191,11 @@ func TestPreselectionLeavesHardCasesToAFullScan(t *testing.T) {
 		if err := p.Scan(func() {}); err != nil {
 			t.Fatal(err)
 		}
-		if p.Update(New(), NewLiveView(New(), env.Now), env) != nil {
+		if p.Update(New(), New().LiveView(env.Now), env) != nil {
 			t.Errorf("%s: updated in another forest", tc.name)
 		}
 		tc.change(f, root, &env)
-		if got := p.Update(f, NewLiveView(f, env.Now), env) != nil; got != tc.wantUpdate {
+		if got := p.Update(f, f.LiveView(env.Now), env) != nil; got != tc.wantUpdate {
 			t.Errorf("%s: updated: %t, want %t", tc.name, got, tc.wantUpdate)
 		}
 	}
@@ -222,7 +222,7 @@ func TestPreselectionDoesNotHideTheCost(t *testing.T) {
 		t.Fatal(err)
 	}
 	insertHalfTheLimit()
-	if p.Update(f, NewLiveView(f, 1), env) != nil {
+	if p.Update(f, f.LiveView(1), env) != nil {
 		t.Error("the preselection was updated, want a full scan")
 	}
 	if err := NewPreselection(f, pattern, env, 2, 1).Scan(func() {}); !errors.Is(err, ErrTooExpensive) {

@@ -28,7 +28,7 @@ func (f *Forest) reclaimStep() (removed int) {
 	if child := f.nodes.detail(r).links.child; child != 0 {
 		f.nodes.detach(child)
 		if f.nodes.get(r).state != Orphaning {
-			removed += removeOrRequeueFirst(f, child, f.queue.requestOf(r, f.queue.requests.of[l]))
+			removed += f.removeOrRequeueFirst(child, f.queue.requestOf(r, f.queue.requests.of[l]))
 		}
 		if f.nodes.detail(r).links.child != 0 {
 			return removed
@@ -40,7 +40,7 @@ func (f *Forest) reclaimStep() (removed int) {
 
 // removeOrRequeueFirst removes a dead token if it has no children, and otherwise moves it to the
 // front of the queue. request is the ID of the request that revoked its parent.
-func removeOrRequeueFirst(f *Forest, r Ref, request string) int {
+func (f *Forest) removeOrRequeueFirst(r Ref, request string) int {
 	if f.nodes.detail(r).links.child == 0 {
 		f.remove(r)
 		return 1

@@ -56,7 +56,7 @@ func (b *Builder) add(row *TokenRow) error {
 	case rec.UsesLeft > rec.NumUses:
 		return fmt.Errorf("%d of %d uses left", rec.UsesLeft, rec.NumUses)
 	}
-	if err := checkInsert(b.forest, rec); err != nil {
+	if err := b.forest.checkInsert(rec); err != nil {
 		return err
 	}
 	parent, err := b.parent(row)

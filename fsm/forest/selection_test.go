@@ -13,7 +13,7 @@ import (
 
 func selectRevocation(t *testing.T, f *Forest, text string) *Revocation {
 	t.Helper()
-	revocation := NewLiveView(f, 1).NewRevocation(1)
+	revocation := f.LiveView(1).NewRevocation(1)
 	if err := revocation.AddMatches(mustParseFilter(t, text), Environment{Now: 1}); err != nil {
 		t.Fatal(err)
 	}

@@ -1,11 +1,6 @@
 package forest
 
-import (
-	"math"
-	"time"
-
-	"github.com/tokengrove/grove/fsm/token"
-)
+import "github.com/tokengrove/grove/fsm/token"
 
 // Token accesses single fields of a stored token, which is cheaper than decoding its Record. It is
 // valid as long as its Ref.
@@ -52,6 +47,41 @@ func (t Token) Charge() (left uint32) {
 // Refund undoes a Charge.
 func (t Token) Refund() { t.forest.nodes.mutableDetail(t.ref).usesLeft++ }
 
+// RevokedWithin reports whether the token or one of its nearest depth ancestors is revoked,
+// directly, by a filter or with its source path.
+func (t Token) RevokedWithin(depth int) bool {
+	f := t.forest
+	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 {
+		return false
+	}
+	for r := t.ref; r != 0 && depth >= 0; r, depth = f.Parent(r), depth-1 {
+		if n := f.nodes.get(r); n.state != Active || f.paths.isDead(n.path) || f.revoked.has(r) {
+			return true
+		}
+	}
+	return false
+}
+
+// VisitDescendants calls visit for the descendants that a revocation of the token would end,
+// parents first. Each inspected token decrements *budget. The result is false if the budget was too
+// small.
+func (t Token) VisitDescendants(budget *int, visit func(Token)) bool {
+	nodes := &t.forest.nodes
+	for r := nodes.detail(t.ref).links.child; r != 0; r = nodes.detail(r).links.older {
+		if *budget == 0 {
+			return false
+		}
+		*budget--
+		if child := t.forest.Token(r); !child.RevokedWithin(0) {
+			visit(child)
+			if !child.VisitDescendants(budget, visit) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // Record returns a copy of the token that shares no mutable memory with the forest.
 func (f *Forest) Record(r Ref) token.Record {
 	n := f.nodes.get(r)
@@ -71,33 +101,4 @@ func (f *Forest) Parent(r Ref) Ref {
 		return 0
 	}
 	return p
-}
-
-// UnixSeconds is a time in four bytes; 0 means never.
-type UnixSeconds uint32
-
-// SecondsOf rounds t down to a second.
-func SecondsOf(t token.Instant) UnixSeconds {
-	return UnixSeconds(min(max(t/token.Instant(time.Second), 0), math.MaxUint32))
-}
-
-// Instant is the inverse of SecondsOf.
-func (s UnixSeconds) Instant() token.Instant { return token.Instant(s) * token.Instant(time.Second) }
-
-// LastUsed returns the token's last recorded use, 0 if there is none.
-func (t Token) LastUsed() token.Instant { return sparseAt(t.forest.lastUses.pages, t.ref).Instant() }
-
-// RecordUse sets the token's last use, unless a later one is recorded.
-func (t Token) RecordUse(at token.Instant) {
-	t.forest.lastUses.set(t.ref, SecondsOf(max(at, t.LastUsed())))
-}
-
-// LastUsed returns the token's last recorded use, 0 if there is none.
-func (z *Frozen) LastUsed(r Ref) token.Instant { return sparseAt(z.lastUses.pages, r).Instant() }
-
-// WithoutUses returns a copy in which no token has a recorded use.
-func (z *Frozen) WithoutUses() *Frozen {
-	c := *z
-	c.lastUses.pages = nil
-	return &c
 }

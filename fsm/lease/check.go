@@ -20,7 +20,7 @@ func (t *Table) Check(at token.Instant) error {
 	if err := fresh.BuildIndexes(); err != nil {
 		return err
 	}
-	if !slices.Equal(indexKeys(&t.indexes), indexKeys(&fresh.indexes)) {
+	if !slices.Equal(t.indexes.keys(), fresh.indexes.keys()) {
 		return fmt.Errorf("the lease indexes do not match the rows")
 	}
 	if !t.usage.equal(&fresh.usage) {
@@ -55,8 +55,8 @@ func (l *Lease) check(last Header, at token.Instant) error {
 	return nil
 }
 
-// indexKeys lists the contents of all indexes that are derived from the rows.
-func indexKeys(z *indexes) []string {
+// keys lists the contents of all indexes that are derived from the rows.
+func (z *indexes) keys() []string {
 	var all []string
 	list := func(name string, t *tree[string]) {
 		t.walk("", "", func(k, id string) bool {

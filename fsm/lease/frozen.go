@@ -52,31 +52,38 @@ func (z *Frozen) Owners() map[token.Hash]bool {
 // PrefixRevocations returns the pending prefix revocations, oldest first.
 func (z *Frozen) PrefixRevocations() []PrefixRevocation { return z.prefixRevocations }
 
-// Restore adds a row of a snapshot. The order is header, leases, removed owners, prefix
-// revocations. Call BuildIndexes after the last row.
-func (t *Table) Restore(row any) error {
-	switch row := row.(type) {
-	case Header:
-		if t.next != (Header{}) {
-			return fmt.Errorf("a second header of leases")
-		}
-		t.next = row
-	case Lease:
-		if hasRow(t, row.ID) || row.State < Intended || row.State > Revoking {
-			return fmt.Errorf("lease %s twice, or in state %d", row.ID, row.State)
-		}
-		t.insertRow(&row)
-	case RemovedOwnerRow:
-		key := uintKey(row.Place)
-		if _, exists := t.removedOwners.get(key); exists || row.Place == 0 {
-			return fmt.Errorf("invalid or duplicate position %d of a removed owner", row.Place)
-		}
-		t.removedOwners.put(key, row.Number)
-	case PrefixRevocation:
-		t.prefixRevocations = append(t.prefixRevocations, row)
-	default:
-		return fmt.Errorf("a row of leases of type %T", row)
+// RestoreHeader adds the first row of a snapshot. The leases, the removed owners and the prefix
+// revocations follow in this order. Call BuildIndexes after the last row.
+func (t *Table) RestoreHeader(h Header) error {
+	if t.next != (Header{}) {
+		return fmt.Errorf("a second header of leases")
 	}
+	t.next = h
+	return nil
+}
+
+// RestoreLease adds the next lease of a snapshot.
+func (t *Table) RestoreLease(l Lease) error {
+	if t.hasRow(l.ID) || l.State < Intended || l.State > Revoking {
+		return fmt.Errorf("lease %s twice, or in state %d", l.ID, l.State)
+	}
+	t.insertRow(&l)
+	return nil
+}
+
+// RestoreRemovedOwner adds the next removed owner of a snapshot.
+func (t *Table) RestoreRemovedOwner(row RemovedOwnerRow) error {
+	key := uintKey(row.Place)
+	if _, exists := t.removedOwners.get(key); exists || row.Place == 0 {
+		return fmt.Errorf("invalid or duplicate position %d of a removed owner", row.Place)
+	}
+	t.removedOwners.put(key, row.Number)
+	return nil
+}
+
+// RestorePrefixRevocation adds the next prefix revocation of a snapshot.
+func (t *Table) RestorePrefixRevocation(p PrefixRevocation) error {
+	t.prefixRevocations = append(t.prefixRevocations, p)
 	return nil
 }
 
@@ -107,7 +114,7 @@ func (t *Table) BuildIndexes() error {
 // with its mount. A restore uses it to revoke the resources issued after the snapshot.
 func (t *Table) RevokeUnknown(now *Table, at token.Instant, added func(mount string)) {
 	now.rows.walk("", "", func(id string, l *Lease) bool {
-		if hasRow(t, id) {
+		if t.hasRow(id) {
 			return true
 		}
 		next := *l

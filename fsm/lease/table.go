@@ -114,7 +114,7 @@ func (t *Table) Add(l Lease) error {
 	}
 	n, known := t.owners.get(string(l.Owner[:]))
 	switch {
-	case hasRow(t, l.ID):
+	case t.hasRow(l.ID):
 		return ErrTaken
 	case t.usage.bytes+l.bytes() > MaxBytes, l.State == Intended && t.usage.intents >= MaxIntents:
 		return ErrFull
@@ -139,7 +139,7 @@ func (l *Lease) valid() bool {
 		len(l.ID) <= MaxName && len(l.Resource) <= MaxName && len(l.Data) <= MaxData && !strings.Contains(l.Mount+l.Resource, "\x00") && l.Revocation == Revocation{} && !l.OwnerRemoved
 }
 
-func hasRow(t *Table, id string) bool {
+func (t *Table) hasRow(id string) bool {
 	_, ok := t.rows.get(id)
 	return ok
 }

@@ -45,7 +45,7 @@ func collection(prefix string, ops request.Ops) []request.Route {
 		return wire.List(rq.Node.Settings().Names(prefix), "identity")
 	}
 	exists := func(rq *request.Context, m *fsm.Machine) bool {
-		value, _ := m.Rules().Settings().Get(prefix + path.Base(rq.Path))
+		value, _ := m.Settings().Get(prefix + path.Base(rq.Path))
 		return value != nil
 	}
 	return []request.Route{

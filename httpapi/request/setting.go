@@ -7,7 +7,7 @@ import (
 
 // Settings returns the built-in configuration of the local replica.
 func (n *Node) Settings() (t setting.Table) {
-	n.Store.View(func(m *fsm.Machine) { t = m.Rules().Settings() })
+	n.Store.View(func(m *fsm.Machine) { t = m.Settings() })
 	return t
 }
 

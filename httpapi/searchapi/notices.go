@@ -24,7 +24,7 @@ func noticeRoutes() []request.Route {
 }
 
 func currentNotices(rq *request.Context) (ns fsm.Notices) {
-	rq.Node.Store.View(func(m *fsm.Machine) { ns = m.Tokens().Notices() })
+	rq.Node.Store.View(func(m *fsm.Machine) { ns = m.Notices() })
 	return ns
 }
 

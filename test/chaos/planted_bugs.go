@@ -58,11 +58,11 @@ var bugs = []bug{
 		{"fsm/token_revoke.go", "\tm.leases.revokeBelow(path, false)\n\treturn Result{Count: m.revokeTokensBelow(path)}", "\treturn Result{Count: m.tokens.forest.RevokePrefix(path + \"/\")}"},
 	}},
 	{"filter-only-counts", "a revocation by filter reports its matches and leaves them alive", []string{"P3", "P4"}, []edit{
-		{"fsm/token_revoke.go", "\tm.tokens.forest.SetRevocations().Add(revoked)\n", ""},
+		{"fsm/revoke_by_filter.go", "\tm.tokens.forest.SetRevocations().Add(revoked)\n", ""},
 	}},
 	{"child-of-the-dead", "a creation that comes after its parent's death is accepted", []string{"P3", "P4"}, []edit{
-		{"fsm/deduplication.go", "\tcase rec.Accessor == \"\":\n", "\tcase rec.Accessor == \"\":\n\t\treturn m.applyCommand(c.command)\n\tcase false:\n"},
-		{"fsm/machine.go", "\tif ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {\n\t\treturn nil, &Result{Code: Forbidden", `	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
+		{"fsm/idempotency_keys.go", "\tcase rec.Accessor == \"\":\n", "\tcase rec.Accessor == \"\":\n\t\treturn m.applyCommand(c.command)\n\tcase false:\n"},
+		{"fsm/apply.go", "\tif ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {\n\t\treturn nil, &Result{Code: Forbidden", `	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
 		if create, ok := c.(*CreateToken); ok {
 			create.Token.Parent = token.Hash{}
 			return nil, nil
@@ -70,7 +70,7 @@ var bugs = []bug{
 		return nil, &Result{Code: Forbidden`},
 	}},
 	{"twice-on-resend", "a resent command is applied again", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
-		{"fsm/deduplication.go", "r, ok := s.results[seq]; ok {", "r, ok := s.results[seq]; ok && false {"},
+		{"fsm/session.go", "r, ok := s.results[seq]; ok {", "r, ok := s.results[seq]; ok && false {"},
 	}},
 	{"renumber-on-resend", "a resent command gets a new sequence number", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
 		{"cluster/propose/session.go", "fresh := numbered == fsm.SessionID{}", "fresh := true"},
@@ -79,13 +79,13 @@ var bugs = []bug{
 		{"httpapi/charge_use.go", "\tr, err := rq.Propose(&fsm.UseToken{", "\tif rq.Outcome.Decided = true; rq.Outcome.Decided {\n\t\treturn nil\n\t}\n\tr, err := rq.Propose(&fsm.UseToken{"},
 	}},
 	{"last-use-again", "a token whose uses are gone is served", []string{"P1"}, []edit{
-		{"fsm/machine.go", "if charged.UsesLeft > 0 {", "if true {"},
+		{"fsm/apply.go", "if charged.UsesLeft > 0 {", "if true {"},
 	}},
 	{"uses-restored", "a snapshot brings uses back", []string{"P1", "P6", "lin"}, []edit{
-		{"fsm/snapshot_rows.go", "\tif err := r.forest.Add(*row)", "\trow.Record.UsesLeft = row.Record.NumUses\n\tif err := r.forest.Add(*row)"},
+		{"fsm/restorer.go", "\tif err := r.forest.Add(*row)", "\trow.Record.UsesLeft = row.Record.NumUses\n\tif err := r.forest.Add(*row)"},
 	}},
 	{"late-deadline", "a token lives ten times its TTL", []string{"P9"}, []edit{
-		{"fsm/token_commands.go", "return at.Add(rec.TTL)", "return at.Add(10 * rec.TTL)"},
+		{"fsm/token_create.go", "return at.Add(rec.TTL)", "return at.Add(10 * rec.TTL)"},
 	}},
 	{"no-patience", "a node without a leader refuses at once", []string{"P10"}, []edit{
 		{"cluster/leadership/wait.go", "l.cfg.Replica.Err() != nil || l.IsRemoved()", "true"},
@@ -99,19 +99,19 @@ var bugs = []bug{
 		{"cluster/rafttransport/reconnect.go", "\tfor w.replicating(id, term) {\n", "\tfor false {\n"},
 	}},
 	{"lock-only-at-the-edge", "apply accepts the write of a locked token from a node that does not know the lock yet", []string{"lock"}, []edit{
-		{"fsm/token_lock.go", "len(locks) > 0 && c.Kind() != KindDeleteLock", "false"},
+		{"fsm/token_lock.go", "len(locks) > 0 && !traitsOf(c).allowsLocked", "false"},
 	}},
 	{"lock-spares-descendants", "a lock ignores its option to cover descendants", []string{"lock"}, []edit{
 		{"httpapi/searchapi/lock.go", `rq.Fields.Boolean("descendants")`, "false"},
 	}},
 	{"repeat-charged", "a gateway's repeat of a check consumes another use", []string{"P2", "lin", "lost"}, []edit{
-		{"fsm/token_commands.go", "case ts.receipts.Has(c.Key, x.at):", "case false:"},
+		{"fsm/token_charge.go", "case ts.receipts.Has(c.Key, x.at):", "case false:"},
 	}},
 	{"repeat-ended-by-others", "the revocation of any path ends a gateway's repeats of a last use", []string{"repeat"}, []edit{
 		{"fsm/token_revoke.go", "m.tokens.revokeUsedUp(RecentRevocation{Prefix: path})", "m.tokens.receipts.RevokeAll()"},
 	}},
 	{"restore-lifts-locks", "a restore deletes the locks that were created after its backup", []string{"lock"}, []edit{
-		{"fsm/restore_protections.go", "\tm.tokens.keepLocks(&now.tokens, &kept)\n", ""},
+		{"fsm/token_lock.go", "\t\tts.keepLocks(&mg.present.tokens, &mg.kept)\n", ""},
 	}},
 	{"restore-keeps-tokens", "a restore reports success and leaves the tokens as they are", []string{"restore"}, []edit{
 		{"cluster/backup/restore.go", "\tc, image, err := svc.mergeRestored(m, force)\n", `	c, image, err := svc.mergeRestored(m, force)

@@ -53,7 +53,7 @@ func (r *run) compareState() error {
 		r.model.leases.compare(r.machine, r.model.at),
 		r.model.compareBatches(r.machine),
 		r.model.compareFilter(state, filterTexts[int(r.index)%len(filters)]),
-		r.model.compareNotice(state, r.machine.Tokens().Notices()),
+		r.model.compareNotice(state, r.machine.Notices()),
 		r.compareReplica(),
 	)
 }

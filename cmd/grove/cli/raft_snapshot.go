@@ -122,50 +122,6 @@ func newSnapshotInspect(env *process.Env) *cobra.Command {
 	})
 }
 
-// kindNames are the display names of snapshot row kinds. Other kinds are shown by number.
-var kindNames = map[fsm.RowKind]string{
-	fsm.RowSession:               "edge_sessions",
-	fsm.RowPolicy:                "policies",
-	fsm.RowRole:                  "roles",
-	fsm.RowMount:                 "mounts",
-	fsm.RowMember:                "members",
-	fsm.RowChange:                "changes",
-	fsm.RowToken:                 "tokens",
-	fsm.RowJoinToken:             "join_tokens",
-	fsm.RowTrust:                 "trust",
-	fsm.RowAutopilot:             "autopilot",
-	fsm.RowIncarnation:           "births",
-	fsm.RowStorage:               "stored",
-	fsm.RowFailures:              "failed_logins",
-	fsm.RowAuditDevice:           "audit_devices",
-	fsm.RowAuditHeader:           "audit_headers",
-	fsm.RowPurgeProgress:         "purge_progress",
-	fsm.RowRequest:               "revoking_requests",
-	fsm.RowLastRestore:           "lineage",
-	fsm.RowSchedule:              "automatic_snapshots",
-	fsm.RowLock:                  "locks",
-	fsm.RowUseTracking:           "use_tracking",
-	fsm.RowLastBackup:            "last_backup",
-	fsm.RowNotice:                "notices",
-	fsm.RowSentExpiry:            "sent_notices",
-	fsm.RowSetting:               "settings",
-	fsm.RowCubbyhole:             "cubbyhole_entries",
-	fsm.RowAnswer:                "idempotent_answers",
-	fsm.RowReceipt:               "charge_receipts",
-	fsm.RowKeyring:               "keyring",
-	fsm.RowRevokedPath:           "revoked_paths",
-	fsm.RowLostRange:             "lost_ranges",
-	fsm.RowLeases:                "lease_header",
-	fsm.RowLease:                 "leases",
-	fsm.RowRemovedOwner:          "removed_lease_owners",
-	fsm.RowLeasePrefixRevocation: "lease_prefix_revocations",
-	fsm.RowDisabledMount:         "disabled_mounts",
-	fsm.RowSessionResult:         "session_results",
-	fsm.RowRecentRevocation:      "recent_revocations",
-	fsm.RowRevokedToken:          "token_filter_revocations",
-	fsm.RowPathPrefixRevocation:  "token_prefix_revocations",
-}
-
 // inspectSnapshot restores the file in memory, which is the only proof that it can be restored.
 func (s *session) inspectSnapshot(file string) error {
 	f, size, err := openSnapshot(file)
@@ -210,6 +166,7 @@ func (s *session) printSnapshotSummary(info snapshot.Info, m *fsm.Machine, size 
 
 func countsByName(info snapshot.Info) map[string]any {
 	counts := map[string]any{}
+	kindNames := fsm.RowNames()
 	for kind, n := range info.ByKind {
 		if kind != fsm.RowHeader {
 			counts[cmp.Or(kindNames[kind], fmt.Sprintf("kind_%d", kind))] = n

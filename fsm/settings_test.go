@@ -12,7 +12,7 @@ func TestSettingsSurviveASnapshotAndDetectConflicts(t *testing.T) {
 	b.wantRefused(Invalid, "cluster version", create)
 	b.upgradeCluster()
 	b.mustApply(create)
-	remove := &PutSetting{Entry: setting.Entry{Key: "a/b"}, Reads: []setting.Read{b.m.Rules().Settings().Read("a/")}}
+	remove := &PutSetting{Entry: setting.Entry{Key: "a/b"}, Reads: []setting.Read{b.m.Settings().Read("a/")}}
 	b.snapshotAndRestore()
 	b.wantStale(create)
 	b.mustApply(remove)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/footprint"
 )
 
 // auditState holds the audit devices and the progress of purging dead tokens.
@@ -14,6 +15,8 @@ type auditState struct {
 	bytes int // auditFootprint of table
 }
 
+func (a *auditState) init(*Machine) { a.table = &audit.Table{} }
+
 // PurgeProgress counts the reclaim steps that PurgeDead has taken, each after the deaths were
 // audited. The CBOR key is on disk: never renumber or reuse one.
 type PurgeProgress struct {
@@ -22,55 +25,14 @@ type PurgeProgress struct {
 	Steps uint64 `cbor:"1,keyasint"`
 }
 
-// afterRestore returns the state to keep when a snapshot is restored. The extra step invalidates a
-// PurgeDead that is already proposed: it was built for other dead tokens.
-func (a auditState) afterRestore() auditState {
-	if a.purge.Steps > 0 {
-		a.purge.Steps++
-	}
-	return a
-}
-
 // defersPurge reports whether dead tokens stay until their deaths are audited.
 func (a *auditState) defersPurge() bool { return len(a.table.Devices) > 0 && a.purge.Steps > 0 }
 
-func (a *auditState) rows(yield func(RowKind, any) error) error {
-	if err := yieldRows(RowAuditDevice, a.table.Devices, yield); err != nil {
-		return err
-	}
-	if err := yieldRows(RowAuditHeader, a.table.Headers, yield); err != nil || a.purge.Steps == 0 {
-		return err
-	}
-	return yield(RowPurgeProgress, a.purge)
-}
-
-// restore adds a row that rows has yielded.
-func (a *auditState) restore(kind RowKind, body []byte) error {
-	defer func() { a.bytes = auditFootprint(a.table) }()
-	switch kind {
-	case RowAuditDevice:
-		return decodeRow(body, func(d audit.Device) error {
-			a.table = &audit.Table{Devices: append(a.table.Devices, d), Headers: a.table.Headers}
-			return nil // Check verifies the order
-		})
-	case RowAuditHeader:
-		return decodeRow(body, func(h audit.Header) error {
-			a.table = &audit.Table{Devices: a.table.Devices, Headers: append(a.table.Headers, h)}
-			return nil
-		})
-	}
-	return decodeRow(body, func(b PurgeProgress) error {
-		if b.Steps == 0 || a.purge.Steps != 0 {
-			return fmt.Errorf("purge progress of %d steps after one of %d", b.Steps, a.purge.Steps)
-		}
-		a.purge = b
-		return nil
-	})
-}
+func (a *auditState) setTable(t *audit.Table) { a.table, a.bytes = t, auditFootprint(t) }
 
 // setAudit replaces the table of audit devices. All earlier authorisations become stale.
 func (m *Machine) setAudit(t *audit.Table) Result {
-	m.audit.table, m.audit.bytes = t, auditFootprint(t)
+	m.audit.setTable(t)
 	return m.rules.bumpEpoch(auditKey)
 }
 
@@ -82,6 +44,9 @@ type EnableAudit struct {
 
 func (*EnableAudit) Kind() Kind       { return KindEnableAudit }
 func (c *EnableAudit) caller() Caller { return c.Caller }
+
+// growth uses the rescue reserve: devices are few, and may be needed to find the cause.
+func (*EnableAudit) growth(*Machine) growth { return rescueGrowth }
 
 // apply makes all earlier authorisations stale: they would not be recorded at the new device.
 func (c *EnableAudit) apply(m *Machine, _ *applyContext) Result {
@@ -125,6 +90,9 @@ type PutAuditHeader struct {
 func (*PutAuditHeader) Kind() Kind       { return KindPutAuditHeader }
 func (c *PutAuditHeader) caller() Caller { return c.Caller }
 
+// growth uses the rescue reserve, as for EnableAudit.
+func (*PutAuditHeader) growth(*Machine) growth { return rescueGrowth }
+
 func (c *PutAuditHeader) apply(m *Machine, _ *applyContext) Result {
 	_, known := m.audit.table.Header(c.Header.Name)
 	switch {
@@ -151,4 +119,84 @@ func (c *DeleteAuditHeader) apply(m *Machine, _ *applyContext) Result {
 		return Result{}
 	}
 	return m.setAudit(t)
+}
+
+func (a *auditState) check(*Machine) error {
+	if n := auditFootprint(a.table); n != a.bytes {
+		return fmt.Errorf("audit devices have %d bytes, counted %d", n, a.bytes)
+	}
+	return a.table.Check()
+}
+
+// merge keeps the present devices. The extra step invalidates a PurgeDead that is already proposed:
+// it was built for other dead tokens.
+func (a *auditState) merge(mg *restoreMerge) {
+	if *a = mg.present.audit; a.purge.Steps > 0 {
+		a.purge.Steps++
+	}
+}
+
+func (a *auditState) memory() []memoryCount {
+	return []memoryCount{{"audit_devices", func() int { return a.bytes }}}
+}
+
+// Estimated memory of audit devices and headers without their texts.
+const (
+	deviceBytes = 256
+	headerBytes = 32
+)
+
+func auditFootprint(t *audit.Table) (n int) {
+	for _, d := range t.Devices {
+		n += deviceBytes + footprint.Texts(d.Path, d.Type, d.Description) + footprint.Map(d.Options, footprint.Texts)
+	}
+	for _, h := range t.Headers {
+		n += headerBytes + footprint.Texts(h.Name)
+	}
+	return n
+}
+
+// The kinds of the snapshot rows of auditing.
+const (
+	RowAuditDevice   RowKind = 60
+	RowAuditHeader   RowKind = 61
+	RowPurgeProgress RowKind = 62
+)
+
+func (a *auditState) rowTypes(*Restorer) []rowType {
+	return []rowType{
+		{RowAuditDevice, "audit_devices", decoding(a.restoreDevice)},
+		{RowAuditHeader, "audit_headers", decoding(a.restoreHeader)},
+		{RowPurgeProgress, "purge_progress", decoding(a.restorePurge)},
+	}
+}
+
+// restoreDevice adds the next device of a snapshot. check verifies the order.
+func (a *auditState) restoreDevice(d audit.Device) error {
+	a.setTable(&audit.Table{Devices: append(a.table.Devices, d), Headers: a.table.Headers})
+	return nil
+}
+
+func (a *auditState) restoreHeader(h audit.Header) error {
+	a.setTable(&audit.Table{Devices: a.table.Devices, Headers: append(a.table.Headers, h)})
+	return nil
+}
+
+func (a *auditState) restorePurge(p PurgeProgress) error {
+	if p.Steps == 0 || a.purge.Steps != 0 {
+		return fmt.Errorf("purge progress of %d steps after one of %d", p.Steps, a.purge.Steps)
+	}
+	a.purge = p
+	return nil
+}
+
+func (a *auditState) freeze(*Machine) frozenArea { return *a }
+func (auditState) portable() frozenArea          { return nil }
+
+func (a auditState) rows() []rowSet {
+	return []rowSet{
+		rowsOf(RowAuditDevice, a.table.Devices),
+		rowsOf(RowAuditHeader, a.table.Headers),
+		rowIf(a.purge.Steps != 0, RowPurgeProgress, a.purge),
+	}
 }

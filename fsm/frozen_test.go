@@ -24,7 +24,7 @@ func fillTables(b *fixture, first, end int, value string) {
 		(&PutRole{Role: role.Role{Name: name, PathSuffix: value}}).apply(b.m, nil)
 		b.m.mounts.byPath = b.m.mounts.byPath.Put(name, mount.Mount{Path: name, UUID: value}, 0)
 		b.m.mounts.setStorage(name, storage.Store{}.Put("key", storage.Entry{Value: []byte(value), Version: 1}))
-		b.m.mounts.lockouts.failures.Fail(lockout.User{Mount: name, Alias: "amy"}, lockout.Rule{Threshold: 5, Reset: time.Hour}, b.at)
+		b.m.lockouts.failures.Fail(lockout.User{Mount: name, Alias: "amy"}, lockout.Rule{Threshold: 5, Reset: time.Hour}, b.at)
 		b.m.dedup.answers.Add(idempotency.Record{Caller: nthHash(i), Accessor: token.Accessor(value), At: b.at})
 	}
 }

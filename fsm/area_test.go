@@ -1,0 +1,59 @@
+package fsm
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+)
+
+// An area that the table lacks would silently be missing in snapshots.
+func TestEveryAreaIsListedOnce(t *testing.T) {
+	listed := map[reflect.Type]int{}
+	for _, a := range New().areas.all {
+		listed[reflect.TypeOf(a).Elem()]++
+	}
+	for _, owner := range []reflect.Type{reflect.TypeFor[Machine](), reflect.TypeFor[Tokens]()} {
+		for field := range owner.Fields() {
+			if reflect.PointerTo(field.Type).Implements(reflect.TypeFor[area]()) && listed[field.Type] == 0 {
+				t.Errorf("listAreas lacks %s.%s", owner.Name(), field.Name)
+			}
+		}
+	}
+	for typ, n := range listed {
+		if n != 1 {
+			t.Errorf("listAreas has %s %d times, want once", typ, n)
+		}
+	}
+}
+
+func TestAreasRestoreTheRowsThatTheyWrite(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	for _, a := range b.m.areas.all {
+		var written, restored []RowKind
+		for _, set := range a.freeze(b.m).rows() {
+			written = append(written, set.kind)
+		}
+		for _, typ := range a.rowTypes(NewRestorer()) {
+			restored = append(restored, typ.kind)
+		}
+		slices.Sort(written)
+		slices.Sort(restored)
+		if !slices.Equal(written, restored) {
+			t.Errorf("%T writes rows of the kinds %v, and restores %v", a, written, restored)
+		}
+	}
+}
+
+func TestRowsAndMemoryCountsHaveDistinctNames(t *testing.T) {
+	kinds := map[string]RowKind{}
+	for kind, name := range RowNames() {
+		if other, taken := kinds[name]; taken || name == "" {
+			t.Errorf("rows of the kinds %d and %d are named %q", kind, other, name)
+		}
+		kinds[name] = kind
+	}
+	if m := New(); len(m.MemoryByArea()) != len(m.areas.memory) {
+		t.Errorf("%d memory counts have only %d names", len(m.areas.memory), len(m.MemoryByArea()))
+	}
+}

@@ -1,0 +1,44 @@
+package fsm
+
+import "crypto/sha256"
+
+// StateHash is the state hash of most voters at the index of a checkpoint.
+type StateHash struct {
+	Index uint64            `cbor:"1,keyasint"`
+	Hash  [sha256.Size]byte `cbor:"2,keyasint"`
+}
+
+// Checkpoint makes every replica compute its state hash at the index of the entry. It does not
+// change the state.
+type Checkpoint struct{}
+
+func (*Checkpoint) Kind() Kind { return KindCheckpoint }
+
+func (*Checkpoint) apply(m *Machine, x *applyContext) Result {
+	m.maintenance.checkpoint = x.index
+	return Result{}
+}
+
+// ConfirmCheckpoint announces the state hash of most voters at a checkpoint. A replica with another
+// hash cannot be trusted. The hash is in the log, so that a replica that was offline learns of it,
+// too.
+type ConfirmCheckpoint struct {
+	Majority StateHash `cbor:"1,keyasint"`
+}
+
+func (*ConfirmCheckpoint) Kind() Kind { return KindConfirmCheckpoint }
+
+func (c *ConfirmCheckpoint) apply(m *Machine, x *applyContext) Result {
+	if c.Majority.Index == 0 || c.Majority.Index >= x.index {
+		return refuse(Invalid, "a verdict about index %d at index %d", c.Majority.Index, x.index)
+	}
+	m.maintenance.majorityHash = c.Majority
+	return Result{}
+}
+
+// Checkpoint returns the index of the last Checkpoint that this machine has applied, 0 if there was
+// none since the last snapshot.
+func (u *Maintenance) Checkpoint() uint64 { return u.checkpoint }
+
+// MajorityHash returns the hash of the last ConfirmCheckpoint that this machine has applied.
+func (u *Maintenance) MajorityHash() StateHash { return u.majorityHash }

@@ -1,0 +1,134 @@
+package fsm
+
+import (
+	"io"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// ClusterStatus is a node's local knowledge about its cluster. It is declared here because cluster
+// provides it and httpapi shows it, and neither imports the other.
+type ClusterStatus struct {
+	NodeID      string
+	Release     string // version of this node's binary
+	Initialized bool   // this node belongs to a cluster, with or without a quorum
+	IsLeader    bool
+	Term        uint64
+	Leader      Member    // zero if unknown
+	LeaderSince time.Time // when this node last saw a change of leadership
+	LastContact time.Time // with the leader; zero on the leader itself and before the first contact
+	Applied     uint64    // last log index that the local machine applied
+	Committed   uint64    // last log index known to be committed
+	Lagging     bool      // a read has found this node far behind the leader
+	ConfigIndex uint64    // log index of the Raft configuration
+	Servers     []Server  // in the order of the Raft configuration
+	// StateAge bounds how far the local state is behind: it holds every write that was acknowledged
+	// more than StateAge ago. It is UnknownAge until the node has caught up after its start.
+	StateAge time.Duration
+}
+
+// UnknownAge is the StateAge of a node whose state may be of any age. It exceeds every limit.
+const UnknownAge time.Duration = 1<<63 - 1
+
+// Server is a member of the Raft configuration.
+type Server struct {
+	ID       string
+	Address  string
+	Voter    bool
+	Leader   bool
+	LastSeen time.Time // last contact; zero if unknown or this node
+	// Skew is the difference between the server's clock and the median of the voters' clocks, as
+	// measured by this node. It is zero if it is within the measuring error.
+	Skew time.Duration
+}
+
+// AutopilotStatus is the leader's assessment of the members. It is declared here because cluster
+// provides it and httpapi shows it, and neither imports the other.
+type AutopilotStatus struct {
+	Healthy          bool // all servers are healthy
+	FailureTolerance int  // number of healthy voters that may fail
+	Leader           string
+	Voters           []string
+	NonVoters        []string
+	Servers          []AutopilotServer // sorted by ID
+}
+
+// AutopilotServer is the leader's assessment of one server.
+type AutopilotServer struct {
+	ID          string
+	Address     string
+	NodeStatus  string // alive or failed
+	Status      string // leader, voter or non-voter
+	NodeType    string // voter or non-voter: the intended role
+	Version     string
+	LastContact time.Duration
+	LastTerm    uint64
+	LastIndex   uint64
+	Healthy     bool
+	StableSince time.Time
+	// MaxClusterVersion is the newest cluster version that the server's release supports. It is nil
+	// if the server has not reported it.
+	MaxClusterVersion *uint32
+}
+
+// TrustStatus is the progress of a rotation of the cluster's certificate authority. It is declared
+// here because cluster provides it and httpapi shows it, and neither imports the other.
+type TrustStatus struct {
+	Version     uint64            // number of steps of all rotations so far
+	Rotating    bool              // a rotation is in progress
+	Authorities []AuthorityStatus // that the leader trusts
+	Waiting     []string          // nodes that the next step waits for
+}
+
+// AuthorityStatus describes one certificate authority of the cluster.
+type AuthorityStatus struct {
+	Fingerprint string // SHA-256 of its certificate
+	Signs       bool
+	End         time.Time
+}
+
+// SnapshotExport is a snapshot to be sent to an operator. It is declared here because cluster
+// provides it and httpapi sends it, and neither imports the other.
+type SnapshotExport struct {
+	ID    string
+	Index uint64
+	At    token.Instant
+	// Write writes the file. It may be called once. The file is complete only if Write returns nil.
+	Write func(w io.Writer) error
+}
+
+// CheckReport is the result of comparing all replicas.
+type CheckReport struct {
+	Index uint64      `json:"index"` // log index at which the states were compared
+	Hash  string      `json:"hash"`  // state hash of most voters; "" if no majority agrees
+	Nodes []NodeCheck `json:"nodes"`
+}
+
+// NodeCheck is the result for one node.
+type NodeCheck struct {
+	ID    string `json:"node_id"`
+	Index uint64 `json:"index"`
+	Hash  string `json:"hash"`
+	State string `json:"state"` // one of the constants below
+	Error string `json:"error"` // reason if State is not CheckOK
+}
+
+// The states of a NodeCheck.
+const (
+	CheckOK          = "ok"
+	CheckMismatch    = "mismatch"    // the hash differs from that of the majority
+	CheckBroken      = "broken"      // an invariant is violated
+	CheckUnreachable = "unreachable" // the node did not answer
+	CheckUnknown     = "unknown"     // no majority agrees
+)
+
+// OK reports whether every node has the state CheckOK.
+func (r *CheckReport) OK() bool {
+	for _, n := range r.Nodes {
+		if n.State != CheckOK {
+			return false
+		}
+	}
+	return len(r.Nodes) > 0
+}

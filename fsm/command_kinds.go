@@ -1,0 +1,184 @@
+package fsm
+
+// Kind is the number of a command on the wire and on disk: never renumber or reuse one.
+type Kind uint16
+
+// The kinds of commands. They are on disk and on the wire: never renumber or reuse one.
+const (
+	KindInitialize         Kind = 1
+	KindOpenSession        Kind = 2
+	KindTick               Kind = 3
+	KindExpireTokens       Kind = 4
+	KindAnnounceMember     Kind = 5
+	KindCreateToken        Kind = 10
+	KindUseToken           Kind = 11
+	KindRenewToken         Kind = 12
+	KindRevokeToken        Kind = 13
+	KindRevokeOrphan       Kind = 14
+	KindRevokePrefix       Kind = 15
+	KindPutPolicy          Kind = 20
+	KindDeletePolicy       Kind = 21
+	KindPutRole            Kind = 22
+	KindDeleteRole         Kind = 23
+	KindPutMount           Kind = 24
+	KindEnableMount        Kind = 25
+	KindTuneMount          Kind = 26
+	KindDisableMount       Kind = 27
+	KindMoveMount          Kind = 28
+	KindPutJoinToken       Kind = 30
+	KindUseJoinToken       Kind = 31
+	KindPutTrust           Kind = 32
+	KindPutAutopilot       Kind = 33
+	KindAdmitNode          Kind = 34
+	KindTransact           Kind = 50
+	KindRecordLoginFailure Kind = 51
+	KindUnlockUser         Kind = 52
+
+	KindEnableAudit       Kind = 60
+	KindDisableAudit      Kind = 61
+	KindPutAuditHeader    Kind = 62
+	KindDeleteAuditHeader Kind = 63
+	KindPurgeDead         Kind = 64
+	KindForRequest        Kind = 65
+
+	KindCheckpoint        Kind = 70
+	KindConfirmCheckpoint Kind = 71
+	KindPutSchedule       Kind = 72
+	KindDeleteSchedule    Kind = 73
+	KindRecordSnapshot    Kind = 74
+	KindWriteCubbyhole    Kind = 80
+	KindDeleteCubbyhole   Kind = 81
+
+	KindOnce Kind = 90
+
+	KindAddKey         Kind = 100
+	KindPutKeyRotation Kind = 101
+	KindByBatch        Kind = 102
+	KindBatchLogin     Kind = 103
+	KindIssueBatch     Kind = 104
+
+	KindBeginLease       Kind = 110
+	KindCommitLease      Kind = 111
+	KindAbandonLease     Kind = 112
+	KindIssueLease       Kind = 113
+	KindRenewLease       Kind = 114
+	KindRevokeLease      Kind = 115
+	KindRevokeForce      Kind = 116
+	KindFinishRevocation Kind = 117
+	KindFailRevocation   Kind = 118
+	KindRetryRevocation  Kind = 119
+	KindPrepare          Kind = 120
+	KindEndLeases        Kind = 121
+
+	KindWrap   Kind = 130
+	KindUnwrap Kind = 131
+
+	KindSetClusterVersion Kind = 140
+
+	KindRevokeByFilter Kind = 150
+	KindPutLock        Kind = 152
+	KindDeleteLock     Kind = 153
+	KindRecordUses     Kind = 154
+
+	KindPutNotice     Kind = 156
+	KindDeleteNotice  Kind = 157
+	KindRecordNotices Kind = 158
+
+	KindChargeToken Kind = 160
+
+	KindPutSetting Kind = 165
+
+	KindDeriveMemoryBudget Kind = 170
+	KindPutMemoryBudget    Kind = 171
+
+	KindSettleTokens Kind = 190
+)
+
+// commandTypes lists every command once, with an empty value to decode its body into.
+var commandTypes = map[Kind]func() Command{
+	KindInitialize:         func() Command { return new(Initialize) },
+	KindOpenSession:        func() Command { return new(OpenSession) },
+	KindTick:               func() Command { return new(Tick) },
+	KindExpireTokens:       func() Command { return new(ExpireTokens) },
+	KindAnnounceMember:     func() Command { return new(AnnounceMember) },
+	KindCreateToken:        func() Command { return new(CreateToken) },
+	KindUseToken:           func() Command { return new(UseToken) },
+	KindRenewToken:         func() Command { return new(RenewToken) },
+	KindRevokeToken:        func() Command { return new(RevokeToken) },
+	KindRevokeOrphan:       func() Command { return new(RevokeOrphan) },
+	KindRevokePrefix:       func() Command { return new(RevokePrefix) },
+	KindPutPolicy:          func() Command { return new(PutPolicy) },
+	KindDeletePolicy:       func() Command { return new(DeletePolicy) },
+	KindPutRole:            func() Command { return new(PutRole) },
+	KindDeleteRole:         func() Command { return new(DeleteRole) },
+	KindPutMount:           func() Command { return new(PutMount) },
+	KindEnableMount:        func() Command { return new(EnableMount) },
+	KindTuneMount:          func() Command { return new(TuneMount) },
+	KindDisableMount:       func() Command { return new(DisableMount) },
+	KindMoveMount:          func() Command { return new(MoveMount) },
+	KindPutJoinToken:       func() Command { return new(PutJoinToken) },
+	KindUseJoinToken:       func() Command { return new(UseJoinToken) },
+	KindPutTrust:           func() Command { return new(PutTrust) },
+	KindPutAutopilot:       func() Command { return new(PutAutopilot) },
+	KindAdmitNode:          func() Command { return new(AdmitNode) },
+	KindTransact:           func() Command { return new(Transact) },
+	KindRecordLoginFailure: func() Command { return new(RecordLoginFailure) },
+	KindUnlockUser:         func() Command { return new(UnlockUser) },
+
+	KindEnableAudit:       func() Command { return new(EnableAudit) },
+	KindDisableAudit:      func() Command { return new(DisableAudit) },
+	KindPutAuditHeader:    func() Command { return new(PutAuditHeader) },
+	KindDeleteAuditHeader: func() Command { return new(DeleteAuditHeader) },
+	KindPurgeDead:         func() Command { return new(PurgeDead) },
+	KindForRequest:        func() Command { return new(ForRequest) },
+
+	KindOnce:              func() Command { return new(Once) },
+	KindCheckpoint:        func() Command { return new(Checkpoint) },
+	KindConfirmCheckpoint: func() Command { return new(ConfirmCheckpoint) },
+	KindPutSchedule:       func() Command { return new(PutSchedule) },
+	KindDeleteSchedule:    func() Command { return new(DeleteSchedule) },
+	KindRecordSnapshot:    func() Command { return new(RecordSnapshot) },
+	KindWriteCubbyhole:    func() Command { return new(WriteCubbyhole) },
+	KindDeleteCubbyhole:   func() Command { return new(DeleteCubbyhole) },
+	KindAddKey:            func() Command { return new(AddKey) },
+	KindPutKeyRotation:    func() Command { return new(PutKeyRotation) },
+	KindByBatch:           func() Command { return new(ByBatch) },
+	KindBatchLogin:        func() Command { return new(BatchLogin) },
+	KindIssueBatch:        func() Command { return new(IssueBatch) },
+
+	KindBeginLease:       func() Command { return new(BeginLease) },
+	KindCommitLease:      func() Command { return new(CommitLease) },
+	KindAbandonLease:     func() Command { return new(AbandonLease) },
+	KindIssueLease:       func() Command { return new(IssueLease) },
+	KindRenewLease:       func() Command { return new(RenewLease) },
+	KindRevokeLease:      func() Command { return new(RevokeLease) },
+	KindRevokeForce:      func() Command { return new(RevokeForce) },
+	KindFinishRevocation: func() Command { return new(FinishRevocation) },
+	KindFailRevocation:   func() Command { return new(FailRevocation) },
+	KindRetryRevocation:  func() Command { return new(RetryRevocation) },
+	KindPrepare:          func() Command { return new(Prepare) },
+	KindEndLeases:        func() Command { return new(EndLeases) },
+
+	KindWrap:   func() Command { return new(Wrap) },
+	KindUnwrap: func() Command { return new(Unwrap) },
+
+	KindSetClusterVersion: func() Command { return new(SetClusterVersion) },
+
+	KindRevokeByFilter: func() Command { return new(RevokeByFilter) },
+	KindPutLock:        func() Command { return new(PutLock) },
+	KindDeleteLock:     func() Command { return new(DeleteLock) },
+	KindRecordUses:     func() Command { return new(RecordUses) },
+
+	KindPutNotice:     func() Command { return new(PutNotice) },
+	KindDeleteNotice:  func() Command { return new(DeleteNotice) },
+	KindRecordNotices: func() Command { return new(RecordNotices) },
+
+	KindChargeToken: func() Command { return new(ChargeToken) },
+
+	KindPutSetting: func() Command { return new(PutSetting) },
+
+	KindDeriveMemoryBudget: func() Command { return new(DeriveMemoryBudget) },
+	KindPutMemoryBudget:    func() Command { return new(PutMemoryBudget) },
+
+	KindSettleTokens: func() Command { return new(SettleTokens) },
+}

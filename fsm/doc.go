@@ -1,0 +1,117 @@
+// Package fsm is Grove's deterministic state machine. A Machine holds the tokens, everything that
+// decides their permissions (policies, roles, mounts, sessions), and the leases of tokens.
+//
+// Contract: the state machine is a value. It uses no I/O, clock, randomness, goroutine, channel,
+// mutex, context or logger. The owner of a Machine holds a lock around it: one writer (Apply) or
+// many readers. Equal logs give equal states: every replica yields byte-equal snapshot rows,
+// whether it replayed the log or restored a snapshot (P8).
+//
+// Machine.Check verifies these invariants. P1 to P8 are the guarantees in docs/concepts.md.
+//   - A command is one step: check that the caller is alive, charge one use of a limited caller,
+//     check that the authorisation epoch is current, then apply the effect (P1, P2).
+//   - When a token dies, all its descendants die at the same log index, reclaimed or not (P3, P4).
+//   - A proposal, named by its session and sequence number, is applied at most once. Sending it
+//     again returns the same result (P5).
+//   - A client's request with an idempotency key is applied at most once in 24 hours. Its answer is
+//     stored in the same step (P5).
+//   - The leases of a token die with it, and stay in the state until they are revoked outside of
+//     Grove (P3, P7).
+//   - The indexes by hash, accessor, parent, path and deadline agree with the tokens (P7).
+//
+// # Adding a kind of state
+//
+// The state consists of areas, and Machine.listAreas is their only table. Freezing, snapshot rows,
+// restoring, checking, merging after a restore and the memory budget all iterate over it. A new kind
+// of state touches these places; notices.go is a complete example:
+//
+//  1. Its own file, with a leaf package if it has invariants of its own. The file holds a type that
+//     implements area, its frozenArea, its row kinds, its commands, and an accessor that calls
+//     areaOf.
+//  2. One line in Machine.listAreas (area.go).
+//
+// Each new command also needs its number and one line in command_kinds.go. Its other properties are
+// methods beside it; command_traits.go lists them. An area must yield no rows, and its commands must
+// be refused, below the cluster version that introduces it; see ClusterVersion.
+//
+// # Authorization
+//
+// The node that receives a request decides at an epoch, and Apply asks whether a policy of the
+// caller, or the role or mount that shaped the command, has changed since. Changes of anything else
+// do not matter: otherwise an administrator's changes would delay all other writes. The
+// memory of changes is bounded; a decision older than it is stale.
+//
+// # Log entries
+//
+// An entry holds commands of many nodes, grouped by session, under one time stamp. The envelope is
+// binary, so that the leader copies groups without parsing them; the bodies are deterministic CBOR.
+// All bodies are decoded before the first is applied, so a bad one changes nothing. See AppendEntry
+// and AppendGroup for the layout.
+//
+// A command that modifies another one (an idempotency key, a batch token as caller, a wrapped
+// answer, an audited request) contains it with its own kind and bytes. Optional fields in every
+// command would change all formats, and a kind for each combination would multiply them.
+//
+// # Bounds
+//
+// Every command has a bound on its work, for any size of the state, because no request is served
+// while an entry is applied. Larger work continues in later entries, and the leader creates entries
+// while any is pending; to readers it is complete from the first entry on. The exception is
+// RevokeByFilter, and PutLock for descendants: without a usable Preselection, they read every token
+// once. Their writes are bounded like all others.
+//
+// # Memory budget
+//
+// One budget bounds the memory of the whole state. Each area counts its part, and applyEffect
+// refuses the commands that would enlarge a full state; see grower. The counts are estimates from
+// lengths and never read the allocator, so every replica decides alike.
+//
+// # Reclaiming
+//
+// Each entry unlinks a bounded number of dead tokens, in an order that depends on the logical state
+// only. Clean-up by each replica alone would give different states at one index, and the end of a
+// token could not create rows, such as the revocation of its leases. Reclaiming is invisible: the
+// hash of a dead token can be taken again at once.
+//
+// While there are audit devices, dead tokens are reclaimed only after their deaths were recorded;
+// package engine/audit has the reasons. The first command that reports recorded deaths begins this,
+// so that older logs replay unchanged.
+//
+// # Engines
+//
+// Login methods and lease engines run outside, on the state of one index. Transact carries the
+// versions of their reads, their writes, and one effect. If a version has changed, the result is
+// stale and the engine runs again. So password hashing and LDAP never run in Apply, and "one use of
+// a secret ID less" and "a new token" happen together or not at all. A lock for each mount would
+// let one slow directory delay all its users; one version for each mount would starve busy mounts.
+//
+// A mount is identified by its UUID, and its path says where it is now: storage and failed logins
+// belong to the UUID, tokens to the path. Failed logins are counted here and not in the storage of
+// the mount, because a count that is read and written outside would be stale under exactly the load
+// that it is meant to stop.
+//
+// # Idempotency keys
+//
+// Every decision of Apply is remembered, refusals included, because a limited caller was charged
+// for it. Stale and unavailable results are not. When the store is full, new keys are refused:
+// forgetting old ones early would repeat a write silently. Answers die with their caller, with two
+// exceptions for deaths that its own request caused: the answers of a caller that spent its last
+// use remain until its deadline, and a caller that revoked itself leaves that one result.
+//
+// All secrets derive from the caller's token ID, the only secret that comes with each request and
+// is in no log, snapshot or memory:
+//
+//	PRK = HKDF-Extract(purpose ‖ salt, caller ID)
+//
+// From it come the stored form of the key, the digest of the request, the key that encrypts the
+// stored answer, and, with a random nonce from the record, the ID of a new token. The purpose
+// matters: under the salt alone, PRK is the caller's stored hash. So does the nonce: without it,
+// the same key would produce the same token ID again after 24 h and revive a dead token. A key of
+// the cluster instead would have to survive rotations and restores on other clusters.
+//
+// # Restores
+//
+// MergeClusterState lists the parts that a restored snapshot replaces. The versions of stored
+// entries are log indexes. If the snapshot comes from a longer log, they are lowered to the present
+// index; raising the index instead would make replicas skip the entries in between. Batch tokens
+// issued between the snapshot and the restore are dead, as all other tokens of that time are.
+package fsm

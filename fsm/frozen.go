@@ -1,0 +1,111 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/forest"
+)
+
+// Frozen is an immutable copy of a Machine at one log index. Any goroutine may read it while the
+// machine continues.
+type Frozen struct {
+	header HeaderRow
+	areas  []frozenArea
+}
+
+// Freeze returns an immutable copy. It must run on the machine's writer. It copies the page tables
+// of the forest and of the idempotency records, the results and deaths that are under way, and the
+// small tables of the cluster's membership. All other tables are shared.
+func (m *Machine) Freeze() *Frozen {
+	f := &Frozen{
+		header: HeaderRow{
+			Index: m.meta.index, At: m.meta.at, Epoch: m.rules.epoch,
+			ClusterID: m.meta.identity.ClusterID, ClusterName: m.meta.identity.ClusterName, Salt: m.meta.identity.Salt,
+			Floor: m.rules.changes.floor, Version: m.meta.version,
+		},
+		areas: make([]frozenArea, len(m.areas.all)),
+	}
+	for i, a := range m.areas.all {
+		f.areas[i] = a.freeze(m)
+	}
+	f.header.Forest = f.forest().Header()
+	return f
+}
+
+// frozenOf returns the frozen area of type T. It is zero if Portable has left the area out.
+func frozenOf[T frozenArea](f *Frozen) (none T) {
+	for _, a := range f.areas {
+		if found, ok := a.(T); ok {
+			return found
+		}
+	}
+	return none
+}
+
+// Index returns the log index of the copy.
+func (f *Frozen) Index() uint64 { return f.header.Index }
+
+// Header returns the first snapshot row.
+func (f *Frozen) Header() HeaderRow { return f.header }
+
+// Portable returns the part of the state that MergeClusterState takes from a snapshot. Its hash is
+// the same before and after a restore, also in another cluster, unless the restore keeps locks,
+// signing keys, failed logins or leases. Its index is 0, so its storage entries have no versions.
+func (f *Frozen) Portable() *Frozen {
+	p := &Frozen{header: HeaderRow{Salt: f.header.Salt, Forest: f.header.Forest}}
+	for _, a := range f.areas {
+		if part := a.portable(); part != nil {
+			p.areas = append(p.areas, part)
+		}
+	}
+	return p
+}
+
+// rowSets returns the rows of all areas in the order of a snapshot.
+func (f *Frozen) rowSets() []rowSet {
+	sets := []rowSet{rowsOf(RowHeader, []HeaderRow{f.header})}
+	for _, a := range f.areas {
+		sets = append(sets, a.rows()...)
+	}
+	slices.SortFunc(sets, func(a, b rowSet) int { return cmp.Compare(a.kind, b.kind) })
+	return sets
+}
+
+// Rows yields every row in canonical order: equal states yield equal rows on every replica. It
+// stops at the first error of yield and returns it.
+func (f *Frozen) Rows(yield func(RowKind, any) error) error {
+	for _, set := range f.rowSets() {
+		if err := set.each(func(row any) error { return yield(set.kind, row) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Encoded yields the CBOR body of each row, in the order of Rows. A body is valid until the next
+// one.
+func (f *Frozen) Encoded(yield func(kind RowKind, body []byte) error) (err error) {
+	var body []byte
+	for _, set := range f.rowSets() {
+		if set.kind == RowToken { // there may be millions, so they avoid reflection
+			err = f.forest().Tokens(func(t forest.TokenRow) (err error) {
+				if body, err = appendTokenRow(body[:0], &t); err != nil {
+					return err
+				}
+				return yield(RowToken, body)
+			})
+		} else {
+			err = set.each(func(row any) (err error) {
+				if body, err = appendRow(body[:0], set.kind, row); err != nil {
+					return err
+				}
+				return yield(set.kind, body)
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

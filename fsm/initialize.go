@@ -1,0 +1,51 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Initialize creates the cluster: its identity, the salt, the built-in policies and mounts, and the
+// first root token. It succeeds once.
+type Initialize struct {
+	ClusterID   string          `cbor:"1,keyasint"`
+	ClusterName string          `cbor:"2,keyasint"`
+	Salt        token.Salt      `cbor:"3,keyasint"`
+	Root        token.Record    `cbor:"4,keyasint"`
+	Policies    []policy.Policy `cbor:"5,keyasint,omitempty"`
+	Mounts      []mount.Mount   `cbor:"6,keyasint,omitempty"`
+}
+
+func (*Initialize) Kind() Kind { return KindInitialize }
+
+func (c *Initialize) apply(m *Machine, x *applyContext) Result {
+	if m.Initialized() {
+		return refuse(Invalid, "cluster is already initialized")
+	}
+	if c.ClusterID == "" {
+		return refuse(Invalid, "a cluster needs an id")
+	}
+	if !slices.ContainsFunc(c.Policies, func(p policy.Policy) bool { return p.Name == policy.Default }) {
+		return refuse(Invalid, "a cluster needs the %q policy", policy.Default)
+	}
+	root := c.Root
+	if !root.HasPolicy(policy.Root) || root.TTL != 0 || root.NumUses != 0 || !root.Orphan() {
+		return refuse(Invalid, "the first token is an orphan with the root policy that never expires")
+	}
+	root.Created, root.Deadline, root.UsesLeft = x.at, 0, 0
+	if _, err := m.tokens.forest.Insert(&root, 0); err != nil {
+		return refuse(Invalid, "first token: %v", err)
+	}
+	m.meta.identity = Identity{ClusterID: c.ClusterID, ClusterName: c.ClusterName, Salt: c.Salt}
+	for _, p := range c.Policies {
+		putCounted(&m.rules.policies, p.Name, p, policyFootprint)
+	}
+	for _, mt := range c.Mounts {
+		putCounted(&m.mounts.byPath, mt.Path, mt, mountFootprint)
+	}
+	m.rules.epoch++
+	return Result{Token: &root}
+}

@@ -1,0 +1,130 @@
+package fsm
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// maxJoinTokens is the largest number of valid join tokens.
+const maxJoinTokens = 1000
+
+// MaxJoinTTL is the longest lifetime of a join token.
+const MaxJoinTTL = 24 * time.Hour
+
+// JoinHash is the stored form of a join token: the SHA-256 of a public key. The token holds the
+// private key, which the joining node proves to have. The token cannot be derived from its hash.
+type JoinHash [32]byte
+
+// String returns the hash in hexadecimal digits.
+func (h JoinHash) String() string { return hex.EncodeToString(h[:]) }
+
+// NodeKey is the SHA-256 of a node's public key.
+type NodeKey [32]byte
+
+// JoinToken admits one node to the cluster until its deadline.
+type JoinToken struct {
+	Hash     JoinHash      `cbor:"1,keyasint"`
+	Deadline token.Instant `cbor:"2,keyasint"`
+	// UsedBy is the key of the node that used the token, zero before. That node may use it again,
+	// because the answer can get lost. Other nodes are refused.
+	UsedBy NodeKey `cbor:"3,keyasint,omitzero"`
+}
+
+// joinTokens holds the join tokens, used or not, until they expire.
+type joinTokens map[JoinHash]JoinToken
+
+// dropExpired removes the join tokens whose deadline has passed.
+func (tokens joinTokens) dropExpired(at token.Instant) {
+	for h, t := range tokens { // order: deletes only
+		if t.Deadline <= at {
+			delete(tokens, h)
+		}
+	}
+}
+
+func (tokens joinTokens) check() error {
+	if len(tokens) > maxJoinTokens {
+		return fmt.Errorf("%d join tokens, at most %d", len(tokens), maxJoinTokens)
+	}
+	for h, t := range tokens { // order: any failure will do
+		if t.Hash != h || t.Deadline == 0 {
+			return fmt.Errorf("join token %s with deadline %d is stored as %s", t.Hash, t.Deadline, h)
+		}
+	}
+	return nil
+}
+
+// rows returns the join tokens, sorted by hash.
+func (tokens joinTokens) rows() []JoinToken {
+	rows := make([]JoinToken, 0, len(tokens))
+	for _, t := range tokens { // order: sorted below
+		rows = append(rows, t)
+	}
+	slices.SortFunc(rows, func(x, y JoinToken) int { return slices.Compare(x.Hash[:], y.Hash[:]) })
+	return rows
+}
+
+// JoinToken returns the join token with hash h, used or not, if it has not expired.
+func (ms *Membership) JoinToken(h JoinHash, now token.Instant) (JoinToken, bool) {
+	t, ok := ms.joinTokens[h]
+	return t, ok && t.Deadline > ms.meta.now(now)
+}
+
+// PutJoinToken adds a join token that is valid for TTL.
+type PutJoinToken struct {
+	Caller Caller        `cbor:"1,keyasint"`
+	Hash   JoinHash      `cbor:"2,keyasint"`
+	TTL    time.Duration `cbor:"3,keyasint"`
+}
+
+func (*PutJoinToken) Kind() Kind       { return KindPutJoinToken }
+func (c *PutJoinToken) caller() Caller { return c.Caller }
+
+// apply also removes expired join tokens.
+func (c *PutJoinToken) apply(m *Machine, x *applyContext) Result {
+	switch {
+	case c.Hash == JoinHash{}:
+		return refuse(Invalid, "a join token needs a hash")
+	case c.TTL <= 0 || c.TTL > MaxJoinTTL:
+		return refuse(Invalid, "a join token lives for more than nothing and at most %s", MaxJoinTTL)
+	}
+	m.membership.joinTokens.dropExpired(x.at)
+	if _, ok := m.membership.joinTokens[c.Hash]; ok {
+		return refuse(Invalid, "this join token is there already")
+	}
+	if len(m.membership.joinTokens) >= maxJoinTokens {
+		return refuse(Invalid, "%d join tokens are open: wait until some are over", maxJoinTokens)
+	}
+	m.membership.joinTokens[c.Hash] = JoinToken{Hash: c.Hash, Deadline: x.at.Add(c.TTL)}
+	return Result{}
+}
+
+// UnknownJoinToken is the error text for an unknown or expired join token.
+const UnknownJoinToken = "the join token is unknown, or its time is over: make another with `grove operator join-token` on a member"
+
+// UseJoinToken marks a join token as used by a node. It succeeds again for the same node only.
+type UseJoinToken struct {
+	Hash JoinHash `cbor:"1,keyasint"`
+	Node NodeKey  `cbor:"2,keyasint"`
+}
+
+func (*UseJoinToken) Kind() Kind { return KindUseJoinToken }
+
+func (c *UseJoinToken) apply(m *Machine, x *applyContext) Result {
+	t, ok := m.membership.joinTokens[c.Hash]
+	switch {
+	case c.Node == NodeKey{}:
+		return refuse(Invalid, "a join token is used by the key of a node")
+	case !ok || t.Deadline <= x.at:
+		return refuse(Forbidden, UnknownJoinToken)
+	case t.UsedBy != NodeKey{} && t.UsedBy != c.Node:
+		return refuse(Forbidden, "the join token was used already: each lets one node in; make another with `grove operator join-token` on a member")
+	}
+	t.UsedBy = c.Node
+	m.membership.joinTokens[c.Hash] = t
+	return Result{}
+}

@@ -1,0 +1,110 @@
+package fsm
+
+import (
+	"errors"
+	"reflect"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/keyring"
+)
+
+// dataKeys holds the sealed keys that encrypt secrets and batch tokens. A copy is immutable.
+type dataKeys struct {
+	ring *keyring.Ring // never nil
+}
+
+func (s *dataKeys) init(*Machine) { s.ring = &keyring.Ring{} }
+
+// includes reports whether s has all data keys of other. Keys are never removed, so the last one
+// decides.
+func (s *dataKeys) includes(other *dataKeys) bool {
+	last := other.ring.Last()
+	k, _ := s.ring.Key(last.Term)
+	return reflect.DeepEqual(k, last)
+}
+
+// AddKey adds the data key of the next term to the keyring. The proposer has sealed it; apply sets
+// Key.Installed and Key.Cluster. The result is Stale if another key was added first.
+type AddKey struct {
+	Caller Caller      `cbor:"1,keyasint,omitzero"`
+	Key    keyring.Key `cbor:"2,keyasint"`
+}
+
+func (*AddKey) Kind() Kind       { return KindAddKey }
+func (c *AddKey) caller() Caller { return c.Caller }
+
+// conflicts reports whether the key is not that of the next term.
+func (c *AddKey) conflicts(m *Machine) bool { return c.Key.Term != m.keys.ring.Last().Term+1 }
+
+func (c *AddKey) apply(m *Machine, x *applyContext) Result {
+	k := c.Key
+	k.Installed, k.Cluster = x.at, m.meta.identity.ClusterID
+	switch {
+	case !m.Initialized():
+		return refuse(Invalid, "a keyring needs a cluster")
+	case len(m.keys.ring.Keys) >= keyring.MaxKeys:
+		return refuse(Invalid, "the keyring has %d terms, and no more are allowed", keyring.MaxKeys)
+	case k.Seal.IsZero() || len(k.Sealed) == 0 || len(k.Sealed) > keyring.MaxSealed:
+		return refuse(Invalid, "a data key is sealed in 1 to %d bytes under a seal key that is named", keyring.MaxSealed)
+	}
+	m.keys.ring = m.keys.ring.With(k)
+	return Result{}
+}
+
+// PutKeyRotation changes when the leader adds a new key automatically. Nil fields stay as they are.
+type PutKeyRotation struct {
+	Caller     Caller         `cbor:"1,keyasint"`
+	Disabled   *bool          `cbor:"2,keyasint"`
+	Interval   *time.Duration `cbor:"3,keyasint"`
+	Operations *int64         `cbor:"4,keyasint"`
+}
+
+func (*PutKeyRotation) Kind() Kind       { return KindPutKeyRotation }
+func (c *PutKeyRotation) caller() Caller { return c.Caller }
+
+// apply changes nothing if the resulting settings are invalid.
+func (c *PutKeyRotation) apply(m *Machine, _ *applyContext) Result {
+	r := m.keys.ring.Rotation
+	setIfPresent(&r.Disabled, c.Disabled)
+	setIfPresent(&r.Interval, c.Interval)
+	setIfPresent(&r.Operations, c.Operations)
+	if err := r.Check(); err != nil {
+		return refuse(Invalid, "%v", err)
+	}
+	m.keys.ring = m.keys.ring.Rotated(r)
+	return Result{}
+}
+
+func (s *dataKeys) check(*Machine) error { return s.ring.Check() }
+
+// memory counts nothing: the keys are few and small.
+func (*dataKeys) memory() []memoryCount { return nil }
+
+// merge selects the keyring. Keys are never removed, so the present keyring includes the keys of any
+// earlier snapshot of the same cluster. A snapshot of another cluster brings its own keyring, which
+// needs the seal key of that cluster.
+func (s *dataKeys) merge(mg *restoreMerge) {
+	if mg.sameCluster || !mg.snapshotHasKeys {
+		s.ring = mg.present.keys.ring
+	}
+}
+
+// RowKeyring is the kind of the snapshot rows of the data keys.
+const RowKeyring RowKind = 100
+
+func (s *dataKeys) rowTypes(*Restorer) []rowType {
+	return []rowType{{RowKeyring, "keyring", decoding(s.restore)}}
+}
+
+// restore sets the keyring from its only row.
+func (s *dataKeys) restore(r keyring.Ring) error {
+	if !s.ring.IsZero() || r.IsZero() {
+		return errors.New("an empty keyring, or a second one")
+	}
+	s.ring = &r
+	return nil
+}
+
+func (s *dataKeys) freeze(*Machine) frozenArea { return *s }
+func (s dataKeys) rows() []rowSet              { return []rowSet{rowIf(!s.ring.IsZero(), RowKeyring, *s.ring)} }
+func (dataKeys) portable() frozenArea          { return nil }

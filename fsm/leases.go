@@ -1,0 +1,275 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// leaseStep is the number of leases that one log entry moves to the revocation queue, because of
+// dead tokens, revoked prefixes and deadlines. Each takes about ten microseconds.
+const leaseStep = 512
+
+// Leases holds the leases of secrets engines and their pending revocations. A lease is alive only
+// while its token is, and keeps the storage of its mount until it is revoked.
+type Leases struct {
+	table lease.Table
+
+	meta   *metadata
+	tokens *Tokens
+	mounts *MountTable
+}
+
+func (ls *Leases) init(m *Machine) {
+	*ls = Leases{meta: &m.meta, tokens: &m.tokens, mounts: &m.mounts}
+	ls.table.OnChange = ls.addEvent
+}
+
+func (ls *Leases) removeToken(h token.Hash) { ls.table.OwnerRemoved(h) }
+
+// LeaseDraft is a lease as proposed. Its owner is the caller, and apply sets the times.
+type LeaseDraft struct {
+	ID        string        `cbor:"1,keyasint"` // path of the request and a random name
+	TTL       time.Duration `cbor:"2,keyasint"`
+	MaxTTL    time.Duration `cbor:"3,keyasint"`
+	Renewable bool          `cbor:"4,keyasint,omitempty"`
+	Resource  string        `cbor:"5,keyasint,omitempty"`
+	Data      []byte        `cbor:"6,keyasint,omitempty"` // encrypted
+}
+
+// lastUse is Vault's error text for a lease that the last use of a token would revoke immediately.
+const lastUse = "Secret cannot be returned; token had one use left, so leased credentials were immediately revoked."
+
+// add adds a lease of the caller and writes the storage of the engine.
+func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *applyContext) Result {
+	mt := ls.mounts.byPath.At(step.Mount)
+	switch {
+	case x.caller == 0:
+		return refuse(Invalid, "a lease is that of a token")
+	case step.Login != nil || step.Renew != nil:
+		return refuse(Invalid, "a transaction has one effect")
+	case mt.Auth() || !strings.HasPrefix(d.ID, mt.Path):
+		return refuse(Invalid, "a lease has an ID below its mount %q", mt.Path)
+	case d.TTL <= 0 || d.MaxTTL < d.TTL:
+		return refuse(Invalid, "a lease of %s and at most %s", d.TTL, d.MaxTTL)
+	}
+	after, err := step.storageAfterWrites(ls.mounts.stores.At(step.UUID), x.index)
+	if err != nil {
+		return refuse(Invalid, "%v", err)
+	}
+	if ls.meta.version >= 1 {
+		d.TTL, d.MaxTTL = min(d.TTL, MaxLife), min(d.MaxTTL, MaxLife)
+	}
+	l := lease.Lease{
+		ID: d.ID, Owner: step.Caller.Token, Mount: mt.UUID, State: state, Resource: d.Resource, Data: d.Data,
+		Lifetime: lease.Lifetime{Issued: x.at, Expires: x.at.Add(d.TTL), TTL: d.TTL, MaxTTL: d.MaxTTL, Renewable: d.Renewable},
+	}
+	if state == lease.Intended {
+		l.Until = x.at.Add(lease.IntentLife)
+	}
+	switch err := ls.table.Add(l); err {
+	case nil:
+	case lease.ErrFull, lease.ErrTooMany:
+		return refuse(Unavailable, "%v", err)
+	default:
+		return refuse(Invalid, "%v", err)
+	}
+	ls.mounts.setStorage(step.UUID, after)
+	return Result{Granted: d.TTL}
+}
+
+// findLive returns the lease with that ID if it is alive at now.
+func (ls *Leases) findLive(id string, now token.Instant) (*lease.Lease, bool) {
+	l, ok := ls.table.Row(id)
+	return l, ok && ls.alive(l, now)
+}
+
+// alive reports whether l is a lease that has not expired, and whose ID prefix and token are
+// not revoked.
+func (ls *Leases) alive(l *lease.Lease, now token.Instant) bool {
+	return ls.table.Holds(l, now) && ls.tokens.forest.Alive(ls.tokens.forest.Find(l.Owner), now)
+}
+
+// revokeBelow revokes the leases below path, and the lease with the ID path.
+func (ls *Leases) revokeBelow(path string, forced bool) {
+	if ls.table.Len() == 0 {
+		return
+	}
+	if l, ok := ls.table.Row(path); ok && l.State == lease.Active {
+		ls.table.Revoke(l, ls.meta.at, forced)
+	}
+	if ls.meta.version >= 1 {
+		ls.table.RevokePrefixOnce(path+"/", forced)
+	} else {
+		ls.table.RevokePrefix(path+"/", forced)
+	}
+}
+
+// finishDisabledMount deletes a disabled mount and its storage after its last lease was revoked.
+func (ls *Leases) finishDisabledMount(uuid string) {
+	if _, ok := ls.mounts.disabled.Get(uuid); ok && ls.table.OfMount(uuid) == 0 {
+		ls.mounts.disabled = ls.mounts.disabled.Delete(uuid)
+		ls.mounts.setStorage(uuid, storage.Store{})
+	}
+}
+
+// Get returns the live lease with that ID.
+func (ls *Leases) Get(id string, now token.Instant) (lease.Lease, bool) {
+	l, ok := ls.findLive(id, ls.meta.now(now))
+	if !ok {
+		return lease.Lease{}, false
+	}
+	return *l, true
+}
+
+// OwnedBy returns at most limit live leases of a live token, oldest first, starting behind the
+// lease whose Seq is after.
+func (ls *Leases) OwnedBy(owner token.Hash, after uint64, limit int, now token.Instant) (rows []lease.Lease) {
+	ls.table.WalkOwned(owner, after, func(l *lease.Lease) bool {
+		if ls.table.Holds(l, ls.meta.now(now)) {
+			rows = append(rows, *l)
+		}
+		return len(rows) < limit
+	})
+	return rows
+}
+
+// IssuedBefore searches for an unrevoked lease, dead or alive, that a mount issued before the
+// given time. It inspects at most limit leases, in the order of their IDs, starting behind after.
+// If more is true, the search continues behind next.
+func (ls *Leases) IssuedBefore(uuid string, before token.Instant, after string, limit int) (found bool, next string, more bool) {
+	if ls.table.OfMount(uuid) == 0 {
+		return false, "", false
+	}
+	ls.table.Walk("", after, func(l *lease.Lease) bool {
+		found, next = l.Mount == uuid && l.Issued < before, l.ID
+		limit--
+		more = limit == 0
+		return !found && !more
+	})
+	return found, next, more
+}
+
+// CountByMount counts the live leases of each mount, by path. It inspects all leases.
+func (ls *Leases) CountByMount(now token.Instant) map[string]int {
+	now = ls.meta.now(now)
+	counts, paths := map[string]int{}, map[string]string{}
+	for _, mt := range ls.mounts.byPath.All {
+		paths[mt.UUID] = mt.Path
+	}
+	ls.table.Walk("", "", func(l *lease.Lease) bool {
+		if ls.alive(l, now) {
+			counts[paths[l.Mount]]++
+		}
+		return true
+	})
+	return counts
+}
+
+// NextDeadline returns the earliest deadline of all leases and intents, 0 if there is none.
+func (ls *Leases) NextDeadline() token.Instant { return ls.table.NextDeadline() }
+
+// check verifies that the owners of leases are tokens and that their mounts exist.
+func (ls *Leases) check(*Machine) error {
+	if err := ls.table.Check(ls.meta.at); err != nil {
+		return err
+	}
+	for h := range ls.table.Owners {
+		if ls.tokens.forest.Find(h) == 0 {
+			return fmt.Errorf("leases of token %s, which is gone", h)
+		}
+	}
+	known := map[string]bool{}
+	for _, mt := range ls.mounts.byPath.All {
+		known[mt.UUID] = true
+	}
+	for uuid, mt := range ls.mounts.disabled.All {
+		if known[uuid] || mt.UUID != uuid || ls.table.OfMount(uuid) == 0 {
+			return fmt.Errorf("disabled mount %s has %d leases; also enabled: %v", uuid, ls.table.OfMount(uuid), known[uuid])
+		}
+		known[uuid] = true
+	}
+	var wrong error
+	ls.table.Walk("", "", func(l *lease.Lease) bool {
+		if !known[l.Mount] {
+			wrong = fmt.Errorf("lease %s of mount %s, which is gone", l.ID, l.Mount)
+		}
+		return wrong == nil
+	})
+	return wrong
+}
+
+func (ls *Leases) memory() []memoryCount {
+	return []memoryCount{{"leases", func() int { return ls.table.Footprint() }}}
+}
+
+func (ls *Leases) merge(mg *restoreMerge) {
+	if !mg.preview {
+		ls.revokeIssuedSince(&mg.present.leases)
+	}
+}
+
+// revokeIssuedSince revokes all leases of the present state now that are missing in ls, the
+// restored snapshot. They were issued after the snapshot.
+func (ls *Leases) revokeIssuedSince(now *Leases) {
+	known := map[string]bool{}
+	for _, mt := range ls.mounts.byPath.All {
+		known[mt.UUID] = true
+	}
+	ls.table.RevokeUnknown(&now.table, ls.meta.at, func(uuid string) {
+		if _, disabled := ls.mounts.disabled.Get(uuid); known[uuid] || disabled {
+			return
+		}
+		mt, ok := now.mounts.disabled.Get(uuid)
+		if !ok {
+			mt = now.mounts.mountByUUID(uuid)
+		}
+		putCounted(&ls.mounts.disabled, uuid, mt, mountFootprint)
+		ls.mounts.setStorage(uuid, now.mounts.stores.At(uuid))
+	})
+}
+
+// The kinds of the snapshot rows of leases.
+const (
+	RowLeases                RowKind = 110 // header of the leases
+	RowLease                 RowKind = 111
+	RowRemovedOwner          RowKind = 112 // removed token with unrevoked leases
+	RowLeasePrefixRevocation RowKind = 113
+)
+
+func (ls *Leases) rowTypes(*Restorer) []rowType {
+	return []rowType{
+		{RowLeases, "lease_header", decoding(ls.table.RestoreHeader)},
+		{RowLease, "leases", decoding(ls.table.RestoreLease)},
+		{RowRemovedOwner, "removed_lease_owners", decoding(ls.table.RestoreRemovedOwner)},
+		{RowLeasePrefixRevocation, "lease_prefix_revocations", decoding(ls.table.RestorePrefixRevocation)},
+	}
+}
+
+func (ls *Leases) link(*Restorer) error {
+	if err := ls.table.BuildIndexes(); err != nil {
+		return fmt.Errorf("restoring leases: %w", err)
+	}
+	return nil
+}
+
+// frozenLeases is an immutable copy of Leases.
+type frozenLeases struct{ table *lease.Frozen }
+
+func (ls *Leases) freeze(*Machine) frozenArea { return frozenLeases{ls.table.Freeze()} }
+func (f frozenLeases) portable() frozenArea   { return f }
+
+func (f frozenLeases) rows() []rowSet {
+	return []rowSet{
+		rowIf(f.table.Header() != lease.Header{}, RowLeases, f.table.Header()),
+		{RowLease, func(yield func(any) error) error {
+			return f.table.Leases(func(l *lease.Lease) error { return yield(*l) })
+		}},
+		rowsOf(RowRemovedOwner, f.table.RemovedOwners()),
+		rowsOf(RowLeasePrefixRevocation, f.table.PrefixRevocations()),
+	}
+}

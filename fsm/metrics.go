@@ -1,0 +1,25 @@
+package fsm
+
+import "github.com/tokengrove/grove/fsm/lease"
+
+// Metrics are figures for monitoring.
+type Metrics struct {
+	// live leases, and some that died with their token
+	Leases      int
+	Revocations lease.RevocationCounts // of leases
+	Restores    uint64                 // restored snapshots
+	Created     uint64                 // service tokens that were ever created
+	Charges     uint64                 // since the machine was made or restored
+	// FullScans counts the revocations by filter and the locks of descendants for which the machine
+	// read every token, in the same period. The others had a Preselection.
+	FullScans uint64
+}
+
+// Metrics returns the current figures in constant time.
+func (m *Machine) Metrics() Metrics {
+	t := m.leases.table.RevocationCounts()
+	return Metrics{
+		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t, Restores: m.maintenance.lastRestore.StoreEpoch,
+		Created: m.tokens.forest.Created(), Charges: m.tokens.charges, FullScans: m.tokens.preselections.fullScans,
+	}
+}

@@ -1,0 +1,192 @@
+package fsm
+
+import (
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/mount"
+)
+
+// shortPath returns the path of a mount without "auth/", as the API shows it.
+func shortPath(path string) string { return strings.TrimPrefix(path, "auth/") }
+
+// EnableMount adds a mount. The proposer has generated its UUID and accessor.
+type EnableMount struct {
+	Caller Caller      `cbor:"1,keyasint"`
+	Mount  mount.Mount `cbor:"2,keyasint"`
+}
+
+func (*EnableMount) Kind() Kind       { return KindEnableMount }
+func (c *EnableMount) caller() Caller { return c.Caller }
+
+func (*EnableMount) growth(*Machine) growth { return ordinaryGrowth }
+
+func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
+	if c.Mount.Type == "" || c.Mount.UUID == "" || c.Mount.Accessor == "" {
+		return refuse(Invalid, "a mount needs a type, a UUID and an accessor")
+	}
+	if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
+		return r
+	}
+	for _, mt := range m.mounts.byPath.All {
+		if mt.UUID == c.Mount.UUID || mt.Accessor == c.Mount.Accessor {
+			return refuse(Invalid, "this UUID or accessor is that of another mount")
+		}
+	}
+	if _, disabled := m.mounts.disabled.Get(c.Mount.UUID); disabled {
+		return refuse(Invalid, "this UUID is that of another mount")
+	}
+	if m.mounts.byPath.Len()+m.mounts.disabled.Len() >= MaxMounts {
+		return refuse(Invalid, "%d mounts are there, and no more are allowed: disable some first", MaxMounts)
+	}
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
+	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
+}
+
+// checkPath refuses an invalid or reserved path, and one that overlaps with a mount other than
+// that at except.
+func (t *MountTable) checkPath(path, except string) (r Result, ok bool) {
+	switch {
+	case len(path) > maxMountPath:
+		return refuse(Invalid, "a mount's path has at most %d bytes, this one has %d", maxMountPath, len(path)), false
+	case !strings.HasSuffix(path, "/") || path == "auth/" || strings.HasPrefix(path, "/") || strings.Contains(path, "//"):
+		return refuse(Invalid, "a mount's path has segments that are not empty and a slash at its end: %q", path), false
+	}
+	for _, p := range mount.Reserved {
+		if strings.HasPrefix(path, p) {
+			return refuse(Invalid, "nothing can be mounted at %q: %s belongs to the server", path, p), false
+		}
+	}
+	for _, mt := range t.All() {
+		if mt.Path != except && mount.Conflict(mt.Path, path) {
+			return refuse(Invalid, "path is already in use at %s", shortPath(mt.Path)), false
+		}
+	}
+	return r, true
+}
+
+// TuneMount changes the settings of a mount. Its path, type, accessor and UUID cannot change.
+type TuneMount struct {
+	Caller Caller      `cbor:"1,keyasint"`
+	Mount  mount.Mount `cbor:"2,keyasint"`
+}
+
+func (*TuneMount) Kind() Kind       { return KindTuneMount }
+func (c *TuneMount) caller() Caller { return c.Caller }
+
+// stale reports a change of the mount, which the proposer read before writing it.
+func (c *TuneMount) stale(m *Machine, epoch uint64) bool {
+	return m.rules.changes.changedSince(mountKey(c.Mount.Path), epoch)
+}
+
+func (c *TuneMount) growth(m *Machine) growth {
+	if old, ok := m.mounts.byPath.Get(c.Mount.Path); ok {
+		return replacing(mountFootprint(old), mountFootprint(c.Mount))
+	}
+	return ordinaryGrowth
+}
+
+func (c *TuneMount) apply(m *Machine, _ *applyContext) Result {
+	old, ok := m.mounts.mountAt(c.Mount.Path, c.Mount.UUID)
+	if !ok {
+		return refuse(NotFound, "no mount at %s", shortPath(c.Mount.Path))
+	}
+	if old.Type != c.Mount.Type || old.Accessor != c.Mount.Accessor {
+		return refuse(Invalid, "type and accessor of a mount do not change")
+	}
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
+	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
+}
+
+// DisableMount removes a mount. In the same step it revokes the tokens that were issued below its
+// path, with their descendants, and the leases, and deletes the storage and failed logins. A
+// missing mount is no error.
+type DisableMount struct {
+	Caller Caller `cbor:"1,keyasint"`
+	Path   string `cbor:"2,keyasint"`
+}
+
+func (*DisableMount) Kind() Kind       { return KindDisableMount }
+func (c *DisableMount) caller() Caller { return c.Caller }
+func (*DisableMount) traits() traits   { return traits{revokesOthers: true} }
+
+func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
+	if c.Path == tokenMount {
+		return refuse(Invalid, "token credential backend cannot be disabled")
+	}
+	mt, ok := m.mounts.byPath.Get(c.Path)
+	if !ok {
+		return Result{}
+	}
+	m.leases.revokeBelow(strings.TrimSuffix(c.Path, "/"), false)
+	m.mounts.remove(&mt, m.leases.table.OfMount(mt.UUID) > 0)
+	m.lockouts.failures.ClearMount(mt.UUID)
+	r := m.rules.bumpEpoch(mountKey(c.Path))
+	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.Path, "/"))
+	return r
+}
+
+// MoveMount changes the path of a mount. Its storage stays. Like Vault, it revokes everything that
+// was issued at the old path.
+type MoveMount struct {
+	Caller Caller `cbor:"1,keyasint"`
+	From   string `cbor:"2,keyasint"`
+	To     string `cbor:"3,keyasint"`
+}
+
+func (*MoveMount) Kind() Kind       { return KindMoveMount }
+func (c *MoveMount) caller() Caller { return c.Caller }
+func (*MoveMount) traits() traits   { return traits{revokesOthers: true} }
+
+func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
+	mt, ok := m.mounts.byPath.Get(c.From)
+	switch {
+	case !ok:
+		return refuse(Invalid, "no matching mount at %q", c.From)
+	case c.From == tokenMount:
+		return refuse(Invalid, "cannot remount %q", c.From)
+	case mt.Auth() != strings.HasPrefix(c.To, "auth/"):
+		return refuse(Invalid, "an auth mount stays below auth/, and nothing else goes there: from %q to %q", c.From, c.To)
+	}
+	if r, ok := m.mounts.checkPath(c.To, c.From); !ok {
+		return r
+	}
+	m.leases.revokeBelow(strings.TrimSuffix(c.From, "/"), false)
+	m.mounts.byPath = m.mounts.byPath.Delete(c.From)
+	mt.Path = c.To
+	putCounted(&m.mounts.byPath, c.To, mt, mountFootprint)
+	m.rules.bumpEpoch(mountKey(c.From))
+	r := m.rules.bumpEpoch(mountKey(c.To))
+	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.From, "/"))
+	return r
+}
+
+// PutMount writes a mount and increments the authorisation epoch.
+type PutMount struct {
+	Caller Caller      `cbor:"1,keyasint"`
+	Mount  mount.Mount `cbor:"2,keyasint"`
+}
+
+func (*PutMount) Kind() Kind       { return KindPutMount }
+func (c *PutMount) caller() Caller { return c.Caller }
+
+// stale reports a change of the mount, which the proposer read before writing it.
+func (c *PutMount) stale(m *Machine, epoch uint64) bool {
+	return m.rules.changes.changedSince(mountKey(c.Mount.Path), epoch)
+}
+
+func (c *PutMount) growth(m *Machine) growth { return (*TuneMount)(c).growth(m) }
+
+func (c *PutMount) apply(m *Machine, _ *applyContext) Result {
+	if !strings.HasSuffix(c.Mount.Path, "/") || c.Mount.Type == "" {
+		return refuse(Invalid, "a mount needs a type and a path that ends in a slash")
+	}
+	if old, ok := m.mounts.byPath.Get(c.Mount.Path); ok && old.UUID != c.Mount.UUID {
+		return refuse(Invalid, "another mount is at %s", shortPath(c.Mount.Path))
+	} else if !ok {
+		if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
+			return r
+		}
+	}
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
+	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
+}

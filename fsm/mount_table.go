@@ -1,0 +1,333 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/storage"
+)
+
+// MaxMounts is the largest number of mounts.
+const MaxMounts = 1 << 14
+
+// maxMountPath is the largest length of a mount's path, in bytes.
+const maxMountPath = 512
+
+// MountTable holds the mounts with their storage.
+type MountTable struct {
+	byPath ordered.Map[mount.Mount]
+	// disabled are the disabled mounts with unrevoked leases, by UUID. Their storage is kept,
+	// because revoking the leases needs it.
+	disabled ordered.Map[mount.Mount]
+	stores   ordered.Map[storage.Store] // by the UUID of the mount, without empty ones
+	// listingSums caches the digests of listings that transactions have relied on, by the UUID of
+	// the mount and the prefix. A change of the storage clears them. They are not part of the
+	// state.
+	listingSums map[string]map[string]storage.Sum
+
+	meta  *metadata
+	rules *Rules
+}
+
+func (t *MountTable) init(m *Machine) {
+	*t = MountTable{listingSums: map[string]map[string]storage.Sum{}, meta: &m.meta, rules: &m.rules}
+}
+
+// Get returns the mount at path, which ends in a slash.
+func (t *MountTable) Get(path string) (mount.Mount, bool) { return t.byPath.Get(path) }
+
+// All returns all mounts, sorted by path.
+func (t *MountTable) All() []mount.Mount { return t.byPath.Values() }
+
+func (t *MountTable) mountByUUID(uuid string) mount.Mount {
+	for _, mt := range t.byPath.All {
+		if mt.UUID == uuid {
+			return mt
+		}
+	}
+	return mount.Mount{}
+}
+
+// setStorage replaces the storage of a mount.
+func (t *MountTable) setStorage(uuid string, s storage.Store) {
+	if t.stores.At(uuid) == s {
+		return
+	}
+	delete(t.listingSums, uuid)
+	if s.Len() == 0 {
+		t.stores = t.stores.Delete(uuid)
+	} else {
+		putCounted(&t.stores, uuid, s, storageFootprint)
+	}
+}
+
+// maxSums is the largest number of cached digests of one mount. Login methods rely on one or two
+// listings.
+const maxSums = 16
+
+// listingSum returns the digest of the names directly below a prefix of a mount's storage. It is
+// cached because many logins rely on the same listing, which may be long.
+func (t *MountTable) listingSum(uuid, prefix string) storage.Sum {
+	if sum, ok := t.listingSums[uuid][prefix]; ok {
+		return sum
+	}
+	if t.listingSums[uuid] == nil || len(t.listingSums[uuid]) >= maxSums {
+		t.listingSums[uuid] = map[string]storage.Sum{}
+	}
+	sum := t.stores.At(uuid).SumOf(prefix)
+	t.listingSums[uuid][prefix] = sum
+	return sum
+}
+
+// remove deletes a mount with its storage, but not its tokens, leases and failed logins.
+// The storage stays as long as there are leases, because revoking them needs it.
+func (t *MountTable) remove(mt *mount.Mount, hasLeases bool) {
+	t.byPath = t.byPath.Delete(mt.Path)
+	if hasLeases {
+		putCounted(&t.disabled, mt.UUID, *mt, mountFootprint)
+	} else {
+		t.setStorage(mt.UUID, storage.Store{})
+	}
+}
+
+// Containing returns the mount that contains path. There is at most one.
+func (t *MountTable) Containing(path string) (mount.Mount, bool) {
+	for i := 0; i < len(path); i++ {
+		if path[i] != '/' {
+			continue
+		}
+		if mt, ok := t.byPath.Get(path[:i+1]); ok {
+			return mt, true
+		}
+	}
+	return mount.Mount{}, false
+}
+
+// ByAccessor returns the mount with that accessor.
+func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
+	for _, mt := range t.byPath.All {
+		if mt.Accessor == accessor {
+			return mt, true
+		}
+	}
+	return mount.Mount{}, false
+}
+
+// mountAt returns the mount at path if it has that UUID.
+func (t *MountTable) mountAt(path, uuid string) (mount.Mount, bool) {
+	mt, ok := t.byPath.Get(path)
+	return mt, ok && mt.UUID == uuid
+}
+
+// Unchanged reports whether the mount with that UUID is still at path, and neither it nor the
+// audit devices have changed after epoch.
+func (t *MountTable) Unchanged(path, uuid string, epoch uint64) bool {
+	_, ok := t.mountAt(path, uuid)
+	return ok && epoch >= t.rules.changes.floor && epoch <= t.rules.epoch && !t.rules.changes.changedSince(mountKey(path), epoch) && !t.rules.changes.changedSince(auditKey, epoch)
+}
+
+// Storage returns the storage of a mount. It may be read without the machine's lock.
+func (t *MountTable) Storage(uuid string) storage.Store { return t.stores.At(uuid) }
+
+// uuids returns the set of the UUIDs of the enabled mounts.
+func (t *MountTable) uuids() map[string]bool {
+	set := make(map[string]bool, t.byPath.Len())
+	for _, mt := range t.byPath.All {
+		set[mt.UUID] = true
+	}
+	return set
+}
+
+// check verifies that the paths of mounts do not overlap, and that all storage belongs to a mount.
+func (t *MountTable) check(*Machine) error {
+	known := map[string]bool{}
+	last := ""
+	for _, mt := range t.All() {
+		if last != "" && mount.Conflict(last, mt.Path) {
+			return fmt.Errorf("mounts at %q and %q", last, mt.Path)
+		}
+		if known[mt.UUID] && mt.UUID != "" {
+			return fmt.Errorf("two mounts with UUID %s", mt.UUID)
+		}
+		known[mt.UUID], last = true, mt.Path
+	}
+	for uuid := range t.disabled.All {
+		known[uuid] = true
+	}
+	for uuid, s := range t.stores.All {
+		if err := checkStore(s, t.meta.index); err != nil || !known[uuid] || s.Len() == 0 {
+			return fmt.Errorf("storage of mount %q, known %v, with %d entries: %w", uuid, known[uuid], s.Len(), err)
+		}
+	}
+	return cmp.Or(
+		checkNames("mount", t.byPath, func(mt mount.Mount) string { return mt.Path }),
+		checkCounted("mounts", t.byPath, mountFootprint),
+		checkCounted("disabled mounts", t.disabled, mountFootprint),
+		checkCounted("stored entries", t.stores, storageFootprint),
+	)
+}
+
+func checkStore(s storage.Store, index uint64) error {
+	size := 0
+	var wrong error
+	s.Walk("", func(key string, e storage.Entry) bool {
+		size += len(key) + len(e.Value)
+		if e.Version == 0 || e.Version > index {
+			wrong = errors.Join(wrong, fmt.Errorf("%q has version %d at index %d", key, e.Version, index))
+		}
+		return true
+	})
+	if size != s.Bytes() || size > storage.MaxBytes {
+		wrong = errors.Join(wrong, fmt.Errorf("%d bytes, counted %d, at most %d", size, s.Bytes(), storage.MaxBytes))
+	}
+	return wrong
+}
+
+func (t *MountTable) memory() []memoryCount {
+	return []memoryCount{
+		{"mounts", func() int { return t.byPath.Weight() + t.disabled.Weight() }},
+		{"mount_storage", func() int { return t.stores.Weight() }},
+	}
+}
+
+// mountBytes is the estimated memory of a mount without its texts, including the record of its last
+// change.
+const mountBytes = 768
+
+func mountFootprint(mt mount.Mount) int {
+	t := &mt.Tuning
+	return mountBytes + footprint.Texts(mt.Path, mt.Path, mt.Type, mt.Accessor, mt.UUID, mt.Description, t.IdentityTokenKey) +
+		footprint.Map(t.Options, footprint.Texts) +
+		footprint.Lists(t.AuditRequestKeys, t.AuditResponseKeys, t.PassthroughHeaders, t.AllowedHeaders, t.DelegatedAccessors)
+}
+
+func storageFootprint(s storage.Store) int {
+	return s.Len()*footprint.TreeEntry + footprint.Text(s.Bytes())
+}
+
+// merge lowers the versions of storage entries that come from a longer log.
+func (t *MountTable) merge(mg *restoreMerge) {
+	if mg.preview {
+		return
+	}
+	for uuid, s := range t.stores.All {
+		putCounted(&t.stores, uuid, s.CapVersions(t.meta.index), storageFootprint)
+	}
+}
+
+// StorageRow is one entry of a mount's storage.
+type StorageRow struct {
+	Mount   string `cbor:"1,keyasint"` // UUID
+	Key     string `cbor:"2,keyasint"`
+	Value   []byte `cbor:"3,keyasint,omitempty"`
+	Version uint64 `cbor:"4,keyasint"`
+}
+
+// The kinds of the snapshot rows of mounts.
+const (
+	RowMount         RowKind = 5
+	RowStorage       RowKind = 50
+	RowDisabledMount RowKind = 114 // disabled mount with unrevoked leases
+)
+
+func (t *MountTable) rowTypes(*Restorer) []rowType {
+	return []rowType{
+		{RowMount, "mounts", decoding(func(mt mount.Mount) error { return putUnique(&t.byPath, mt.Path, mt, mountFootprint) })},
+		{RowStorage, "stored", decoding(t.restoreStorage)},
+		{RowDisabledMount, "disabled_mounts", decoding(func(mt mount.Mount) error { return putUnique(&t.disabled, mt.UUID, mt, mountFootprint) })},
+	}
+}
+
+// restoreStorage adds the next storage entry of a snapshot.
+func (t *MountTable) restoreStorage(row StorageRow) error {
+	s := t.stores.At(row.Mount)
+	if s.Find(row.Key).Version != 0 || row.Version == 0 {
+		return fmt.Errorf("entry %q of mount %s of version %d, after one of version %d", row.Key, row.Mount, row.Version, s.Find(row.Key).Version)
+	}
+	putCounted(&t.stores, row.Mount, s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version}), storageFootprint)
+	return nil
+}
+
+// frozenMounts is an immutable copy of a MountTable.
+type frozenMounts struct {
+	mounts      ordered.Map[mount.Mount]
+	disabled    ordered.Map[mount.Mount]
+	stores      ordered.Map[storage.Store]
+	unversioned bool // the rows omit the versions of entries, which are indexes of one cluster's log
+}
+
+func (t *MountTable) freeze(*Machine) frozenArea {
+	return frozenMounts{mounts: t.byPath, disabled: t.disabled, stores: t.stores}
+}
+
+// Mounts yields the mounts with their storage, sorted by path.
+func (f *Frozen) Mounts(yield func(mount.Mount, storage.Store) bool) {
+	t := frozenOf[frozenMounts](f)
+	t.mounts.All(func(_ string, mt mount.Mount) bool { return yield(mt, t.stores.At(mt.UUID)) })
+}
+
+func (f frozenMounts) portable() frozenArea {
+	f.unversioned = true
+	return f
+}
+
+func (f frozenMounts) rows() []rowSet {
+	return []rowSet{rowsOf(RowMount, f.mounts.Values()), rowsFrom(RowStorage, f.entries), rowsOf(RowDisabledMount, f.disabled.Values())}
+}
+
+// entries yields the storage entries of all mounts, sorted by UUID and key.
+func (f frozenMounts) entries(yield func(StorageRow) bool) {
+	more := true
+	f.stores.All(func(uuid string, s storage.Store) bool {
+		s.Walk("", func(key string, e storage.Entry) bool {
+			if f.unversioned {
+				e.Version = 0
+			}
+			more = yield(StorageRow{Mount: uuid, Key: key, Value: e.Value, Version: e.Version})
+			return more
+		})
+		return more
+	})
+}
+
+// compare compares the mounts, and the data of those that both states have.
+func (f frozenMounts) compare(c *restoreComparison) {
+	present := frozenOf[frozenMounts](c.present)
+	compareByName(&c.changes, "mount", f.mounts.Values(), present.mounts.Values(), func(mt mount.Mount) (string, string) { return mt.Path, encoded(mt) })
+	enabled := make(map[string]bool, present.mounts.Len())
+	for _, mt := range present.mounts.All {
+		enabled[mt.UUID] = true
+	}
+	for _, mt := range f.mounts.All {
+		if enabled[mt.UUID] {
+			c.changes.compareStorage(&mt, f.stores.At(mt.UUID), present.stores.At(mt.UUID))
+		}
+	}
+}
+
+func (cs *restoreChanges) compareStorage(mt *mount.Mount, restored, present storage.Store) {
+	add := func(key string, effect RestoreEffect) {
+		segment, _, _ := strings.Cut(key, "/")
+		cs.add(mt.Type+"/"+segment, effect, mt.Path+key)
+	}
+	restored.Walk("", func(key string, e storage.Entry) bool {
+		if old := present.Find(key); old.Version == 0 {
+			add(key, RestoreReturns)
+		} else if !bytes.Equal(old.Value, e.Value) {
+			add(key, RestoreReverts)
+		}
+		return true
+	})
+	present.Walk("", func(key string, _ storage.Entry) bool {
+		if restored.Find(key).Version == 0 {
+			add(key, RestoreRemoves)
+		}
+		return true
+	})
+}

@@ -1,0 +1,144 @@
+package fsm
+
+import (
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// The bounds of a RevocationReport. Reports are replicated results, so a change needs a new
+// ClusterVersion.
+const (
+	maxReportNames  = 100 // paths, and policies
+	maxReportSample = 10
+	maxReportText   = 16 << 10 // bytes of all paths, of all policies, and of the sample
+	// maxReportLeases is the largest number of leases that RevokeByFilter reads for its report.
+	maxReportLeases = 10_000
+)
+
+// RevocationReport describes a revocation. The CBOR keys are on disk: never reuse one.
+type RevocationReport struct {
+	Matched  uint64            `cbor:"1,keyasint"` // tokens that were selected directly
+	Tokens   uint64            `cbor:"2,keyasint"` // including their descendants
+	ByPath   map[string]uint64 `cbor:"3,keyasint"`
+	ByPolicy map[string]uint64 `cbor:"4,keyasint"`
+	// Truncated reports that ByPath or ByPolicy has only the most frequent names.
+	Truncated bool `cbor:"5,keyasint,omitempty"`
+	// Leases counts the leases by the path of their mount.
+	Leases map[string]uint64 `cbor:"6,keyasint"`
+	// LeasesUncounted reports that the cluster has too many leases to count them in apply.
+	LeasesUncounted bool          `cbor:"7,keyasint,omitempty"`
+	Sample          []ListedToken `cbor:"8,keyasint,omitempty"` // oldest first
+	IncludesCaller  bool          `cbor:"9,keyasint,omitempty"`
+	RootTokens      uint64        `cbor:"10,keyasint,omitempty"`
+}
+
+// Preview returns the effect that revoking the scope would have. caller is the requesting token.
+func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, error) {
+	revoked := s.view.NewRevocation(maxReportSample)
+	if err := s.addScope(revoked.Selection, &scope); err != nil {
+		return RevocationReport{}, err
+	}
+	if !scope.KeepChildren {
+		revoked.AddDescendants()
+	}
+	report := s.reportTokens(revoked)
+	report.IncludesCaller, report.Leases = revoked.HasHash(caller), s.countLeases(revoked, &scope)
+	return report, nil
+}
+
+// PreviewLock describes the service tokens that a lock would suspend. Leases are not counted.
+// uncovered is the number of descendants that would keep working.
+func (s *Search) PreviewLock(f *filter.Filter, descendants bool, caller token.Hash) (report RevocationReport, uncovered uint64, err error) {
+	locked := s.view.NewRevocation(maxReportSample)
+	if err := s.addMatches(locked.Selection, f); err != nil {
+		return report, 0, err
+	}
+	if descendants {
+		locked.AddDescendants()
+	}
+	report = s.reportTokens(locked)
+	if report.IncludesCaller = locked.HasHash(caller); !descendants {
+		locked.AddDescendants()
+	}
+	return report, uint64(locked.Len()) - report.Tokens, nil
+}
+
+func (s *Search) reportTokens(revoked *forest.Revocation) RevocationReport {
+	summary := revoked.Summarize(maxReportNames + 1)
+	r := RevocationReport{
+		Matched: summary.Targets, Tokens: uint64(revoked.Len()),
+		ByPath: boundedCounts(summary.Paths), ByPolicy: boundedCounts(summary.Policies),
+	}
+	r.Truncated = len(r.ByPath) < len(summary.Paths) || len(r.ByPolicy) < len(summary.Policies)
+	if !s.originalReport {
+		r.RootTokens = revoked.WithPolicy(policy.Root)
+	}
+	size := 0
+	for _, ref := range summary.Oldest {
+		t := s.describe(ref)
+		t.Record.Login.Data = "" // private to the login method
+		if size+t.Record.Size() <= maxReportText {
+			r.Sample, size = append(r.Sample, t), size+t.Record.Size()
+		}
+	}
+	return r
+}
+
+func boundedCounts(names []forest.NameCount) map[string]uint64 {
+	counts, size := map[string]uint64{}, 0
+	for _, c := range names {
+		if len(counts) < maxReportNames && size+len(c.Name) <= maxReportText {
+			counts[c.Name], size = c.Tokens, size+len(c.Name)
+		}
+	}
+	return counts
+}
+
+// countLeases counts the live leases that are in scope or belong to a revoked token.
+func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[string]uint64 {
+	counts, paths, byOwner := map[string]uint64{}, map[string]string{}, map[token.Hash][]*lease.Lease{}
+	inScope := func(l *lease.Lease) bool { return l.ID == scope.Lease || scope.coversPath(l.ID) }
+	anyInScope := false
+	s.leases.Walk("", "", func(l *lease.Lease) bool {
+		byOwner[l.Owner], anyInScope = append(byOwner[l.Owner], l), anyInScope || inScope(l)
+		return true
+	})
+	if len(byOwner) == 0 {
+		return counts
+	}
+	for _, mt := range s.mounts.All {
+		paths[mt.UUID] = mt.Path
+	}
+	candidates := revoked.All
+	if anyInScope {
+		candidates = s.view.Tokens
+	} else if s.find != nil {
+		candidates = func(yield func(forest.Ref) bool) {
+			for owner := range byOwner { // order: sums
+				if ref := s.find(owner); revoked.Has(ref) && !yield(ref) {
+					return
+				}
+			}
+		}
+	}
+	for ref := range candidates {
+		for _, l := range byOwner[s.view.Hash(ref)] {
+			if (revoked.Has(ref) || inScope(l)) && s.leases.Holds(l, s.env.Now) {
+				counts[paths[l.Mount]]++
+			}
+		}
+	}
+	return counts
+}
+
+// TooManyToReport reports whether RevokeByFilter would leave the leases uncounted.
+func (ls *Leases) TooManyToReport() bool { return ls.table.Len() > maxReportLeases }
+
+// RevocationReport decodes the report of an applied RevokeByFilter.
+func (r *Result) RevocationReport() (report RevocationReport, err error) {
+	err = decMode.Unmarshal([]byte(r.Report), &report)
+	return report, err
+}

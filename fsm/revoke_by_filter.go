@@ -1,0 +1,65 @@
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/tokengrove/grove/fsm/filter"
+)
+
+// RevokeByFilter revokes all tokens that match Filter, with their descendants. If Expect is set and
+// differs from their total number, the result is Conflict and nothing is revoked.
+type RevokeByFilter struct {
+	Caller  Caller         `cbor:"1,keyasint"`
+	Filter  string         `cbor:"2,keyasint"`
+	Expect  *uint64        `cbor:"3,keyasint"`
+	Dialect filter.Dialect `cbor:"4,keyasint,omitempty"`
+}
+
+func (*RevokeByFilter) Kind() Kind       { return KindRevokeByFilter }
+func (c *RevokeByFilter) caller() Caller { return c.Caller }
+func (*RevokeByFilter) traits() traits   { return traits{revokesOthers: true} }
+
+func (c *RevokeByFilter) preselection() PreselectionRequest {
+	if c.Dialect == filter.Original {
+		return PreselectionRequest(c.Filter)
+	}
+	return PreselectionRequest(forRevocation + c.Filter)
+}
+
+func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
+	if m.meta.version < FilterVersion {
+		return refuse(Invalid, "a revocation by filter needs cluster version %d", FilterVersion)
+	}
+	if c.Dialect > m.FilterDialect() {
+		return refuse(Invalid, "the filter needs cluster version %d", DialectVersion)
+	}
+	prepared := m.tokens.preselections.take(c.preselection())
+	f, err := prepared.parse(c.Filter, c.Dialect)
+	if err != nil || f.Empty() {
+		// The proposer reports the details, whose wording must stay out of the state hash.
+		return refuse(Invalid, "the filter is empty or invalid")
+	}
+	s := m.searchInPlace()
+	revoked, err := m.tokens.selectTrees(s.view, f, prepared.selection)
+	if err != nil {
+		return refuse(Invalid, "%v", err)
+	}
+	if n := uint64(revoked.Len()); c.Expect != nil && *c.Expect != n {
+		return refuse(Conflict, "the filter selects %d tokens with their descendants, but expect is %d: nothing was revoked", n, *c.Expect)
+	}
+	report := s.reportTokens(revoked)
+	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.caller), m.leases.TooManyToReport()
+	if !report.LeasesUncounted {
+		report.Leases = s.countLeases(revoked, &Scope{})
+	}
+	encoded, err := encMode.Marshal(&report)
+	if err != nil {
+		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
+	}
+	m.tokens.forest.SetRevocations().Add(revoked)
+	m.tokens.revokeUsedUp(RecentRevocation{Filter: c.Filter, Dialect: c.Dialect, bounded: f.Bounded()})
+	if report.Matched > 0 {
+		m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causeFilter, More: true, Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens}})
+	}
+	return Result{Count: report.Matched, Report: string(encoded)}
+}

@@ -1,0 +1,211 @@
+package fsm
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// maxAccessor is the largest length of an accessor, in bytes.
+const maxAccessor = 64
+
+// Bounds of the texts of tokens, from cluster version 1 on. They never refuse a token of at most
+// forest.LargeProperties bytes.
+const (
+	MaxTokenBytes  = 4 << 20   // per token
+	MaxLargeTokens = 256 << 20 // all large tokens; the last one may exceed it
+)
+
+// tokenMount is the path of the token store.
+const tokenMount = "auth/token/"
+
+// CreateToken adds a token. The proposer has generated its hash and accessor. Parent is the caller
+// or zero. apply sets Created, Deadline, UsesLeft and LeaseTTL.
+type CreateToken struct {
+	Caller Caller       `cbor:"1,keyasint,omitzero"`
+	Token  token.Record `cbor:"2,keyasint"`
+	// Elevated permits policies that the parent does not have. The proposer sets it for a caller
+	// with sudo on the path and for a role with allowed policies. Without a caller, it permits an
+	// expiring root token, for an operator with access to a node's disk.
+	Elevated bool `cbor:"3,keyasint,omitempty"`
+}
+
+func (*CreateToken) Kind() Kind       { return KindCreateToken }
+func (c *CreateToken) caller() Caller { return c.Caller }
+func (*CreateToken) traits() traits   { return traits{needsStoredCaller: true} }
+
+func (c *CreateToken) grantedPolicies() []string { return c.Token.Policies }
+
+// stale reports a change of the role or of the mount's TTLs, which shaped the token.
+func (c *CreateToken) stale(m *Machine, epoch uint64) bool {
+	return m.rules.changes.changedSince(mountKey(tokenMount), epoch) || (c.Token.Role != "" && m.rules.changes.changedSince(roleKey(c.Token.Role), epoch))
+}
+
+// growth always admits the root token of an operator with access to a node's disk.
+func (c *CreateToken) growth(*Machine) growth {
+	if c.Caller.Token.IsZero() && c.Token.HasPolicy(policy.Root) {
+		return noGrowth
+	}
+	return ordinaryGrowth
+}
+
+// apply repeats all checks of the proposer, whose replica may have been behind.
+func (c *CreateToken) apply(m *Machine, x *applyContext) Result {
+	if !c.Token.Login.IsZero() {
+		return refuse(Invalid, "only a login makes the token of a login")
+	}
+	return c.insert(m, x)
+}
+
+// insert adds the token. Unlike apply, it accepts the token of a login.
+func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
+	rec := c.Token
+	if r, ok := checkRecord(&rec); !ok {
+		return r
+	}
+	if r, ok := m.tokens.checkInheritance(&rec); !ok {
+		return r
+	}
+	if r, ok := m.tokens.checkPrivileges(c, x); !ok {
+		return r
+	}
+	if r, ok := m.tokens.checkRoom(&rec); !ok {
+		return r
+	}
+	if m.meta.version >= 1 {
+		rec.TTL, rec.Period, rec.ExplicitMax = min(rec.TTL, MaxLife), min(rec.Period, MaxLife), min(rec.ExplicitMax, MaxLife)
+	}
+	var parent forest.Ref
+	if !rec.Orphan() {
+		parent = x.caller
+	}
+	rec.Created, rec.UsesLeft, rec.LeaseTTL, rec.Renewed, rec.Deadline = x.at, rec.NumUses, rec.TTL, 0, deadlineOf(&rec, x.at)
+	m.tokens.releaseDeadHash(rec.Hash, rec.Accessor)
+	ref, err := m.tokens.forest.Insert(&rec, parent)
+	switch {
+	case errors.Is(err, forest.ErrDuplicateHash):
+		return refuse(Invalid, "cannot create a token with a duplicate ID")
+	case err != nil:
+		return refuse(Invalid, "cannot create the token: %v", err)
+	}
+	if m.dedup.answers.Len() > 0 {
+		m.dedup.answers.Drop(rec.Hash) // records of an earlier token with this hash
+	}
+	m.meta.events.addToken(EventTokenCreated, "", m.tokens.forest.Token(ref))
+	return Result{Token: &rec}
+}
+
+// deadlineOf returns the deadline of a token that is created at the given time, 0 if it has none.
+func deadlineOf(rec *token.Record, at token.Instant) token.Instant {
+	if rec.TTL <= 0 {
+		return 0
+	}
+	return at.Add(rec.TTL)
+}
+
+// checkRecord returns a refusal and false if the record is invalid.
+func checkRecord(rec *token.Record) (r Result, ok bool) {
+	switch {
+	case rec.Hash.IsZero():
+		r = refuse(Invalid, "a token needs a hash")
+	case rec.Accessor == "" || len(rec.Accessor) > maxAccessor:
+		r = refuse(Invalid, "an accessor has 1 to %d bytes, this one has %d", maxAccessor, len(rec.Accessor))
+	case rec.Type != token.Service:
+		r = refuse(Invalid, "unknown token type %d", rec.Type)
+	case rec.Path == "":
+		r = refuse(Invalid, "a token needs a source path")
+	case rec.TTL < 0 || rec.Period < 0 || rec.ExplicitMax < 0:
+		r = refuse(Invalid, "durations cannot be negative")
+	case rec.TTL == 0 && !rec.HasPolicy(policy.Root):
+		r = refuse(Invalid, "only root tokens may live for ever")
+	case !slices.IsSorted(rec.Policies) || hasAdjacentDuplicate(rec.Policies):
+		r = refuse(Invalid, "policies must be sorted and without duplicates")
+	default:
+		return r, true
+	}
+	return r, false
+}
+
+func hasAdjacentDuplicate(s []string) bool {
+	for i := 1; i < len(s); i++ {
+		if s[i] == s[i-1] {
+			return true
+		}
+	}
+	return false
+}
+
+// checkRoom returns a refusal and false if the token is too large, or if it is large and all large
+// tokens together have reached MaxLargeTokens.
+func (ts *Tokens) checkRoom(rec *token.Record) (r Result, ok bool) {
+	if ts.meta.version < 1 || rec.Size() <= forest.LargeProperties {
+		return r, true
+	}
+	if rec.Size() > MaxTokenBytes {
+		return refuse(Invalid, "a token has at most %d bytes of metadata, policies and names, this one has %d", MaxTokenBytes, rec.Size()), false
+	}
+	if ts.forest.ExcessBytes() >= MaxLargeTokens {
+		return refuse(Unavailable, "tokens with more than %d bytes of metadata, policies and names have %d MiB, which is all they may have: use less, or try again later", forest.LargeProperties, MaxLargeTokens>>20), false
+	}
+	return r, true
+}
+
+// checkPrivileges returns a refusal and false if the token would have more privileges than its
+// caller may grant.
+func (ts *Tokens) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok bool) {
+	root := c.Token.HasPolicy(policy.Root)
+	switch {
+	case x.caller == 0 && !c.Token.Orphan():
+		r = refuse(Invalid, "a token without a caller has no parent")
+	case x.caller == 0 && root && !(ts.meta.version >= 1 && c.Elevated && c.Token.TTL > 0):
+		r = refuse(Invalid, "root tokens may not be created without parent token being root")
+	case x.caller == 0:
+		return r, true
+	case !c.Token.Orphan() && c.Token.Parent != c.Caller.Token:
+		r = refuse(Invalid, "the parent of a token is its creator")
+	case ts.forest.Token(x.caller).Limited():
+		r = refuse(Invalid, "restricted use token cannot generate child tokens")
+	case ts.forest.Token(x.caller).HasPolicy(policy.Root):
+		if !root || c.Token.TTL > 0 || ts.forest.Record(x.caller).TTL == 0 {
+			return r, true
+		}
+		r = refuse(Invalid, "expiring root tokens cannot create non-expiring root tokens")
+	case root:
+		r = refuse(Invalid, "root tokens may not be created without parent token being root")
+	case c.Elevated:
+		return r, true
+	default:
+		for _, p := range c.Token.Policies {
+			if !ts.forest.Token(x.caller).HasPolicy(p) {
+				return refuse(Invalid, "child policies must be subset of parent"), false
+			}
+		}
+		return r, true
+	}
+	return r, false
+}
+
+// releaseDeadHash makes the hash of a dead token available to a new one, so that clients cannot
+// observe whether a dead token was reclaimed.
+//
+// While deaths wait to be audited, and always from cluster version 1 on, the dead token stays under
+// another hash. It keeps its accessor, which no other token gets, because accessors are random.
+func (ts *Tokens) releaseDeadHash(h token.Hash, a token.Accessor) {
+	if ts.audit.defersPurge() || ts.meta.version >= 1 {
+		if ref := ts.forest.Find(h); ref != 0 && !ts.forest.Alive(ref, ts.meta.at) {
+			ts.forest.ReleaseHash(ref)
+		}
+		return
+	}
+	for _, ref := range []forest.Ref{ts.forest.Find(h), ts.forest.FindAccessor(a)} {
+		if ref == 0 || ts.forest.Alive(ref, ts.meta.at) {
+			continue
+		}
+		ts.expire(ts.forest.Len())
+		ts.forest.Reclaim(ts.forest.Len())
+		return
+	}
+}

@@ -1,0 +1,72 @@
+package fsm
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// RenewToken extends a token. DefaultTTL and MaxTTL are those of the mount.
+type RenewToken struct {
+	Caller     Caller        `cbor:"1,keyasint"`
+	Target     Target        `cbor:"2,keyasint"`
+	Increment  time.Duration `cbor:"3,keyasint,omitempty"`
+	DefaultTTL time.Duration `cbor:"4,keyasint"`
+	MaxTTL     time.Duration `cbor:"5,keyasint"`
+	// Period and ExplicitMax are the current values of the token's role, 0 without a role.
+	Period      time.Duration `cbor:"6,keyasint,omitempty"`
+	ExplicitMax time.Duration `cbor:"7,keyasint,omitempty"`
+}
+
+func (*RenewToken) Kind() Kind       { return KindRenewToken }
+func (c *RenewToken) caller() Caller { return c.Caller }
+
+// stale reports a change of the role or of the mount's TTLs, which determine the new deadline.
+func (c *RenewToken) stale(m *Machine, epoch uint64) bool {
+	if m.rules.changes.changedSince(mountKey(tokenMount), epoch) {
+		return true
+	}
+	ref := m.tokens.findLive(c.Target)
+	if ref == 0 {
+		return false
+	}
+	role := m.tokens.forest.Record(ref).Role
+	return role != "" && m.rules.changes.changedSince(roleKey(role), epoch)
+}
+
+// apply follows Vault's CalculateTTL: a period overrides the increment, the increment overrides the
+// last granted TTL, and the deadline never exceeds the creation time plus the effective maximum.
+func (c *RenewToken) apply(m *Machine, x *applyContext) Result {
+	ref := m.tokens.findLive(c.Target)
+	if ref == 0 {
+		return refuse(NotFound, "token not found")
+	}
+	rec := m.tokens.forest.Record(ref)
+	t := TTLRules{
+		Increment: c.Increment, TTL: rec.LeaseTTL, Period: rec.Period, ExplicitMax: rec.ExplicitMax,
+		Default: c.DefaultTTL, Max: c.MaxTTL, Created: rec.Created,
+	}
+	if rec.Role != "" {
+		t.Period, t.ExplicitMax = c.Period, minNonZero(rec.ExplicitMax, c.ExplicitMax)
+	}
+	return m.tokens.renew(ref, &rec, t, x)
+}
+
+// renew sets the deadline of a live token by the given rules.
+func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *applyContext) Result {
+	if !rec.Renewable || rec.Deadline == 0 {
+		return refuse(Invalid, "lease is not renewable")
+	}
+	if ts.meta.version >= 1 {
+		t = t.Bounded()
+	}
+	g, ok := t.Resolve(x.at)
+	if !ok {
+		return refuse(Invalid, "past the max TTL, cannot renew")
+	}
+	ts.forest.Renew(ref, g.Until, x.at, g.TTL)
+	ts.meta.events.addToken(EventTokenRenewed, "", ts.forest.Token(ref))
+	*rec = ts.forest.Record(ref)
+	return Result{Token: rec, Granted: g.TTL, Asked: g.Asked, Max: g.Max}
+}
