@@ -70,11 +70,11 @@ func TestJoinTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkRefused(t, "a token that the cluster does not know", "unknown, or its time is over", func() error { return startOutsideNode(t, "c", cluster.Join{}).Join(ctx, api, unknown, false) })
+	checkRefused(t, "a token that the cluster does not know", "unknown or has expired", func() error { return startOutsideNode(t, "c", cluster.Join{}).Join(ctx, api, unknown, false) })
 	short := c.JoinToken(time.Millisecond)
 	harness.Await(t, "the token's time is over", func() bool {
 		err := startOutsideNode(t, "d", cluster.Join{}).Join(ctx, api, short, false)
-		return err != nil && strings.Contains(err.Error(), "its time is over")
+		return err != nil && strings.Contains(err.Error(), "has expired")
 	})
 }
 

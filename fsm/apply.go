@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -78,7 +79,7 @@ func (m *Machine) applyGroup(g Group, cs []Command, out []Result) []Result {
 	s := m.sessions[g.Session]
 	if s == nil {
 		for range cs {
-			out = append(out, Result{Code: NoSession, Message: "edge session is not open", Index: m.meta.index, At: m.meta.at})
+			out = append(out, m.meta.refuseProposal(NoSession, refusal.SessionNotOpen))
 		}
 		return out
 	}
@@ -93,14 +94,15 @@ func (m *Machine) applyGroup(g Group, cs []Command, out []Result) []Result {
 // has no uses left.
 func (m *Machine) applyCommand(c Command) Result {
 	x := applyContext{index: m.meta.index, at: m.meta.at}
-	charged, refusal := m.authorizeCaller(c, &x)
+	charged, refused := m.authorizeCaller(c, &x)
 	var r Result
-	if refusal != nil {
-		r = *refusal
+	if refused != nil {
+		r = *refused
 	} else {
 		r = m.applyEffect(c, &x)
 	}
 	r.Index, r.At = m.meta.index, m.meta.at
+	m.meta.explain(&r)
 	if charged != nil && !m.tokens.refund(x.caller, &r) {
 		r.Caller = charged
 		m.revokeIfUsedUp(x.caller, charged)
@@ -116,10 +118,7 @@ func (m *Machine) applyEffect(c Command, x *applyContext) Result {
 		if used := m.MemoryUsed(); used < m.budget.Limit() {
 			m.budget.ReserveStart = 0
 		} else if !m.budget.admit(g.growth(m), used) {
-			if c.Kind() == KindOnce {
-				return refuse(Unavailable, "%s. Lookups, renewals and revocations go on without an idempotency key", m.budget.Refusal())
-			}
-			return refuse(Unavailable, "%s", m.budget.Refusal())
+			return m.budget.refuseGrowth(c.Kind() == KindOnce)
 		}
 	}
 	return c.apply(m, x)
@@ -137,7 +136,7 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 	}
 	ref := m.tokens.forest.Find(caller.Token)
 	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
-		return nil, &Result{Code: Forbidden, Message: "permission denied"}
+		return nil, new(refuse(Forbidden, refusal.PermissionDenied))
 	}
 	if m.decisionStale(c, caller.Epoch, func(changed func(string) bool) bool { return m.tokens.forest.Token(ref).AnyPolicy(changed) }) && !traitsOf(c).anyEpoch {
 		return nil, &Result{Stale: true}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // auditState holds the audit devices and the progress of purging dead tokens.
@@ -52,11 +53,11 @@ func (*EnableAudit) growth(*Machine) growth { return rescueGrowth }
 func (c *EnableAudit) apply(m *Machine, _ *applyContext) Result {
 	switch {
 	case len(c.Device.Path) < 2 || !strings.HasSuffix(c.Device.Path, "/") || c.Device.Type == "":
-		return refuse(Invalid, "an audit device needs a type and a path that ends in a slash")
+		return refuse(Invalid, refusal.InvalidAuditDevice)
 	case m.audit.table.Overlaps(c.Device.Path):
-		return refuse(Invalid, "path already in use: invalid configuration")
+		return refuse(Invalid, refusal.AuditPathInUse)
 	case len(m.audit.table.Devices) >= audit.MaxDevices:
-		return refuse(Invalid, "there are %d audit devices, at most %d are allowed", len(m.audit.table.Devices), audit.MaxDevices)
+		return refuse(Invalid, refusal.TooManyAuditDevices, len(m.audit.table.Devices), audit.MaxDevices)
 	}
 	return m.setAudit(m.audit.table.With(c.Device))
 }
@@ -97,9 +98,9 @@ func (c *PutAuditHeader) apply(m *Machine, _ *applyContext) Result {
 	_, known := m.audit.table.Header(c.Header.Name)
 	switch {
 	case c.Header.Name == "" || c.Header.Name != strings.ToLower(c.Header.Name):
-		return refuse(Invalid, "an audited header needs a name in lower case")
+		return refuse(Invalid, refusal.InvalidAuditHeader)
 	case !known && len(m.audit.table.Headers) >= audit.MaxHeaders:
-		return refuse(Invalid, "%d headers are audited, at most %d are allowed", len(m.audit.table.Headers), audit.MaxHeaders)
+		return refuse(Invalid, refusal.TooManyAuditHeaders, len(m.audit.table.Headers), audit.MaxHeaders)
 	}
 	return m.setAudit(m.audit.table.WithHeader(c.Header))
 }

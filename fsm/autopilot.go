@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 	"time"
+
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // Autopilot configures the leader's automatic management of servers. It is replicated, so that
@@ -37,11 +39,11 @@ func DefaultAutopilot() Autopilot {
 func (a *Autopilot) check() error {
 	switch {
 	case a.LastContactThreshold <= 0 || a.DeadServerLastContactThreshold <= 0:
-		return fmt.Errorf("last_contact_threshold and dead_server_last_contact_threshold must be more than nothing")
+		return refusal.New(refusal.AutopilotThreshold)
 	case a.ServerStabilizationTime < 0:
-		return fmt.Errorf("server_stabilization_time cannot be negative")
+		return refusal.New(refusal.AutopilotStabilizationTime)
 	case a.CleanupDeadServers && a.MinQuorum < leastMinQuorum:
-		return fmt.Errorf("min_quorum must be set when cleanup_dead_servers is set and it should at least be %d; cleanup_dead_servers: %t, min_quorum: %d", leastMinQuorum, a.CleanupDeadServers, a.MinQuorum)
+		return refusal.New(refusal.AutopilotMinQuorum, leastMinQuorum, a.CleanupDeadServers, a.MinQuorum)
 	}
 	return nil
 }
@@ -73,7 +75,7 @@ func (c *PutAutopilot) apply(m *Machine, _ *applyContext) Result {
 	setIfPresent(&a.MinQuorum, c.MinQuorum)
 	setIfPresent(&a.ServerStabilizationTime, c.ServerStabilizationTime)
 	if err := a.check(); err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	m.membership.autopilot, m.membership.autopilotSet = a, true
 	return Result{}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/lockout"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // BatchLogin is a login that issues a batch token. The token is not stored. In one step, apply
@@ -24,11 +25,11 @@ func (c *BatchLogin) growth(m *Machine) growth { return c.Transact.growth(m) }
 func (c *BatchLogin) apply(m *Machine, x *applyContext) Result {
 	t := &c.Transact
 	if t.Login != nil || t.Renew != nil {
-		return refuse(Invalid, "the login of a batch token has no other effect")
+		return refuse(Invalid, refusal.BatchLoginWithEffect)
 	}
 	user := lockout.User{Mount: t.UUID, Alias: c.Alias}
 	if m.lockouts.lockedNow(m.mounts.byPath.At(t.Mount), user) {
-		return refuse(Forbidden, "permission denied")
+		return refuse(Forbidden, refusal.PermissionDenied)
 	}
 	r := t.apply(m, x)
 	if r.Code == 0 {
@@ -60,9 +61,9 @@ func (c *IssueBatch) stale(m *Machine, epoch uint64) bool {
 func (c *IssueBatch) apply(m *Machine, x *applyContext) Result {
 	switch {
 	case x.caller == 0:
-		return refuse(Invalid, "a batch token has a creator")
+		return refuse(Invalid, refusal.BatchWithoutCaller)
 	case m.tokens.forest.Token(x.caller).Limited():
-		return refuse(Invalid, "restricted use token cannot generate child tokens")
+		return refuse(Invalid, refusal.LimitedParent)
 	}
 	return Result{}
 }
@@ -109,7 +110,7 @@ func (c *ByBatch) afterDecode() (err error) {
 // apply applies the wrapped command if the batch token is valid and the authorisation is current.
 func (c *ByBatch) apply(m *Machine, x *applyContext) Result {
 	if !m.BatchAlive(&c.Token, m.meta.at) {
-		return refuse(Forbidden, "permission denied")
+		return refuse(Forbidden, refusal.PermissionDenied)
 	}
 	epoch := callerOf(c.command).Epoch
 	if m.decisionStale(c.command, epoch, func(changed func(string) bool) bool { return slices.ContainsFunc(c.Token.Policies, changed) }) {

@@ -1,6 +1,10 @@
 package fsm
 
-import "crypto/sha256"
+import (
+	"crypto/sha256"
+
+	"github.com/tokengrove/grove/fsm/refusal"
+)
 
 // StateHash is the state hash of most voters at the index of a checkpoint.
 type StateHash struct {
@@ -30,7 +34,7 @@ func (*ConfirmCheckpoint) Kind() Kind { return KindConfirmCheckpoint }
 
 func (c *ConfirmCheckpoint) apply(m *Machine, x *applyContext) Result {
 	if c.Majority.Index == 0 || c.Majority.Index >= x.index {
-		return refuse(Invalid, "a verdict about index %d at index %d", c.Majority.Index, x.index)
+		return refuse(Invalid, refusal.InvalidCheckpoint, c.Majority.Index, x.index)
 	}
 	m.maintenance.majorityHash = c.Majority
 	return Result{}

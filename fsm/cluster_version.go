@@ -44,7 +44,22 @@ import (
 //   - Unwrap refuses a dead wrapping token even if a lock matches it, instead of being stale.
 //
 // Version 4 is that of release 0.3.0. Each of its changes has a named constant beside the code that
-// depends on it.
+// depends on it:
+//   - MemoryBudgetVersion: the state has a memory budget, which DeriveMemoryBudget and
+//     PutMemoryBudget set. A full budget refuses growth, and bounds the failed logins and receipts.
+//   - DialectVersion: locks, notices and revocations may use the current filter dialect. Its locks
+//     may search at most maxLockSearches texts, and may cover descendants; RevokeOrphan refuses a
+//     covered token. The report of a revocation has RootTokens and EarlierEnd. Preselection requests
+//     start with their purpose.
+//   - recentRevocationVersion: a revocation by filter or path is remembered as long as a receipt,
+//     and ends the free repeats of only those used-up tokens that it selects.
+//   - InheritanceVersion: service and batch tokens store what they inherit from their creator.
+//     SettleTokens adds that to older tokens before their parent is revoked alone.
+//   - keptProtectionsVersion: a restore keeps the present locks, signing keys and failed logins.
+//   - LastBackupVersion: RecordSnapshot without a name records an operator's backup.
+//   - refusalVersion: results store a refusal as its reason and arguments instead of its text.
+//   - optionsVersion in package httpapi/gatewayapi: the setting of a gateway may have the preset
+//     ingress-nginx and the options allow_preflight, allow_encoded_slash and extra_methods.
 const ClusterVersion = 4
 
 // FilterVersion is the cluster version that commands with a token filter need.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/cbor"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -217,6 +218,9 @@ func (s *Result) appendFields(b []byte) ([]byte, bool) {
 	w.Uint(10, s.Count)
 	w.RequiredInt(11, int64(s.At))
 	w.Text(12, s.Report)
+	if s.Refusal != nil {
+		writeRefusal(&w, 13, s.Refusal)
+	}
 	return w.Finish()
 }
 
@@ -249,6 +253,32 @@ func (s *Result) readFields(r *cbor.Reader) {
 			s.At = r.Instant()
 		case 12:
 			s.Report = r.Text()
+		case 13:
+			s.Refusal = new(refusal.Refusal)
+			readRefusal(r, s.Refusal)
+		default:
+			r.Fail()
+		}
+	}
+}
+
+func writeRefusal(w *cbor.Writer, k byte, rf *refusal.Refusal) {
+	outer := w.BeginMap(k)
+	w.Uint(1, uint64(rf.Reason))
+	w.Texts(2, rf.Args)
+	w.Uint(3, uint64(rf.Cause))
+	w.EndMap(outer)
+}
+
+func readRefusal(r *cbor.Reader, rf *refusal.Refusal) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			rf.Reason = refusal.Reason(r.Uint(math.MaxUint16))
+		case 2:
+			rf.Args = r.Texts()
+		case 3:
+			rf.Cause = refusal.Reason(r.Uint(math.MaxUint16))
 		default:
 			r.Fail()
 		}

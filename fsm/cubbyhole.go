@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -82,19 +83,19 @@ func sizeOf(s storage.Store) int { return s.Bytes() + cubbyholeOverhead*(s.Len()
 // together; 0 means no bound, as at cluster version 0.
 func (h *CubbyholeStore) put(t token.Hash, path string, e storage.Entry, most int) (r Result, ok bool) {
 	if err := storage.CheckKey(path); err != nil {
-		return refuse(Invalid, "%v", err), false
+		return refuseFor(Invalid, err), false
 	}
 	s := h.held.Of(t)
 	after := h.held.With(t, s.Put(path, e))
 	switch kept := after.Of(t); {
 	case kept.Len() > MaxCubbyholeEntries && kept.Len() > s.Len():
-		return refuse(Invalid, "a cubbyhole has at most %d entries, and is full", MaxCubbyholeEntries), false
+		return refuse(Invalid, refusal.CubbyholeTooManyEntries, MaxCubbyholeEntries), false
 	case kept.Bytes() > MaxCubbyholeBytes && kept.Bytes() > s.Bytes():
-		return refuse(Invalid, "a cubbyhole has at most %d bytes, with this entry it would have %d", MaxCubbyholeBytes, kept.Bytes()), false
+		return refuse(Invalid, refusal.CubbyholeTooLarge, MaxCubbyholeBytes, kept.Bytes()), false
 	case h.Full() && (kept.Bytes() > s.Bytes() || kept.Len() > s.Len()):
-		return refuse(Unavailable, "the cubbyholes of all tokens have %d MiB, which is all they may have: delete what is not needed, or try again later", MaxCubbyholes>>20), false
+		return refuse(Unavailable, refusal.CubbyholesFull, MaxCubbyholes>>20), false
 	case most > 0 && kept.Bytes() > h.share(most) && kept.Bytes() > s.Bytes():
-		return refuse(Unavailable, "the cubbyholes of all tokens have %d MiB, and little room is left: write less, delete what is not needed, or try again later", h.size()>>20), false
+		return refuse(Unavailable, refusal.CubbyholeOverShare, h.size()>>20), false
 	}
 	h.set(t, after.Of(t))
 	return Result{}, true
@@ -144,7 +145,7 @@ func (c *WriteCubbyhole) growth(m *Machine) growth {
 
 func (c *WriteCubbyhole) apply(m *Machine, x *applyContext) Result {
 	if x.caller == 0 {
-		return refuse(Invalid, "a cubbyhole is that of a token")
+		return refuse(Invalid, refusal.CubbyholeWithoutCaller)
 	}
 	r, _ := m.cubbyholes.put(c.Caller.Token, c.Path, storage.Entry{Value: c.Value, Version: x.index}, m.meta.boundFromVersion(1, MaxOwnCubbyholes))
 	return r

@@ -33,6 +33,12 @@
 // methods beside it; command_traits.go lists them. An area must yield no rows, and its commands must
 // be refused, below the cluster version that introduces it; see ClusterVersion.
 //
+// # Refusals
+//
+// Sessions and idempotency records store results, so refusals are part of the state hash. They are
+// stored as a reason with arguments, and package refusal has the texts, which any release may reword.
+// A new refusal needs its number and its text there.
+//
 // # Authorization
 //
 // The node that receives a request decides at an epoch, and Apply asks whether a policy of the

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -33,7 +34,7 @@ func (*RecordLoginFailure) Kind() Kind { return KindRecordLoginFailure }
 // get more answers than sequential ones. It ignores missing mounts and mounts without lockout.
 func (c *RecordLoginFailure) apply(m *Machine, x *applyContext) Result {
 	if c.Alias == "" || len(c.Alias) > lockout.MaxAlias {
-		return refuse(Invalid, "a user's name has 1 to %d bytes, this one has %d", lockout.MaxAlias, len(c.Alias))
+		return refuse(Invalid, refusal.UserNameLength, lockout.MaxAlias, len(c.Alias))
 	}
 	mt, ok := m.mounts.mountAt(c.Mount, c.UUID)
 	if !ok {
@@ -46,7 +47,7 @@ func (c *RecordLoginFailure) apply(m *Machine, x *applyContext) Result {
 		m.lockouts.failures.Trim(m.budget.evictingLimit())
 	}
 	if on && !m.lockouts.failures.Fail(user, rule, x.at) {
-		return refuse(Forbidden, "permission denied")
+		return refuse(Forbidden, refusal.PermissionDenied)
 	}
 	return Result{}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -81,7 +82,7 @@ func (c *Once) growth(m *Machine) growth {
 func (c *Once) apply(m *Machine, _ *applyContext) Result {
 	caller := callerOf(c.command)
 	if caller.Token.IsZero() {
-		return refuse(Invalid, "an idempotency key needs a caller")
+		return refuse(Invalid, refusal.KeyWithoutCaller)
 	}
 	ref := m.tokens.forest.Find(caller.Token)
 	var rec token.Record
@@ -90,20 +91,20 @@ func (c *Once) apply(m *Machine, _ *applyContext) Result {
 	}
 	if r := m.dedup.findAnswer(caller.Token, c.Key, m.meta.at); r != nil {
 		if r.Request != c.Request {
-			return refuse(KeyReused, "this idempotency key was used for another request within the last %s: a new request needs a new key", idempotency.Lifetime)
+			return refuse(KeyReused, refusal.KeyReused, idempotency.Lifetime)
 		}
 		return Result{Code: Replayed}
 	}
 	switch {
 	case rec.Accessor == "":
-		return refuse(Forbidden, "permission denied")
+		return refuse(Forbidden, refusal.PermissionDenied)
 	case m.dedup.answers.CallerFull(caller.Token):
-		return refuse(TooMany, "this token has used %d idempotency keys, or %d MiB of what is remembered for them, within the last %s: wait until the oldest is over, use another token, or send the request without a key",
+		return refuse(TooMany, refusal.TooManyKeysOfToken,
 			idempotency.MaxKeys, idempotency.CallerBytes>>20, idempotency.Lifetime)
 	case m.meta.version >= 1 && m.dedup.answers.OverShare(caller.Token):
-		return refuse(TooMany, "little room is left for what is remembered for idempotency keys, and this token has a large part of it: wait until its oldest key is over (%s), use another token, or send the request without a key", idempotency.Lifetime)
+		return refuse(TooMany, refusal.KeysOverShare, idempotency.Lifetime)
 	case m.dedup.answers.Full():
-		return refuse(Unavailable, "what is remembered for idempotency keys has %d MiB, which is all it may have, within the last %s: send the request without a key, or later", idempotency.TotalBytes>>20, idempotency.Lifetime)
+		return refuse(Unavailable, refusal.KeysFull, idempotency.TotalBytes>>20, idempotency.Lifetime)
 	case m.rules.tokenPoliciesChanged(c.command, caller.Epoch):
 		return Result{Stale: true}
 	}
@@ -114,10 +115,10 @@ func (c *Once) apply(m *Machine, _ *applyContext) Result {
 // alive. Stale and unavailable results are not remembered, because nothing was applied.
 func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) Result {
 	x := applyContext{index: m.meta.index, at: m.meta.at}
-	charged, refusal := m.authorizeCaller(c.command, &x)
+	charged, refused := m.authorizeCaller(c.command, &x)
 	var r Result
-	if refusal != nil {
-		r = *refusal
+	if refused != nil {
+		r = *refused
 	} else {
 		r = m.applyEffect(c.command, &x)
 	}
@@ -125,10 +126,11 @@ func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) R
 		charged = nil
 	}
 	r.Index, r.At, r.Caller = m.meta.index, m.meta.at, charged
+	m.meta.explain(&r)
 	if r.Stale || r.Code == Unavailable {
 		return r
 	}
-	encoded, err := AppendResults(nil, []Result{r})
+	encoded, err := AppendResults(nil, []Result{r.stored()})
 	if err != nil {
 		panic(fmt.Sprintf("a result that cannot be encoded: %v", err))
 	}
@@ -164,6 +166,7 @@ func (d *Deduplication) Answer(caller token.Hash, k idempotency.Key, now token.I
 		return Answer{}, false // Check reports this damage
 	}
 	a := Answer{Request: r.Request, Memo: r.Memo, Result: rs[0]}
+	d.meta.explain(&a.Result)
 	// a restored record may have a later index, from another log
 	a.Result.Index = min(a.Result.Index, d.meta.index)
 	if r.AfterDeath != nil {

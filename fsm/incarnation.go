@@ -3,6 +3,8 @@ package fsm
 import (
 	"maps"
 	"slices"
+
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // Incarnation assigns a node ID to a data directory, which is identified by a random ID made with
@@ -22,7 +24,7 @@ func (*AdmitNode) Kind() Kind { return KindAdmitNode }
 
 func (c *AdmitNode) apply(m *Machine, _ *applyContext) Result {
 	if c.Node.Node == "" || c.Node.ID == "" {
-		return refuse(Invalid, "an admission needs a node and its birth")
+		return refuse(Invalid, refusal.IncompleteAdmission)
 	}
 	m.membership.setIncarnation(c.Node)
 	return Result{}

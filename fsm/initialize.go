@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -23,21 +24,21 @@ func (*Initialize) Kind() Kind { return KindInitialize }
 
 func (c *Initialize) apply(m *Machine, x *applyContext) Result {
 	if m.Initialized() {
-		return refuse(Invalid, "cluster is already initialized")
+		return refuse(Invalid, refusal.AlreadyInitialized)
 	}
 	if c.ClusterID == "" {
-		return refuse(Invalid, "a cluster needs an id")
+		return refuse(Invalid, refusal.ClusterWithoutID)
 	}
 	if !slices.ContainsFunc(c.Policies, func(p policy.Policy) bool { return p.Name == policy.Default }) {
-		return refuse(Invalid, "a cluster needs the %q policy", policy.Default)
+		return refuse(Invalid, refusal.ClusterWithoutDefaultPolicy, policy.Default)
 	}
 	root := c.Root
 	if !root.HasPolicy(policy.Root) || root.TTL != 0 || root.NumUses != 0 || !root.Orphan() {
-		return refuse(Invalid, "the first token is an orphan with the root policy that never expires")
+		return refuse(Invalid, refusal.InvalidFirstToken)
 	}
 	root.Created, root.Deadline, root.UsesLeft = x.at, 0, 0
 	if _, err := m.tokens.forest.Insert(&root, 0); err != nil {
-		return refuse(Invalid, "first token: %v", err)
+		return refuseBecause(Invalid, refusal.FirstTokenNotCreated, err)
 	}
 	m.meta.identity = Identity{ClusterID: c.ClusterID, ClusterName: c.ClusterName, Salt: c.Salt}
 	for _, p := range c.Policies {

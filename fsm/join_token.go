@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -88,23 +89,23 @@ func (c *PutJoinToken) caller() Caller { return c.Caller }
 func (c *PutJoinToken) apply(m *Machine, x *applyContext) Result {
 	switch {
 	case c.Hash == JoinHash{}:
-		return refuse(Invalid, "a join token needs a hash")
+		return refuse(Invalid, refusal.JoinTokenWithoutHash)
 	case c.TTL <= 0 || c.TTL > MaxJoinTTL:
-		return refuse(Invalid, "a join token lives for more than nothing and at most %s", MaxJoinTTL)
+		return refuse(Invalid, refusal.InvalidJoinTTL, MaxJoinTTL)
 	}
 	m.membership.joinTokens.dropExpired(x.at)
 	if _, ok := m.membership.joinTokens[c.Hash]; ok {
-		return refuse(Invalid, "this join token is there already")
+		return refuse(Invalid, refusal.DuplicateJoinToken)
 	}
 	if len(m.membership.joinTokens) >= maxJoinTokens {
-		return refuse(Invalid, "%d join tokens are open: wait until some are over", maxJoinTokens)
+		return refuse(Invalid, refusal.TooManyJoinTokens, maxJoinTokens)
 	}
 	m.membership.joinTokens[c.Hash] = JoinToken{Hash: c.Hash, Deadline: x.at.Add(c.TTL)}
 	return Result{}
 }
 
 // UnknownJoinToken is the error text for an unknown or expired join token.
-const UnknownJoinToken = "the join token is unknown, or its time is over: make another with `grove operator join-token` on a member"
+const UnknownJoinToken = refusal.UnknownJoinTokenText
 
 // UseJoinToken marks a join token as used by a node. It succeeds again for the same node only.
 type UseJoinToken struct {
@@ -118,11 +119,11 @@ func (c *UseJoinToken) apply(m *Machine, x *applyContext) Result {
 	t, ok := m.membership.joinTokens[c.Hash]
 	switch {
 	case c.Node == NodeKey{}:
-		return refuse(Invalid, "a join token is used by the key of a node")
+		return refuse(Invalid, refusal.JoinWithoutNodeKey)
 	case !ok || t.Deadline <= x.at:
-		return refuse(Forbidden, UnknownJoinToken)
+		return refuse(Forbidden, refusal.UnknownJoinToken)
 	case t.UsedBy != NodeKey{} && t.UsedBy != c.Node:
-		return refuse(Forbidden, "the join token was used already: each lets one node in; make another with `grove operator join-token` on a member")
+		return refuse(Forbidden, refusal.JoinTokenUsed)
 	}
 	t.UsedBy = c.Node
 	m.membership.joinTokens[c.Hash] = t

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // dataKeys holds the sealed keys that encrypt secrets and batch tokens. A copy is immutable.
@@ -41,11 +42,11 @@ func (c *AddKey) apply(m *Machine, x *applyContext) Result {
 	k.Installed, k.Cluster = x.at, m.meta.identity.ClusterID
 	switch {
 	case !m.Initialized():
-		return refuse(Invalid, "a keyring needs a cluster")
+		return refuse(Invalid, refusal.KeyringBeforeInit)
 	case len(m.keys.ring.Keys) >= keyring.MaxKeys:
-		return refuse(Invalid, "the keyring has %d terms, and no more are allowed", keyring.MaxKeys)
+		return refuse(Invalid, refusal.KeyringFull, keyring.MaxKeys)
 	case k.Seal.IsZero() || len(k.Sealed) == 0 || len(k.Sealed) > keyring.MaxSealed:
-		return refuse(Invalid, "a data key is sealed in 1 to %d bytes under a seal key that is named", keyring.MaxSealed)
+		return refuse(Invalid, refusal.InvalidDataKey, keyring.MaxSealed)
 	}
 	m.keys.ring = m.keys.ring.With(k)
 	return Result{}
@@ -69,7 +70,7 @@ func (c *PutKeyRotation) apply(m *Machine, _ *applyContext) Result {
 	setIfPresent(&r.Interval, c.Interval)
 	setIfPresent(&r.Operations, c.Operations)
 	if err := r.Check(); err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	m.keys.ring = m.keys.ring.Rotated(r)
 	return Result{}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -35,7 +36,7 @@ func (*RecordUses) Kind() Kind { return KindRecordUses }
 
 func (c *RecordUses) apply(m *Machine, x *applyContext) Result {
 	if m.meta.version < FilterVersion || len(c.Uses) > MaxUses {
-		return refuse(Invalid, "a command records at most %d uses, from cluster version %d on", MaxUses, FilterVersion)
+		return refuse(Invalid, refusal.InvalidUses, MaxUses, FilterVersion)
 	}
 	for _, u := range c.Uses {
 		if ref := m.tokens.forest.Find(u.Token); ref != 0 {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -23,7 +24,7 @@ func (*IssueLease) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *IssueLease) apply(m *Machine, x *applyContext) Result {
 	if x.caller != 0 && m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
-		return refuse(Invalid, lastUse)
+		return refuse(Invalid, refusal.LeaseOfLastUse)
 	}
 	return m.leases.add(&c.Step, &c.Draft, lease.Active, x)
 }
@@ -45,7 +46,7 @@ func (*BeginLease) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *BeginLease) apply(m *Machine, x *applyContext) Result {
 	if x.caller != 0 && m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() <= 1 {
-		return refuse(Invalid, lastUse)
+		return refuse(Invalid, refusal.LeaseOfLastUse)
 	}
 	return m.leases.add(&c.Step, &c.Draft, lease.Intended, x)
 }
@@ -64,24 +65,24 @@ func (*CommitLease) traits() traits   { return traits{needsStoredCaller: true, a
 // apply commits the lease, or revokes the external thing if that is not possible.
 func (c *CommitLease) apply(m *Machine, x *applyContext) Result {
 	if x.caller == 0 {
-		return refuse(Invalid, "a lease is that of a token")
+		return refuse(Invalid, refusal.LeaseWithoutCaller)
 	}
 	if m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
-		return c.abort(m, lastUse)
+		return c.abort(m, refusal.New(refusal.LeaseOfLastUse))
 	}
 	l, err := m.leases.table.Commit(c.ID, c.Caller.Token)
 	if err != nil {
-		return c.abort(m, err.Error())
+		return c.abort(m, err)
 	}
 	return Result{Granted: l.TTL}
 }
 
 // abort revokes the intent, if it still exists, and returns a refusal.
-func (c *CommitLease) abort(m *Machine, why string) Result {
+func (c *CommitLease) abort(m *Machine, why error) Result {
 	if l, ok := m.leases.table.Row(c.ID); ok && l.State == lease.Intended {
 		m.leases.table.Revoke(l, m.meta.at, false)
 	}
-	return Result{Code: Invalid, Message: why}
+	return refuseFor(Invalid, why)
 }
 
 // AbandonLease ends an intent whose secret was not delivered to a client. The external thing is
@@ -120,11 +121,11 @@ func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
 	l, ok := m.leases.findLive(c.ID, x.at)
 	switch {
 	case !ok || l.Mount != c.Step.UUID:
-		return refuse(Invalid, "lease not found")
+		return refuse(Invalid, refusal.LeaseNotFound)
 	case !l.Renewable:
-		return refuse(Invalid, "lease is not renewable")
+		return refuse(Invalid, refusal.NotRenewable)
 	case c.Step.Login != nil || c.Step.Renew != nil:
-		return refuse(Invalid, "a transaction has one effect")
+		return refuse(Invalid, refusal.SeveralEffects)
 	}
 	most := minNonZero(l.MaxTTL, c.MaxTTL)
 	if m.meta.version >= 1 {
@@ -132,11 +133,11 @@ func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
 	}
 	expires := min(c.Expires, l.Issued.Add(most))
 	if expires <= x.at {
-		return refuse(Invalid, "past the max TTL, cannot renew")
+		return refuse(Invalid, refusal.PastMaxTTL)
 	}
 	after, err := c.Step.storageAfterWrites(m.mounts.stores.At(c.Step.UUID), x.index)
 	if err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	m.mounts.setStorage(c.Step.UUID, after)
 	m.leases.table.Renew(l, x.at, expires)
@@ -223,7 +224,7 @@ func (c *RetryRevocation) caller() Caller { return c.Caller }
 func (c *RetryRevocation) apply(m *Machine, _ *applyContext) Result {
 	l, ok := m.leases.table.Row(c.ID)
 	if !ok || l.State != lease.Revoking {
-		return refuse(NotFound, "no revocation of lease %q is under way", c.ID)
+		return refuse(NotFound, refusal.RevocationNotFound, c.ID)
 	}
 	m.leases.table.RetryNow(l, m.meta.at, c.Forced)
 	return Result{Count: 1}
@@ -243,7 +244,7 @@ func (*EndLeases) Kind() Kind { return KindEndLeases }
 // apply has the same effect on the leases as removing the tokens.
 func (c *EndLeases) apply(m *Machine, _ *applyContext) Result {
 	if len(c.Tokens) > MaxEnded {
-		return refuse(Invalid, "the leases of at most %d tokens end together", MaxEnded)
+		return refuse(Invalid, refusal.TooManyEndedOwners, MaxEnded)
 	}
 	for _, h := range c.Tokens {
 		if ref := m.tokens.forest.Find(h); m.tokens.isDead(ref, m.meta.at) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -41,25 +42,22 @@ type LeaseDraft struct {
 	Data      []byte        `cbor:"6,keyasint,omitempty"` // encrypted
 }
 
-// lastUse is Vault's error text for a lease that the last use of a token would revoke immediately.
-const lastUse = "Secret cannot be returned; token had one use left, so leased credentials were immediately revoked."
-
 // add adds a lease of the caller and writes the storage of the engine.
 func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *applyContext) Result {
 	mt := ls.mounts.byPath.At(step.Mount)
 	switch {
 	case x.caller == 0:
-		return refuse(Invalid, "a lease is that of a token")
+		return refuse(Invalid, refusal.LeaseWithoutCaller)
 	case step.Login != nil || step.Renew != nil:
-		return refuse(Invalid, "a transaction has one effect")
+		return refuse(Invalid, refusal.SeveralEffects)
 	case mt.Auth() || !strings.HasPrefix(d.ID, mt.Path):
-		return refuse(Invalid, "a lease has an ID below its mount %q", mt.Path)
+		return refuse(Invalid, refusal.LeaseOutsideMount, mt.Path)
 	case d.TTL <= 0 || d.MaxTTL < d.TTL:
-		return refuse(Invalid, "a lease of %s and at most %s", d.TTL, d.MaxTTL)
+		return refuse(Invalid, refusal.InvalidLeaseTTL, d.TTL, d.MaxTTL)
 	}
 	after, err := step.storageAfterWrites(ls.mounts.stores.At(step.UUID), x.index)
 	if err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	if ls.meta.version >= 1 {
 		d.TTL, d.MaxTTL = min(d.TTL, MaxLife), min(d.MaxTTL, MaxLife)
@@ -74,9 +72,9 @@ func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *apply
 	switch err := ls.table.Add(l); err {
 	case nil:
 	case lease.ErrFull, lease.ErrTooMany:
-		return refuse(Unavailable, "%v", err)
+		return refuseFor(Unavailable, err)
 	default:
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	ls.mounts.setStorage(step.UUID, after)
 	return Result{Granted: d.TTL}

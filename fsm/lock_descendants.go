@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // A lock with Descendants covers the trees of its matches. A request does not evaluate the filter
@@ -38,7 +39,7 @@ func (ts *Tokens) coverDescendants() {
 func (ts *Tokens) checkOrphaning(ref forest.Ref) (r Result, ok bool) {
 	for _, l := range ts.locksOf(ref, ts.meta.at) {
 		if l.Descendants {
-			return refuse(Invalid, "the lock %q covers the token with its descendants, and orphans would escape it: revoke the whole tree, or delete the lock first", l.Name), false
+			return refuse(Invalid, refusal.OrphansEscapeLock, l.Name), false
 		}
 	}
 	return r, true

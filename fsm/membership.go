@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // Member holds the addresses and the version of a node.
@@ -57,7 +59,7 @@ func (*AnnounceMember) Kind() Kind { return KindAnnounceMember }
 func (c *AnnounceMember) apply(m *Machine, _ *applyContext) Result {
 	switch {
 	case c.Member.ID == "":
-		return refuse(Invalid, "a member needs an id")
+		return refuse(Invalid, refusal.MemberWithoutID)
 	case c.Removed:
 		delete(m.membership.members, c.Member.ID)
 		m.membership.clearIncarnation(c.Member.ID)

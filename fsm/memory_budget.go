@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // MemoryBudgetVersion is the cluster version from which the state has a memory budget.
@@ -53,29 +55,35 @@ func (b *MemoryBudget) admit(g growth, used int64) bool {
 	return g == noGrowth || steps > 0 && used < b.ReserveStart+steps*b.Limit()/reserveShare
 }
 
-// overBudget starts the message of a refusal by the budget.
-const overBudget = "the memory budget of the cluster is used up"
+// refuseGrowth returns the result of a command that a full budget does not admit. forKey is true if
+// the growth is that of its idempotency key.
+func (b MemoryBudget) refuseGrowth(forKey bool) Result {
+	if forKey {
+		return refuseBecause(Unavailable, refusal.BudgetFullForKey, b.remedy(), FormatBytes(b.Limit()))
+	}
+	return refuseBecause(Unavailable, refusal.BudgetFull, b.remedy(), FormatBytes(b.Limit()))
+}
 
 // Refusal returns the message for a request that a full budget refuses.
-func (b MemoryBudget) Refusal() string {
-	return fmt.Sprintf("%s (%s): nothing was done. %s", overBudget, FormatBytes(b.Limit()), b.Remedy())
-}
+func (b MemoryBudget) Refusal() string { return b.refuseGrowth(false).Refusal.Error() }
 
 // OverBudget reports whether the memory budget has refused the command.
 func (r *Result) OverBudget() bool {
-	return r.Code == Unavailable && strings.HasPrefix(r.Message, overBudget)
+	return r.Refusal != nil && (r.Refusal.Reason == refusal.BudgetFull || r.Refusal.Reason == refusal.BudgetFullForKey)
 }
 
-// Remedy returns the sentence that tells how to make room. It reaches replicated results.
-func (b MemoryBudget) Remedy() string {
-	more := "give the nodes more memory"
+// Remedy returns the sentence that tells how to make room.
+func (b MemoryBudget) Remedy() string { return b.remedy().Error() }
+
+func (b MemoryBudget) remedy() *refusal.Refusal {
 	if b.Configured != 0 {
-		more = "raise the budget"
+		return refusal.New(refusal.ConfiguredBudgetRemedy)
 	}
-	return "Revoke tokens or delete data that is no longer needed, or " + more + "; `grove operator memory` shows the usage"
+	return refusal.New(refusal.AutomaticBudgetRemedy)
 }
 
-// FormatBytes returns a size in MiB with at most one decimal. It reaches replicated results.
+// FormatBytes returns a size in MiB with at most one decimal. Stored refusals contain its result,
+// so a change needs a new ClusterVersion.
 func FormatBytes(n int64) string {
 	tenths := (n*10 + 1<<19) >> 20
 	return strings.TrimSuffix(fmt.Sprintf("%d.%d", tenths/10, tenths%10), ".0") + " MiB"
@@ -111,9 +119,9 @@ func (c *PutMemoryBudget) apply(m *Machine, _ *applyContext) Result {
 func (m *Machine) setBudget(b MemoryBudget) Result {
 	switch {
 	case m.meta.version < MemoryBudgetVersion:
-		return refuse(Invalid, "a memory budget needs cluster version %d", MemoryBudgetVersion)
+		return refuse(Invalid, refusal.BudgetUnsupported, MemoryBudgetVersion)
 	case !validBudget(b.Automatic) || !validBudget(b.Configured):
-		return refuse(Invalid, "a memory budget has 1 MiB to 1 PiB")
+		return refuse(Invalid, refusal.InvalidBudget)
 	}
 	m.budget = b
 	return Result{}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // shortPath returns the path of a mount without "auth/", as the API shows it.
@@ -22,21 +23,21 @@ func (*EnableMount) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
 	if c.Mount.Type == "" || c.Mount.UUID == "" || c.Mount.Accessor == "" {
-		return refuse(Invalid, "a mount needs a type, a UUID and an accessor")
+		return refuse(Invalid, refusal.IncompleteMount)
 	}
 	if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
 		return r
 	}
 	for _, mt := range m.mounts.byPath.All {
 		if mt.UUID == c.Mount.UUID || mt.Accessor == c.Mount.Accessor {
-			return refuse(Invalid, "this UUID or accessor is that of another mount")
+			return refuse(Invalid, refusal.DuplicateMountID)
 		}
 	}
 	if _, disabled := m.mounts.disabled.Get(c.Mount.UUID); disabled {
-		return refuse(Invalid, "this UUID is that of another mount")
+		return refuse(Invalid, refusal.DuplicateDisabledMountID)
 	}
 	if m.mounts.byPath.Len()+m.mounts.disabled.Len() >= MaxMounts {
-		return refuse(Invalid, "%d mounts are there, and no more are allowed: disable some first", MaxMounts)
+		return refuse(Invalid, refusal.TooManyMounts, MaxMounts)
 	}
 	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
@@ -47,18 +48,18 @@ func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
 func (t *MountTable) checkPath(path, except string) (r Result, ok bool) {
 	switch {
 	case len(path) > maxMountPath:
-		return refuse(Invalid, "a mount's path has at most %d bytes, this one has %d", maxMountPath, len(path)), false
+		return refuse(Invalid, refusal.MountPathTooLong, maxMountPath, len(path)), false
 	case !strings.HasSuffix(path, "/") || path == "auth/" || strings.HasPrefix(path, "/") || strings.Contains(path, "//"):
-		return refuse(Invalid, "a mount's path has segments that are not empty and a slash at its end: %q", path), false
+		return refuse(Invalid, refusal.InvalidMountPath, path), false
 	}
 	for _, p := range mount.Reserved {
 		if strings.HasPrefix(path, p) {
-			return refuse(Invalid, "nothing can be mounted at %q: %s belongs to the server", path, p), false
+			return refuse(Invalid, refusal.ReservedMountPath, path, p), false
 		}
 	}
 	for _, mt := range t.All() {
 		if mt.Path != except && mount.Conflict(mt.Path, path) {
-			return refuse(Invalid, "path is already in use at %s", shortPath(mt.Path)), false
+			return refuse(Invalid, refusal.MountPathInUse, shortPath(mt.Path)), false
 		}
 	}
 	return r, true
@@ -88,10 +89,10 @@ func (c *TuneMount) growth(m *Machine) growth {
 func (c *TuneMount) apply(m *Machine, _ *applyContext) Result {
 	old, ok := m.mounts.mountAt(c.Mount.Path, c.Mount.UUID)
 	if !ok {
-		return refuse(NotFound, "no mount at %s", shortPath(c.Mount.Path))
+		return refuse(NotFound, refusal.MountNotFound, shortPath(c.Mount.Path))
 	}
 	if old.Type != c.Mount.Type || old.Accessor != c.Mount.Accessor {
-		return refuse(Invalid, "type and accessor of a mount do not change")
+		return refuse(Invalid, refusal.MountIdentityChanged)
 	}
 	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
@@ -111,7 +112,7 @@ func (*DisableMount) traits() traits   { return traits{revokesOthers: true} }
 
 func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
 	if c.Path == tokenMount {
-		return refuse(Invalid, "token credential backend cannot be disabled")
+		return refuse(Invalid, refusal.TokenMountNotRemovable)
 	}
 	mt, ok := m.mounts.byPath.Get(c.Path)
 	if !ok {
@@ -141,11 +142,11 @@ func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
 	mt, ok := m.mounts.byPath.Get(c.From)
 	switch {
 	case !ok:
-		return refuse(Invalid, "no matching mount at %q", c.From)
+		return refuse(Invalid, refusal.RemountSourceNotFound, c.From)
 	case c.From == tokenMount:
-		return refuse(Invalid, "cannot remount %q", c.From)
+		return refuse(Invalid, refusal.MountNotMovable, c.From)
 	case mt.Auth() != strings.HasPrefix(c.To, "auth/"):
-		return refuse(Invalid, "an auth mount stays below auth/, and nothing else goes there: from %q to %q", c.From, c.To)
+		return refuse(Invalid, refusal.RemountAcrossAuth, c.From, c.To)
 	}
 	if r, ok := m.mounts.checkPath(c.To, c.From); !ok {
 		return r
@@ -178,10 +179,10 @@ func (c *PutMount) growth(m *Machine) growth { return (*TuneMount)(c).growth(m) 
 
 func (c *PutMount) apply(m *Machine, _ *applyContext) Result {
 	if !strings.HasSuffix(c.Mount.Path, "/") || c.Mount.Type == "" {
-		return refuse(Invalid, "a mount needs a type and a path that ends in a slash")
+		return refuse(Invalid, refusal.InvalidMount)
 	}
 	if old, ok := m.mounts.byPath.Get(c.Mount.Path); ok && old.UUID != c.Mount.UUID {
-		return refuse(Invalid, "another mount is at %s", shortPath(c.Mount.Path))
+		return refuse(Invalid, refusal.MountPathTaken, shortPath(c.Mount.Path))
 	} else if !ok {
 		if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
 			return r

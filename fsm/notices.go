@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -44,14 +45,14 @@ type Notice struct {
 func (n *Notice) check(prepared *Preselection) error {
 	switch {
 	case n.Name == "" || len(n.Name) > maxNoticeName:
-		return fmt.Errorf("a notice needs a name of at most %d bytes", maxNoticeName)
+		return refusal.New(refusal.NoticeName, maxNoticeName)
 	case n.Before < time.Second || n.Before > MaxLife:
-		return fmt.Errorf("before: a duration from 1s to 100 years is needed, such as 72h")
+		return refusal.New(refusal.NoticeLeadTime)
 	case len(n.Receiver) > maxNoticeReceiver:
-		return fmt.Errorf("the URL and its settings have %d bytes, at most %d are allowed", len(n.Receiver), maxNoticeReceiver)
+		return refusal.New(refusal.NoticeReceiverTooLarge, len(n.Receiver), maxNoticeReceiver)
 	}
 	if _, err := prepared.parse(n.Filter, n.Dialect); err != nil {
-		return fmt.Errorf("the filter is invalid") // the parser's texts must not become state
+		return refusal.New(refusal.InvalidFilter) // the parser's texts must not become state
 	}
 	return nil
 }
@@ -144,13 +145,13 @@ func (c *PutNotice) apply(m *Machine, _ *applyContext) Result {
 	n, known := m.Notices().Get(c.Notice.Name)
 	switch err := c.Notice.check(m.tokens.preselections.take(c.preselection())); {
 	case m.meta.version < FilterVersion:
-		return refuse(Invalid, "a notice needs cluster version %d", FilterVersion)
+		return refuse(Invalid, refusal.NoticeUnsupported, FilterVersion)
 	case c.Notice.Dialect > m.FilterDialect():
-		return refuse(Invalid, "the notice needs cluster version %d", DialectVersion)
+		return refuse(Invalid, refusal.NoticeDialectUnsupported, DialectVersion)
 	case err != nil:
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	case !known && m.Notices().byName.Len() >= maxNotices:
-		return refuse(Invalid, "there are %d notices: delete one first", maxNotices)
+		return refuse(Invalid, refusal.TooManyNotices, maxNotices)
 	}
 	next := c.Notice
 	next.Version, next.Sent, next.LastError = n.Version+1, n.Sent, ""
@@ -186,9 +187,9 @@ func (c *RecordNotices) apply(m *Machine, x *applyContext) Result {
 	n, known := m.Notices().Get(c.Name)
 	switch {
 	case !known:
-		return refuse(NotFound, "no notice %q", c.Name)
+		return refuse(NotFound, refusal.NoticeNotFound, c.Name)
 	case len(c.Sent) > min(noticeStep, n.Room()) || len(c.Error) > MaxNoticeError:
-		return refuse(Invalid, "the record of notice %q is too large", c.Name)
+		return refuse(Invalid, refusal.NoticeRecordTooLarge, c.Name)
 	}
 	for _, e := range c.Sent {
 		if !n.hasSent(e) {

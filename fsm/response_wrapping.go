@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -33,7 +34,7 @@ func creatorOf(s storage.Store) (token.Hash, bool) {
 // room of all others.
 func (h *CubbyholeStore) putWrapped(t, creator token.Hash, e storage.Entry, most int) Result {
 	if made := h.wrapped[creator]; creator != (token.Hash{}) && most > 0 && made > 0 && made+len(e.Value) > h.share(most) {
-		return refuse(Unavailable, "the wrapped answers that this token has made take %d KiB, and little more room is left for all tokens: unwrap or revoke some, or try again later", made>>10)
+		return refuse(Unavailable, refusal.WrappedOverShare, made>>10)
 	}
 	r, ok := h.put(t, WrappedResponseKey, e, most)
 	if ok && creator != (token.Hash{}) {
@@ -115,7 +116,7 @@ func (c *Wrap) applyInner(m *Machine) Result {
 // createToken adds the wrapping token and the response, or neither.
 func (c *Wrap) createToken(m *Machine, x *applyContext) Result {
 	if c.TTL <= 0 || c.TTL > MaxWrapTTL {
-		return refuse(Invalid, "an answer is wrapped for more than nothing and at most %s, not %s", MaxWrapTTL, c.TTL)
+		return refuse(Invalid, refusal.InvalidWrapTTL, MaxWrapTTL, c.TTL)
 	}
 	create := CreateToken{Token: token.Record{
 		Hash: c.Hash, Accessor: c.Accessor, Type: token.Service, Path: c.Path, Policies: []string{policy.Wrapping}, NumUses: 1, TTL: c.TTL, ExplicitMax: c.TTL,
@@ -156,7 +157,7 @@ func (h *CubbyholeStore) Wrapped(t token.Hash, now token.Instant) (rec token.Rec
 }
 
 // NotWrapping is the error text for a token that holds no wrapped response, or no longer.
-const NotWrapping = "wrapping token is not valid or does not exist"
+const NotWrapping = refusal.NotWrappingText
 
 // Unwrap revokes a wrapping token when its response is delivered. The proposer has read the
 // response before. If several clients unwrap the same token, only one Unwrap succeeds, and only
@@ -183,10 +184,10 @@ func (c *Unwrap) conflicts(m *Machine) bool {
 func (c *Unwrap) apply(m *Machine, x *applyContext) Result {
 	ref := m.tokens.findLive(Target{Token: c.Token})
 	if ref == 0 {
-		return refuse(Invalid, NotWrapping)
+		return refuse(Invalid, refusal.NotWrapping)
 	}
 	if rec := m.tokens.forest.Record(ref); !isWrapping(&rec) {
-		return refuse(Invalid, NotWrapping)
+		return refuse(Invalid, refusal.NotWrapping)
 	}
 	m.cubbyholes.removeToken(c.Token) // the dead token itself may stay until its death is audited
 	if ref != x.caller {

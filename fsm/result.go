@@ -1,21 +1,25 @@
 package fsm
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Result is the outcome of one command. The leader sends it to the proposing node, and the session
-// keeps it until that node has acknowledged it. A Result therefore shares no memory with the state.
+// keeps it until that node has acknowledged it. A Result therefore shares no mutable memory with
+// the state.
 type Result struct {
 	// Code is 0 if the command was applied. Otherwise it is a refusal, explained by Message.
-	Code    Code   `cbor:"1,keyasint,omitempty"`
-	Message string `cbor:"2,keyasint,omitempty"`
+	Code Code `cbor:"1,keyasint,omitempty"`
 	// Stale reports that state which the proposer relied on has changed. Nothing was applied or
 	// charged: the proposer evaluates the request again and proposes it anew.
 	Stale bool `cbor:"3,keyasint,omitempty"`
+	// Message is the text of a refusal.
+	Message string `cbor:"2,keyasint,omitempty"`
+	// Refusal holds the reason and the arguments of Message, from refusalVersion on.
+	Refusal *refusal.Refusal `cbor:"13,keyasint,omitempty"`
 	// Index is the log index of the entry. A read at this index or later sees the effect.
 	Index uint64 `cbor:"4,keyasint"`
 	// Caller is the record of a limited caller after the charge; nil for any other caller.
@@ -38,6 +42,9 @@ type Result struct {
 // size returns the total length of the texts of the result.
 func (r *Result) size() int {
 	n := len(r.Message) + len(r.Report)
+	if r.Refusal != nil {
+		n += r.Refusal.Size()
+	}
 	if r.Caller != nil {
 		n += r.Caller.Size()
 	}
@@ -53,10 +60,4 @@ func (r *Result) Err() error {
 		return nil
 	}
 	return &Error{Code: r.Code, Message: r.Message}
-}
-
-// refuse returns the Result of a refused command. Sessions and idempotency records store results,
-// so the text is part of the state hash: rewording it needs a new ClusterVersion.
-func refuse(c Code, format string, args ...any) Result {
-	return Result{Code: c, Message: fmt.Sprintf(format, args...)}
 }

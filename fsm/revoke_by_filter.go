@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // RevokeByFilter revokes all tokens that match Filter, with their descendants. If Expect is set and
@@ -28,24 +29,24 @@ func (c *RevokeByFilter) preselection() PreselectionRequest {
 
 func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 	if m.meta.version < FilterVersion {
-		return refuse(Invalid, "a revocation by filter needs cluster version %d", FilterVersion)
+		return refuse(Invalid, refusal.FilterUnsupported, FilterVersion)
 	}
 	if c.Dialect > m.FilterDialect() {
-		return refuse(Invalid, "the filter needs cluster version %d", DialectVersion)
+		return refuse(Invalid, refusal.FilterDialectUnsupported, DialectVersion)
 	}
 	prepared := m.tokens.preselections.take(c.preselection())
 	f, err := prepared.parse(c.Filter, c.Dialect)
 	if err != nil || f.Empty() {
 		// The proposer reports the details, whose wording must stay out of the state hash.
-		return refuse(Invalid, "the filter is empty or invalid")
+		return refuse(Invalid, refusal.EmptyOrInvalidFilter)
 	}
 	s := m.searchInPlace()
 	revoked, err := m.tokens.selectTrees(s.view, f, prepared.selection)
 	if err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	if n := uint64(revoked.Len()); c.Expect != nil && *c.Expect != n {
-		return refuse(Conflict, "the filter selects %d tokens with their descendants, but expect is %d: nothing was revoked", n, *c.Expect)
+		return refuse(Conflict, refusal.UnexpectedMatches, n, *c.Expect)
 	}
 	report := s.reportTokens(revoked)
 	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.caller), m.leases.TooManyToReport()

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/role"
 )
 
@@ -24,9 +25,9 @@ func (c *PutPolicy) growth(m *Machine) growth {
 func (c *PutPolicy) apply(m *Machine, _ *applyContext) Result {
 	switch c.Policy.Name {
 	case "":
-		return refuse(Invalid, "a policy needs a name")
+		return refuse(Invalid, refusal.PolicyWithoutName)
 	case policy.Root:
-		return refuse(Invalid, "cannot update %q policy", policy.Root)
+		return refuse(Invalid, refusal.PolicyNotWritable, policy.Root)
 	}
 	putCounted(&m.rules.policies, c.Policy.Name, c.Policy, policyFootprint)
 	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Policy.Name}})
@@ -46,9 +47,9 @@ func (c *DeletePolicy) caller() Caller { return c.Caller }
 func (c *DeletePolicy) apply(m *Machine, _ *applyContext) Result {
 	switch c.Name {
 	case policy.Root:
-		return refuse(Invalid, "cannot delete %q policy", policy.Root)
+		return refuse(Invalid, refusal.PolicyNotDeletable, policy.Root)
 	case policy.Default:
-		return refuse(Invalid, "cannot delete default policy")
+		return refuse(Invalid, refusal.DefaultPolicyNotDeletable)
 	}
 	if _, ok := m.rules.policies.Get(c.Name); !ok {
 		return Result{}
@@ -81,7 +82,7 @@ func (c *PutRole) growth(m *Machine) growth {
 
 func (c *PutRole) apply(m *Machine, _ *applyContext) Result {
 	if c.Role.Name == "" {
-		return refuse(Invalid, "a role needs a name")
+		return refuse(Invalid, refusal.RoleWithoutName)
 	}
 	putCounted(&m.rules.roles, c.Role.Name, c.Role, roleFootprint)
 	return m.rules.bumpEpoch(roleKey(c.Role.Name))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -52,8 +53,9 @@ type session struct {
 
 // remember stores a result.
 func (s *session) remember(seq uint64, r *Result) {
-	s.results[seq] = *r
-	if size := r.size(); size > largeResult {
+	kept := r.stored()
+	s.results[seq] = kept
+	if size := kept.size(); size > largeResult {
 		if s.large == nil {
 			s.large = map[uint64]int{}
 		}
@@ -96,13 +98,14 @@ func (s *session) forget(low uint64, at token.Instant) {
 // applyDeduplicated applies c, or returns the earlier result if seq was applied before.
 func (s *session) applyDeduplicated(seq uint64, m *Machine, c Command) Result {
 	if seq < s.low {
-		return Result{Code: Invalid, Message: "sequence number was answered already", Index: m.meta.index, At: m.meta.at}
+		return m.meta.refuseProposal(Invalid, refusal.SequenceAnswered)
 	}
 	if r, ok := s.results[seq]; ok {
+		m.meta.explain(&r)
 		return r
 	}
 	if len(s.results) >= MaxWindow || (m.meta.version >= 1 && s.bytes >= MaxWindowBytes) {
-		return Result{Code: Unavailable, Message: "edge session window is full", Index: m.meta.index, At: m.meta.at}
+		return m.meta.refuseProposal(Unavailable, refusal.SessionWindowFull)
 	}
 	r := m.applyCommand(c)
 	s.remember(seq, &r)
@@ -140,7 +143,7 @@ func (*OpenSession) Kind() Kind { return KindOpenSession }
 // harmless.
 func (c *OpenSession) apply(m *Machine, x *applyContext) Result {
 	if c.Session == (SessionID{}) {
-		return refuse(Invalid, "the zero session cannot be opened")
+		return refuse(Invalid, refusal.ZeroSession)
 	}
 	if s := m.sessions[c.Session]; s != nil {
 		s.used = x.at
@@ -155,7 +158,7 @@ func (c *OpenSession) apply(m *Machine, x *applyContext) Result {
 		m.sessions.evictIdle(c.Node)
 	}
 	if len(m.sessions) >= MaxSessions {
-		return refuse(Unavailable, "more than %d edge sessions within %s", MaxSessions, SessionIdle)
+		return refuse(Unavailable, refusal.TooManySessions, MaxSessions, SessionIdle)
 	}
 	m.sessions[c.Session] = &session{node: c.Node, used: x.at, results: map[uint64]Result{}}
 	return Result{}

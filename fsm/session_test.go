@@ -92,7 +92,7 @@ func TestLargeTokensAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b.wantRefused(Unavailable, "all they may have", b.createCommand(b.root, large(60_000)))
+	b.wantRefused(Unavailable, "their total limit", b.createCommand(b.root, large(60_000)))
 	usual := b.createToken(b.root, func(r *token.Record) { r.Meta = map[string]string{"user": "amy"} })
 	b.wantAlive(true, usual)
 	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: token.Hash{0xee}}})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/setting"
 )
 
@@ -41,10 +42,10 @@ func (c *PutSetting) growth(m *Machine) growth {
 
 func (c *PutSetting) apply(m *Machine, _ *applyContext) Result {
 	if m.meta.version < FilterVersion {
-		return refuse(Invalid, "a setting needs cluster version %d", FilterVersion)
+		return refuse(Invalid, refusal.SettingUnsupported, FilterVersion)
 	}
 	if err := m.settings.put(c.Entry); err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	return Result{}
 }

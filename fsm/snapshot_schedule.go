@@ -1,10 +1,10 @@
 package fsm
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -60,15 +60,15 @@ func (s *Schedule) Next() token.Instant {
 func (s *Schedule) check() error {
 	switch {
 	case s.Name == "" || len(s.Name) > maxScheduleText:
-		return fmt.Errorf("a configuration of automatic snapshots needs a name of at most %d bytes", maxScheduleText)
+		return refusal.New(refusal.ScheduleName, maxScheduleText)
 	case s.Interval < MinSnapshotInterval:
-		return fmt.Errorf("interval %s: %s or more is allowed", s.Interval, MinSnapshotInterval)
+		return refusal.New(refusal.ScheduleInterval, s.Interval, MinSnapshotInterval)
 	case s.Retain < 1 || s.Retain > MaxRetain:
-		return fmt.Errorf("retain %d: 1 to %d is allowed", s.Retain, MaxRetain)
+		return refusal.New(refusal.ScheduleRetain, s.Retain, MaxRetain)
 	case s.PathPrefix == "" || len(s.PathPrefix) > maxScheduleText:
-		return fmt.Errorf("path_prefix: a folder of at most %d bytes is needed", maxScheduleText)
+		return refusal.New(refusal.SchedulePathPrefix, maxScheduleText)
 	case s.FilePrefix == "" || len(s.FilePrefix) > maxScheduleText || strings.ContainsAny(s.FilePrefix, "/\\*?[\x00"):
-		return fmt.Errorf("file_prefix %q: a name without slashes, *, ? and [ is needed", s.FilePrefix)
+		return refusal.New(refusal.ScheduleFilePrefix, s.FilePrefix)
 	}
 	return nil
 }
@@ -84,11 +84,11 @@ func (c *PutSchedule) caller() Caller { return c.Caller }
 
 func (c *PutSchedule) apply(m *Machine, _ *applyContext) Result {
 	if err := c.Schedule.check(); err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	old, known := m.maintenance.schedules[c.Schedule.Name]
 	if !known && len(m.maintenance.schedules) >= maxSchedules {
-		return refuse(Invalid, "there are %d configurations of automatic snapshots: delete one first", maxSchedules)
+		return refuse(Invalid, refusal.TooManySchedules, maxSchedules)
 	}
 	s := c.Schedule
 	s.Last, s.Good, s.Failures = old.Last, old.Good, old.Failures
@@ -127,7 +127,7 @@ func (c *RecordSnapshot) apply(m *Machine, x *applyContext) Result {
 	}
 	s, ok := m.maintenance.schedules[c.Name]
 	if !ok {
-		return refuse(NotFound, "no automatic snapshots %q", c.Name)
+		return refuse(NotFound, refusal.ScheduleNotFound, c.Name)
 	}
 	s.Last = c.Run
 	if c.Run.Error == "" {

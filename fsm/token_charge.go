@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -36,11 +37,11 @@ func (c *ChargeToken) apply(m *Machine, x *applyContext) Result {
 	ref := ts.findLive(Target{Token: c.Caller.Token})
 	switch {
 	case m.meta.version < FilterVersion:
-		return refuse(Invalid, "a receipt needs cluster version %d", FilterVersion)
+		return refuse(Invalid, refusal.ReceiptUnsupported, FilterVersion)
 	case ts.receipts.Has(c.Key, x.at):
 		return Result{Code: Replayed}
 	case ref == 0:
-		return refuse(Forbidden, "permission denied")
+		return refuse(Forbidden, refusal.PermissionDenied)
 	}
 	var usedUp *receipt.UsedUp
 	if rec := ts.forest.Record(ref); rec.UsesLeft == 1 {

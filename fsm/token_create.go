@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -55,7 +56,7 @@ func (c *CreateToken) growth(*Machine) growth {
 // apply repeats all checks of the proposer, whose replica may have been behind.
 func (c *CreateToken) apply(m *Machine, x *applyContext) Result {
 	if !c.Token.Login.IsZero() {
-		return refuse(Invalid, "only a login makes the token of a login")
+		return refuse(Invalid, refusal.LoginTokenWithoutLogin)
 	}
 	return c.insert(m, x)
 }
@@ -87,9 +88,9 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	ref, err := m.tokens.forest.Insert(&rec, parent)
 	switch {
 	case errors.Is(err, forest.ErrDuplicateHash):
-		return refuse(Invalid, "cannot create a token with a duplicate ID")
+		return refuse(Invalid, refusal.DuplicateTokenID)
 	case err != nil:
-		return refuse(Invalid, "cannot create the token: %v", err)
+		return refuseBecause(Invalid, refusal.TokenNotCreated, err)
 	}
 	if m.dedup.answers.Len() > 0 {
 		m.dedup.answers.Drop(rec.Hash) // records of an earlier token with this hash
@@ -110,19 +111,19 @@ func deadlineOf(rec *token.Record, at token.Instant) token.Instant {
 func checkRecord(rec *token.Record) (r Result, ok bool) {
 	switch {
 	case rec.Hash.IsZero():
-		r = refuse(Invalid, "a token needs a hash")
+		r = refuse(Invalid, refusal.TokenWithoutHash)
 	case rec.Accessor == "" || len(rec.Accessor) > maxAccessor:
-		r = refuse(Invalid, "an accessor has 1 to %d bytes, this one has %d", maxAccessor, len(rec.Accessor))
+		r = refuse(Invalid, refusal.AccessorLength, maxAccessor, len(rec.Accessor))
 	case rec.Type != token.Service:
-		r = refuse(Invalid, "unknown token type %d", rec.Type)
+		r = refuse(Invalid, refusal.UnknownTokenType, uint8(rec.Type))
 	case rec.Path == "":
-		r = refuse(Invalid, "a token needs a source path")
+		r = refuse(Invalid, refusal.TokenWithoutPath)
 	case rec.TTL < 0 || rec.Period < 0 || rec.ExplicitMax < 0:
-		r = refuse(Invalid, "durations cannot be negative")
+		r = refuse(Invalid, refusal.NegativeDuration)
 	case rec.TTL == 0 && !rec.HasPolicy(policy.Root):
-		r = refuse(Invalid, "only root tokens may live for ever")
+		r = refuse(Invalid, refusal.TokenWithoutTTL)
 	case !slices.IsSorted(rec.Policies) || hasAdjacentDuplicate(rec.Policies):
-		r = refuse(Invalid, "policies must be sorted and without duplicates")
+		r = refuse(Invalid, refusal.UnsortedPolicies)
 	default:
 		return r, true
 	}
@@ -145,10 +146,10 @@ func (ts *Tokens) checkRoom(rec *token.Record) (r Result, ok bool) {
 		return r, true
 	}
 	if rec.Size() > MaxTokenBytes {
-		return refuse(Invalid, "a token has at most %d bytes of metadata, policies and names, this one has %d", MaxTokenBytes, rec.Size()), false
+		return refuse(Invalid, refusal.TokenTooLarge, MaxTokenBytes, rec.Size()), false
 	}
 	if ts.forest.ExcessBytes() >= MaxLargeTokens {
-		return refuse(Unavailable, "tokens with more than %d bytes of metadata, policies and names have %d MiB, which is all they may have: use less, or try again later", forest.LargeProperties, MaxLargeTokens>>20), false
+		return refuse(Unavailable, refusal.LargeTokensFull, forest.LargeProperties, MaxLargeTokens>>20), false
 	}
 	return r, true
 }
@@ -159,28 +160,28 @@ func (ts *Tokens) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok
 	root := c.Token.HasPolicy(policy.Root)
 	switch {
 	case x.caller == 0 && !c.Token.Orphan():
-		r = refuse(Invalid, "a token without a caller has no parent")
+		r = refuse(Invalid, refusal.ParentWithoutCaller)
 	case x.caller == 0 && root && !(ts.meta.version >= 1 && c.Elevated && c.Token.TTL > 0):
-		r = refuse(Invalid, "root tokens may not be created without parent token being root")
+		r = refuse(Invalid, refusal.RootNeedsRootParent)
 	case x.caller == 0:
 		return r, true
 	case !c.Token.Orphan() && c.Token.Parent != c.Caller.Token:
-		r = refuse(Invalid, "the parent of a token is its creator")
+		r = refuse(Invalid, refusal.ParentIsNotCaller)
 	case ts.forest.Token(x.caller).Limited():
-		r = refuse(Invalid, "restricted use token cannot generate child tokens")
+		r = refuse(Invalid, refusal.LimitedParent)
 	case ts.forest.Token(x.caller).HasPolicy(policy.Root):
 		if !root || c.Token.TTL > 0 || ts.forest.Record(x.caller).TTL == 0 {
 			return r, true
 		}
-		r = refuse(Invalid, "expiring root tokens cannot create non-expiring root tokens")
+		r = refuse(Invalid, refusal.ExpiringRootParent)
 	case root:
-		r = refuse(Invalid, "root tokens may not be created without parent token being root")
+		r = refuse(Invalid, refusal.RootNeedsRootParent)
 	case c.Elevated:
 		return r, true
 	default:
 		for _, p := range c.Token.Policies {
 			if !ts.forest.Token(x.caller).HasPolicy(p) {
-				return refuse(Invalid, "child policies must be subset of parent"), false
+				return refuse(Invalid, refusal.PoliciesExceedParent), false
 			}
 		}
 		return r, true

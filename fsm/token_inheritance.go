@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -64,7 +65,7 @@ func (*SettleTokens) growth(*Machine) growth { return rescueGrowth }
 // nothing that clients see.
 func (c *SettleTokens) apply(m *Machine, _ *applyContext) Result {
 	if m.meta.version < InheritanceVersion || len(c.Tokens) > maxSettledTokens {
-		return refuse(Invalid, "a command settles at most %d tokens, from cluster version %d on", maxSettledTokens, InheritanceVersion)
+		return refuse(Invalid, refusal.InvalidSettlement, maxSettledTokens, InheritanceVersion)
 	}
 	for _, accessor := range c.Tokens {
 		ref := m.tokens.findLive(Target{Accessor: accessor})
@@ -87,7 +88,7 @@ func (c *SettleTokens) apply(m *Machine, _ *applyContext) Result {
 // checkInheritance returns a refusal and false if the cluster cannot store what rec inherits.
 func (ts *Tokens) checkInheritance(rec *token.Record) (r Result, ok bool) {
 	if ts.meta.version < InheritanceVersion && (rec.Settled || rec.Inherited != nil) {
-		return refuse(Invalid, "inherited metadata needs cluster version %d", InheritanceVersion), false
+		return refuse(Invalid, refusal.InheritanceUnsupported, InheritanceVersion), false
 	}
 	return r, true
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -137,11 +138,11 @@ func (t lockTable) checkBounds() error {
 		}
 	}
 	if len(t) > maxLocks || conditions > maxLockConditions || patterns > maxLockPatterns {
-		return fmt.Errorf("at most %d locks are allowed, with a total of %d conditions and %d regular expressions: delete or combine some",
+		return refusal.New(refusal.TooManyLocks,
 			maxLocks, maxLockConditions, maxLockPatterns)
 	}
 	if searches > maxLockSearches {
-		return fmt.Errorf("all locks together may search at most %d texts with contains: delete some, or compare with ==", maxLockSearches)
+		return refusal.New(refusal.TooManyLockSearches, maxLockSearches)
 	}
 	return nil
 }
@@ -280,14 +281,14 @@ func (c *PutLock) apply(m *Machine, x *applyContext) Result {
 	f, err := c.Lock.compile(prepared)
 	switch {
 	case m.meta.version < FilterVersion:
-		return refuse(Invalid, "a lock needs cluster version %d", FilterVersion)
+		return refuse(Invalid, refusal.LockUnsupported, FilterVersion)
 	case c.Lock.Dialect > m.FilterDialect():
-		return refuse(Invalid, "the lock needs cluster version %d", DialectVersion)
+		return refuse(Invalid, refusal.LockDialectUnsupported, DialectVersion)
 	case err != nil:
 		// The proposer reports the details, which keeps their wording out of the state hash.
-		return refuse(Invalid, "the lock is invalid")
+		return refuse(Invalid, refusal.InvalidLock)
 	case c.Lock.expired(x.at):
-		return refuse(Invalid, "the end of the lock has passed")
+		return refuse(Invalid, refusal.LockExpired)
 	}
 	locks := slices.Clone(m.tokens.locks)
 	i, found := locks.search(c.Lock.Name)
@@ -296,7 +297,7 @@ func (c *PutLock) apply(m *Machine, x *applyContext) Result {
 	}
 	locks[i] = &compiledLock{c.Lock, forest.Lock{Filter: f}}
 	if err := locks.checkBounds(); err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	locks[i] = m.tokens.withCoveredTrees(locks[i], prepared.selection)
 	m.tokens.locks = locks
@@ -319,7 +320,7 @@ func (c *DeleteLock) apply(m *Machine, _ *applyContext) Result {
 	ts := &m.tokens
 	i, found := ts.locks.search(c.Name)
 	if !found {
-		return refuse(NotFound, "no lock is named %.128q", c.Name)
+		return refuse(NotFound, refusal.LockNotFound, fmt.Sprintf("%.128s", c.Name))
 	}
 	ts.removeLock(i, causeRequest)
 	return Result{}

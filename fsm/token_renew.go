@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -40,7 +41,7 @@ func (c *RenewToken) stale(m *Machine, epoch uint64) bool {
 func (c *RenewToken) apply(m *Machine, x *applyContext) Result {
 	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
-		return refuse(NotFound, "token not found")
+		return refuse(NotFound, refusal.TokenNotFound)
 	}
 	rec := m.tokens.forest.Record(ref)
 	t := TTLRules{
@@ -56,14 +57,14 @@ func (c *RenewToken) apply(m *Machine, x *applyContext) Result {
 // renew sets the deadline of a live token by the given rules.
 func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *applyContext) Result {
 	if !rec.Renewable || rec.Deadline == 0 {
-		return refuse(Invalid, "lease is not renewable")
+		return refuse(Invalid, refusal.NotRenewable)
 	}
 	if ts.meta.version >= 1 {
 		t = t.Bounded()
 	}
 	g, ok := t.Resolve(x.at)
 	if !ok {
-		return refuse(Invalid, "past the max TTL, cannot renew")
+		return refuse(Invalid, refusal.PastMaxTTL)
 	}
 	ts.forest.Renew(ref, g.Until, x.at, g.TTL)
 	ts.meta.events.addToken(EventTokenRenewed, "", ts.forest.Token(ref))

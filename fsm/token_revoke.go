@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 )
 
@@ -42,7 +43,7 @@ func (*RevokeOrphan) traits() traits   { return traits{revokesOthers: true} }
 func (c *RevokeOrphan) apply(m *Machine, _ *applyContext) Result {
 	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
-		return refuse(NotFound, "token to revoke not found")
+		return refuse(NotFound, refusal.OrphanTargetNotFound)
 	}
 	if r, ok := m.tokens.checkOrphaning(ref); !ok {
 		return r
@@ -68,7 +69,7 @@ func (*RevokePrefix) traits() traits   { return traits{revokesOthers: true} }
 func (c *RevokePrefix) apply(m *Machine, _ *applyContext) Result {
 	path := strings.TrimRight(c.Prefix, "/")
 	if path == "" {
-		return refuse(Invalid, "a prefix is needed; the empty one would revoke every token")
+		return refuse(Invalid, refusal.EmptyPrefix)
 	}
 	m.leases.revokeBelow(path, false)
 	return Result{Count: m.revokeTokensBelow(path)}
@@ -88,7 +89,7 @@ func (*RevokeForce) traits() traits   { return traits{revokesOthers: true} }
 func (c *RevokeForce) apply(m *Machine, _ *applyContext) Result {
 	path := strings.TrimRight(c.Prefix, "/")
 	if path == "" {
-		return refuse(Invalid, "a prefix is needed; the empty one would revoke every token")
+		return refuse(Invalid, refusal.EmptyPrefix)
 	}
 	m.leases.revokeBelow(path, true)
 	return Result{Count: m.revokeTokensBelow(path)}

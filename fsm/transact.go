@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/lockout"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -123,11 +124,11 @@ func (c *Transact) storageChange(m *Machine) (before, after storage.Store) {
 // apply checks everything before the first change, so that a refusal has no effect.
 func (c *Transact) apply(m *Machine, x *applyContext) Result {
 	if c.Login != nil && c.Renew != nil {
-		return refuse(Invalid, "a transaction has one effect")
+		return refuse(Invalid, refusal.SeveralEffects)
 	}
 	after, err := c.storageAfterWrites(m.mounts.stores.At(c.UUID), x.index)
 	if err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	var r Result
 	switch {
@@ -145,7 +146,7 @@ func (c *Transact) apply(m *Machine, x *applyContext) Result {
 // storageAfterWrites returns the storage after all writes, or an error if a bound is exceeded.
 func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.Store, error) {
 	if max(len(c.Reads), len(c.Listed), len(c.Writes)) > MaxTransactItems {
-		return s, Errorf(Invalid, "a transaction has at most %d reads, listings and writes", MaxTransactItems)
+		return s, refusal.New(refusal.TooManyTransactionItems, MaxTransactItems)
 	}
 	size := 0
 	for i := range c.Writes {
@@ -156,7 +157,7 @@ func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.St
 				return s, err
 			}
 			if len(w.Value) > storage.MaxValue {
-				return s, Errorf(Invalid, "a stored value has at most %d bytes, that of %q has %d", storage.MaxValue, w.Key, len(w.Value))
+				return s, refusal.New(refusal.StorageValueTooLarge, storage.MaxValue, w.Key, len(w.Value))
 			}
 			s = s.Put(w.Key, storage.Entry{Value: w.Value, Version: index})
 			size += len(w.Key) + len(w.Value)
@@ -165,14 +166,14 @@ func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.St
 		case WriteDeletePrefix:
 			s = s.DeletePrefix(w.Key)
 		default:
-			return s, Errorf(Invalid, "unknown kind %d of a write", w.Kind)
+			return s, refusal.New(refusal.UnknownWriteKind, w.Kind)
 		}
 	}
 	switch {
 	case size > MaxTransactBytes:
-		return s, Errorf(Invalid, "a transaction writes at most %d bytes, this one %d", MaxTransactBytes, size)
+		return s, refusal.New(refusal.TransactionTooLarge, MaxTransactBytes, size)
 	case size > 0 && s.Bytes() > storage.MaxBytes:
-		return s, Errorf(Invalid, "the storage of a mount has at most %d bytes, and is full", storage.MaxBytes)
+		return s, refusal.New(refusal.StorageFull, storage.MaxBytes)
 	}
 	return s, nil
 }
@@ -181,16 +182,16 @@ func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.St
 func (c *Transact) login(m *Machine, x *applyContext) Result {
 	user := lockout.User{Mount: c.UUID, Alias: c.Login.Alias}
 	if m.lockouts.lockedNow(m.mounts.byPath.At(c.Mount), user) {
-		return refuse(Forbidden, "permission denied")
+		return refuse(Forbidden, refusal.PermissionDenied)
 	}
 	create := CreateToken{Token: c.Login.Token}
 	switch rec := &create.Token; {
 	case !rec.Orphan():
-		return refuse(Invalid, "a login's token has no parent")
+		return refuse(Invalid, refusal.LoginTokenWithParent)
 	case rec.Login.Mount != c.UUID:
-		return refuse(Invalid, "a login's token names its mount")
+		return refuse(Invalid, refusal.LoginTokenOfOtherMount)
 	case len(rec.Path) < len(c.Mount) || rec.Path[:len(c.Mount)] != c.Mount:
-		return refuse(Invalid, "a login's token has a source path below its mount")
+		return refuse(Invalid, refusal.LoginTokenPath)
 	}
 	r := create.insert(m, &applyContext{index: x.index, at: x.at})
 	if r.Code == 0 {
@@ -202,7 +203,7 @@ func (c *Transact) login(m *Machine, x *applyContext) Result {
 func (c *Renewal) apply(m *Machine, x *applyContext) Result {
 	ref := m.tokens.findLive(c.Target)
 	if ref == 0 {
-		return refuse(NotFound, "token not found")
+		return refuse(NotFound, refusal.TokenNotFound)
 	}
 	rec := m.tokens.forest.Record(ref)
 	return m.tokens.renew(ref, &rec, TTLRules{
@@ -233,7 +234,7 @@ func (c *Prepare) growth(m *Machine) growth {
 
 func (c *Prepare) apply(m *Machine, x *applyContext) Result {
 	if c.Step.Login != nil || c.Step.Renew != nil {
-		return refuse(Invalid, "a first step has no effect but what it writes")
+		return refuse(Invalid, refusal.PrepareWithEffect)
 	}
 	return c.Step.apply(m, x)
 }

@@ -2,7 +2,8 @@ package fsm
 
 import (
 	"errors"
-	"fmt"
+
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // Trust lists the certificate authorities that the nodes of the cluster trust, as set by rotations.
@@ -22,7 +23,7 @@ func (t *Trust) check() error {
 	case t.Version == 0 && len(t.Authorities) == 0 && t.Issuer == 0:
 		return nil
 	case t.Version == 0 || len(t.Authorities) == 0 || int64(t.Issuer) >= int64(len(t.Authorities)):
-		return fmt.Errorf("trust of version %d in %d authorities, of which number %d signs", t.Version, len(t.Authorities), t.Issuer)
+		return refusal.New(refusal.InvalidTrust, t.Version, len(t.Authorities), t.Issuer)
 	}
 	return nil
 }
@@ -40,10 +41,10 @@ func (*PutTrust) Kind() Kind { return KindPutTrust }
 
 func (c *PutTrust) apply(m *Machine, _ *applyContext) Result {
 	if c.Trust.Version != m.membership.trust.Version+1 {
-		return refuse(Invalid, "the trust is at version %d, this step leads to version %d", m.membership.trust.Version, c.Trust.Version)
+		return refuse(Invalid, refusal.TrustOutOfOrder, m.membership.trust.Version, c.Trust.Version)
 	}
 	if err := c.Trust.check(); err != nil {
-		return refuse(Invalid, "%v", err)
+		return refuseFor(Invalid, err)
 	}
 	m.membership.trust = c.Trust
 	return Result{}

@@ -33,7 +33,7 @@ func TestAutopilotConfiguration(t *testing.T) {
 	s.post(rootID, path, obj{"dead_server_last_contact_threshold": "59s"}).refused(400, "less than 1m; received: 59s")
 	s.post(rootID, path, obj{"min_quorum": -1}).refused(400, "min_quorum cannot be negative")
 	s.post(rootID, path, obj{"min_quorum": 0}).refused(400, "min_quorum must be set")
-	s.post(rootID, path, obj{"last_contact_threshold": 0}).refused(400, "more than nothing")
+	s.post(rootID, path, obj{"last_contact_threshold": 0}).refused(400, "last_contact_threshold must be")
 	s.post(rootID, path, obj{"disable_upgrade_migration": true}).refused(400, "Enterprise")
 	s.get("", path).refused(403, "permission denied")
 	s.delete(rootID, path).refused(405, "unsupported operation")

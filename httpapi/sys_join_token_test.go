@@ -40,7 +40,7 @@ func TestJoinTokens(t *testing.T) {
 		is("data.expire_time", s.clock.Add(time.Hour).Format(time.RFC3339Nano))
 	s.put(rootID, "sys/grove/join-token", obj{"ttl": "10m"}).want(200).is("data.ttl", 600)
 	s.put(rootID, "sys/grove/join-token", obj{"ttl": "25h"}).refused(400, "at most 24h")
-	s.put(rootID, "sys/grove/join-token", obj{"ttl": 0}).refused(400, "more than nothing")
+	s.put(rootID, "sys/grove/join-token", obj{"ttl": 0}).refused(400, "at most 24h")
 	s.put(rootID, "sys/grove/join-token", obj{"ttl": "soon"}).refused(400, `for field "ttl"`)
 	s.get(rootID, "sys/grove/join-token").refused(405, "unsupported operation")
 	s.post("", "sys/grove/join-token", nil).refused(403, "permission denied")

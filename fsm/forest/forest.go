@@ -3,20 +3,20 @@ package forest
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"hash/maphash"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Errors of Insert. Their texts reach replicated results and must not change.
+// Errors of Insert.
 var (
-	ErrDuplicateHash     = errors.New("another token has the same hash")
-	ErrDuplicateAccessor = errors.New("another token has the same accessor")
-	ErrDeadParent        = errors.New("the parent is dead")
-	ErrNameless          = errors.New("a token needs a hash and an accessor")
-	ErrFull              = errors.New("the forest is full")
+	ErrDuplicateHash     = refusal.New(refusal.DuplicateHash)
+	ErrDuplicateAccessor = refusal.New(refusal.DuplicateAccessor)
+	ErrDeadParent        = refusal.New(refusal.DeadParent)
+	ErrNameless          = refusal.New(refusal.TokenWithoutNames)
+	ErrFull              = refusal.New(refusal.TooManyTokens)
 )
 
 // maxTokens keeps a Ref within 31 bits. The highest bit of a queueItem marks a path.

@@ -1,12 +1,12 @@
 package forest
 
 import (
-	"errors"
 	"math"
 	"math/bits"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -16,10 +16,10 @@ import (
 const maxScanCost = 1 << 28
 
 // ErrTooExpensive is the error of a scan that exceeds maxScanCost. The cost depends only on the
-// tokens and not on their order in memory, so all replicas agree. The text must not change.
+// tokens and not on their order in memory, so all replicas agree.
 // A pattern is charged once for each set of properties, so a change of interning needs a new
 // cluster version.
-var ErrTooExpensive = errors.New("the filter is too expensive for these tokens: simplify its regular expressions, or start with a narrower condition")
+var ErrTooExpensive = refusal.New(refusal.FilterTooExpensive)
 
 // scanOrder is a stride n: a scan visits every n-th page first, and then the remaining pages.
 type scanOrder int

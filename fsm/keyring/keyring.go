@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -57,9 +58,9 @@ func (r Rotation) Limit() int64 {
 func (r Rotation) Check() error {
 	switch {
 	case r.Interval != 0 && r.Interval < MinInterval:
-		return fmt.Errorf("interval must be greater or equal to %s", MinInterval)
+		return refusal.New(refusal.RotationInterval, MinInterval)
 	case r.Operations != 0 && (r.Operations < MinOperations || r.Operations > MaxOperations):
-		return fmt.Errorf("max_operations must be in the range [%d,%d]", MinOperations, MaxOperations)
+		return refusal.New(refusal.RotationOperations, MinOperations, MaxOperations)
 	}
 	return nil
 }

@@ -1,19 +1,19 @@
 package lease
 
 import (
-	"errors"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Errors of Add and Commit. Their texts reach replicated results and must not change.
+// Errors of Add and Commit.
 var (
-	ErrTaken    = errors.New("another lease has this ID")
-	ErrFull     = errors.New("there are as many leases as there may be: revoke some, or try again later")
-	ErrTooMany  = errors.New("this token has as many leases as one token may have")
-	ErrNoIntent = errors.New("what was to be leased is gone, or was revoked meanwhile")
-	ErrBadRow   = errors.New("a lease needs an ID with a slash in it, an owner, a mount and a TTL, and has its bounds")
+	ErrTaken    = refusal.New(refusal.DuplicateLeaseID)
+	ErrFull     = refusal.New(refusal.LeasesFull)
+	ErrTooMany  = refusal.New(refusal.TooManyLeasesOfToken)
+	ErrNoIntent = refusal.New(refusal.IntentNotFound)
+	ErrBadRow   = refusal.New(refusal.InvalidLease)
 )
 
 // Table holds all rows. The zero Table is empty and ready for use.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // Bounds of a Table.
@@ -105,14 +106,14 @@ func (t Table) With(e Entry) (Table, error) {
 	case len(e.Value) == 0:
 		return Table{t.entries.Delete(e.Key)}, nil
 	case e.Key == "" || len(e.Key) > MaxKey:
-		return t, fmt.Errorf("the key of a setting has 1 to %d bytes, this one has %d", MaxKey, len(e.Key))
+		return t, refusal.New(refusal.SettingKeyLength, MaxKey, len(e.Key))
 	case len(e.Value) > MaxValue:
-		return t, fmt.Errorf("%q has %d bytes, at most %d are allowed", e.Key, len(e.Value), MaxValue)
+		return t, refusal.New(refusal.SettingTooLarge, e.Key, len(e.Value), MaxValue)
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s%s", len(e.Key), e.Key, e.Value))
 	after := t.entries.Put(e.Key, versionedValue{e.Value, Version(binary.BigEndian.Uint64(sum[:]))}, len(e.Value))
 	if after.Len() > MaxEntries || after.Weight() > MaxBytes {
-		return t, fmt.Errorf("the built-in configuration is limited to %d entries and %d bytes: delete some first", MaxEntries, MaxBytes)
+		return t, refusal.New(refusal.SettingsFull, MaxEntries, MaxBytes)
 	}
 	return Table{after}, nil
 }

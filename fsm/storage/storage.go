@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // Bounds of the storage of a mount.
@@ -119,14 +120,13 @@ func SumNames(names []string) Sum {
 	return sum
 }
 
-// CheckKey validates a key: a path of non-empty segments without a slash at either end. Its error
-// texts reach replicated results and must not change.
+// CheckKey validates a key: a path of non-empty segments without a slash at either end.
 func CheckKey(key string) error {
 	switch {
 	case key == "" || len(key) > MaxKey:
-		return fmt.Errorf("a storage key has 1 to %d bytes, this one has %d", MaxKey, len(key))
+		return refusal.New(refusal.StorageKeyLength, MaxKey, len(key))
 	case strings.HasPrefix(key, "/") || strings.HasSuffix(key, "/") || strings.Contains(key, "//"):
-		return fmt.Errorf("a storage key has no empty segment: %q", key)
+		return refusal.New(refusal.StorageKeyEmptySegment, key)
 	}
 	return nil
 }

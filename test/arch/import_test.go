@@ -31,6 +31,9 @@ const orderedMap = "fsm/ordered"
 // footprints estimates the memory that the leaves count against the budget.
 const footprints = "fsm/footprint"
 
+// refusals lists the reasons that the validations of the leaves return.
+const refusals = "fsm/refusal"
+
 // tokenFilter is the filter language, which the leaves that hold or select tokens evaluate.
 const tokenFilter = "fsm/filter"
 
@@ -194,7 +197,7 @@ func mayImport(from, to string) bool {
 	a, b := layer(from), layer(to)
 	switch {
 	case a == "fsm/*":
-		return to == tokenTypes || to == orderedMap || to == footprints || to == tokenFilter
+		return to == tokenTypes || to == orderedMap || to == footprints || to == refusals || to == tokenFilter
 	case a == b:
 		_, known := layers[a]
 		return known

@@ -62,12 +62,12 @@ var bugs = []bug{
 	}},
 	{"child-of-the-dead", "a creation that comes after its parent's death is accepted", []string{"P3", "P4"}, []edit{
 		{"fsm/idempotency_keys.go", "\tcase rec.Accessor == \"\":\n", "\tcase rec.Accessor == \"\":\n\t\treturn m.applyCommand(c.command)\n\tcase false:\n"},
-		{"fsm/apply.go", "\tif ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {\n\t\treturn nil, &Result{Code: Forbidden", `	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
+		{"fsm/apply.go", "\tif ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {\n\t\treturn nil, new(refuse(Forbidden", `	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
 		if create, ok := c.(*CreateToken); ok {
 			create.Token.Parent = token.Hash{}
 			return nil, nil
 		}
-		return nil, &Result{Code: Forbidden`},
+		return nil, new(refuse(Forbidden`},
 	}},
 	{"twice-on-resend", "a resent command is applied again", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
 		{"fsm/session.go", "r, ok := s.results[seq]; ok {", "r, ok := s.results[seq]; ok && false {"},

@@ -1,0 +1,209 @@
+package refusal
+
+// Reason identifies a refusal. The numbers are on the wire and in snapshots: never renumber or reuse
+// one. The number, order and meaning of a reason's arguments never change either.
+type Reason uint16
+
+// Tokens.
+const (
+	PermissionDenied       Reason = 100
+	LimitedParent          Reason = 101
+	LoginTokenWithoutLogin Reason = 102
+	DuplicateTokenID       Reason = 103
+	TokenNotCreated        Reason = 104
+	DuplicateHash          Reason = 105
+	DuplicateAccessor      Reason = 106
+	DeadParent             Reason = 107
+	TokenWithoutNames      Reason = 108
+	TooManyTokens          Reason = 109
+	TokenWithoutHash       Reason = 110
+	AccessorLength         Reason = 111
+	UnknownTokenType       Reason = 112
+	TokenWithoutPath       Reason = 113
+	NegativeDuration       Reason = 114
+	TokenWithoutTTL        Reason = 115
+	UnsortedPolicies       Reason = 116
+	TokenTooLarge          Reason = 117
+	LargeTokensFull        Reason = 118
+	ParentWithoutCaller    Reason = 119
+	RootNeedsRootParent    Reason = 120
+	ParentIsNotCaller      Reason = 121
+	ExpiringRootParent     Reason = 122
+	PoliciesExceedParent   Reason = 123
+	InvalidSettlement      Reason = 124
+	InheritanceUnsupported Reason = 125
+	InvalidUses            Reason = 126
+	ReceiptUnsupported     Reason = 127
+	TokenNotFound          Reason = 128
+	OrphanTargetNotFound   Reason = 129
+	EmptyPrefix            Reason = 130
+	BatchLoginWithEffect   Reason = 131
+	BatchWithoutCaller     Reason = 132
+)
+
+// Filters, locks and notices.
+const (
+	FilterUnsupported        Reason = 200
+	FilterDialectUnsupported Reason = 201
+	EmptyOrInvalidFilter     Reason = 202
+	InvalidFilter            Reason = 203
+	FilterTooExpensive       Reason = 204
+	UnexpectedMatches        Reason = 205
+	LockUnsupported          Reason = 206
+	LockDialectUnsupported   Reason = 207
+	InvalidLock              Reason = 208
+	LockExpired              Reason = 209
+	LockNotFound             Reason = 210
+	TooManyLocks             Reason = 211
+	TooManyLockSearches      Reason = 212
+	OrphansEscapeLock        Reason = 213
+	NoticeUnsupported        Reason = 214
+	NoticeDialectUnsupported Reason = 215
+	NoticeName               Reason = 216
+	NoticeLeadTime           Reason = 217
+	NoticeReceiverTooLarge   Reason = 218
+	TooManyNotices           Reason = 219
+	NoticeNotFound           Reason = 220
+	NoticeRecordTooLarge     Reason = 221
+)
+
+// Policies, roles and settings.
+const (
+	PolicyWithoutName         Reason = 300
+	PolicyNotWritable         Reason = 301
+	PolicyNotDeletable        Reason = 302
+	DefaultPolicyNotDeletable Reason = 303
+	RoleWithoutName           Reason = 304
+	SettingUnsupported        Reason = 305
+	SettingKeyLength          Reason = 306
+	SettingTooLarge           Reason = 307
+	SettingsFull              Reason = 308
+)
+
+// Mounts, their storage and logins.
+const (
+	IncompleteMount          Reason = 400
+	InvalidMount             Reason = 401
+	DuplicateMountID         Reason = 402
+	DuplicateDisabledMountID Reason = 403
+	TooManyMounts            Reason = 404
+	MountPathTooLong         Reason = 405
+	InvalidMountPath         Reason = 406
+	ReservedMountPath        Reason = 407
+	MountPathInUse           Reason = 408
+	MountNotFound            Reason = 409
+	MountIdentityChanged     Reason = 410
+	TokenMountNotRemovable   Reason = 411
+	RemountSourceNotFound    Reason = 412
+	MountNotMovable          Reason = 413
+	RemountAcrossAuth        Reason = 414
+	MountPathTaken           Reason = 415
+	StorageKeyLength         Reason = 416
+	StorageKeyEmptySegment   Reason = 417
+	StorageValueTooLarge     Reason = 418
+	StorageFull              Reason = 419
+	SeveralEffects           Reason = 420
+	TooManyTransactionItems  Reason = 421
+	TransactionTooLarge      Reason = 422
+	UnknownWriteKind         Reason = 423
+	PrepareWithEffect        Reason = 424
+	LoginTokenWithParent     Reason = 425
+	LoginTokenOfOtherMount   Reason = 426
+	LoginTokenPath           Reason = 427
+	UserNameLength           Reason = 428
+)
+
+// Leases.
+const (
+	LeaseOfLastUse       Reason = 500
+	LeaseWithoutCaller   Reason = 501
+	LeaseNotFound        Reason = 502
+	NotRenewable         Reason = 503
+	PastMaxTTL           Reason = 504
+	RevocationNotFound   Reason = 505
+	TooManyEndedOwners   Reason = 506
+	LeaseOutsideMount    Reason = 507
+	InvalidLeaseTTL      Reason = 508
+	DuplicateLeaseID     Reason = 509
+	LeasesFull           Reason = 510
+	TooManyLeasesOfToken Reason = 511
+	IntentNotFound       Reason = 512
+	InvalidLease         Reason = 513
+)
+
+// Cubbyholes and wrapped responses.
+const (
+	CubbyholeWithoutCaller  Reason = 600
+	CubbyholeTooManyEntries Reason = 601
+	CubbyholeTooLarge       Reason = 602
+	CubbyholesFull          Reason = 603
+	CubbyholeOverShare      Reason = 604
+	WrappedOverShare        Reason = 605
+	InvalidWrapTTL          Reason = 606
+	NotWrapping             Reason = 607
+)
+
+// Sessions and idempotency keys.
+const (
+	ZeroSession        Reason = 700
+	TooManySessions    Reason = 701
+	SessionNotOpen     Reason = 702
+	SequenceAnswered   Reason = 703
+	SessionWindowFull  Reason = 704
+	KeyWithoutCaller   Reason = 705
+	KeyReused          Reason = 706
+	TooManyKeysOfToken Reason = 707
+	KeysOverShare      Reason = 708
+	KeysFull           Reason = 709
+)
+
+// Audit devices.
+const (
+	InvalidAuditDevice  Reason = 800
+	AuditPathInUse      Reason = 801
+	TooManyAuditDevices Reason = 802
+	InvalidAuditHeader  Reason = 803
+	TooManyAuditHeaders Reason = 804
+)
+
+// The cluster.
+const (
+	AlreadyInitialized          Reason = 900
+	ClusterWithoutID            Reason = 901
+	ClusterWithoutDefaultPolicy Reason = 902
+	InvalidFirstToken           Reason = 903
+	FirstTokenNotCreated        Reason = 904
+	MemberWithoutID             Reason = 905
+	IncompleteAdmission         Reason = 906
+	AutopilotThreshold          Reason = 907
+	AutopilotStabilizationTime  Reason = 908
+	AutopilotMinQuorum          Reason = 909
+	JoinTokenWithoutHash        Reason = 910
+	InvalidJoinTTL              Reason = 911
+	DuplicateJoinToken          Reason = 912
+	TooManyJoinTokens           Reason = 913
+	JoinWithoutNodeKey          Reason = 914
+	UnknownJoinToken            Reason = 915
+	JoinTokenUsed               Reason = 916
+	TrustOutOfOrder             Reason = 917
+	InvalidTrust                Reason = 918
+	KeyringBeforeInit           Reason = 919
+	KeyringFull                 Reason = 920
+	InvalidDataKey              Reason = 921
+	RotationInterval            Reason = 922
+	RotationOperations          Reason = 923
+	InvalidCheckpoint           Reason = 924
+	ScheduleName                Reason = 925
+	ScheduleInterval            Reason = 926
+	ScheduleRetain              Reason = 927
+	SchedulePathPrefix          Reason = 928
+	ScheduleFilePrefix          Reason = 929
+	TooManySchedules            Reason = 930
+	ScheduleNotFound            Reason = 931
+	BudgetUnsupported           Reason = 932
+	InvalidBudget               Reason = 933
+	BudgetFull                  Reason = 934
+	BudgetFullForKey            Reason = 935
+	AutomaticBudgetRemedy       Reason = 936
+	ConfiguredBudgetRemedy      Reason = 937
+)

@@ -1,0 +1,66 @@
+package fsm
+
+import (
+	"errors"
+
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// refusalVersion is the cluster version from which sessions and idempotency records store a refusal
+// as its reason and arguments. Before, they store its text, which is then part of the state hash.
+const refusalVersion = 4
+
+// refuse returns the Result of a refused command. metadata.explain adds the message.
+func refuse(c Code, reason refusal.Reason, args ...any) Result {
+	return Result{Code: c, Refusal: refusal.New(reason, args...)}
+}
+
+// refuseFor is refuse for the error of a validation, which should be a *refusal.Refusal. The text
+// of any other error is stored as it is.
+func refuseFor(c Code, err error) Result {
+	if r, ok := errors.AsType[*refusal.Refusal](err); ok {
+		return Result{Code: c, Refusal: r}
+	}
+	return Result{Code: c, Message: err.Error()}
+}
+
+// refuseBecause is refuse for a reason whose text includes that of cause, a refusal without
+// arguments.
+func refuseBecause(c Code, reason refusal.Reason, cause error, args ...any) Result {
+	inner, ok := errors.AsType[*refusal.Refusal](cause)
+	if !ok {
+		return refuse(c, reason, append(args, cause)...)
+	}
+	r := refuse(c, reason, args...)
+	r.Refusal.Cause = inner.Reason
+	return r
+}
+
+// refuseProposal returns the complete Result of a proposal that its session does not accept.
+func (md *metadata) refuseProposal(c Code, reason refusal.Reason) Result {
+	r := refuse(c, reason)
+	r.Index, r.At = md.index, md.at
+	md.explain(&r)
+	return r
+}
+
+// explain sets the message of a new or a stored refusal. Below refusalVersion, the result gets the
+// form that earlier releases produce and can decode.
+func (md *metadata) explain(r *Result) {
+	switch {
+	case r.Refusal == nil:
+	case md.version < refusalVersion:
+		r.Message, r.Refusal = r.Refusal.LegacyText(), nil
+	case r.Message == "":
+		r.Message = r.Refusal.Error()
+	}
+}
+
+// stored returns the form of an explained result that becomes part of the state.
+func (r *Result) stored() Result {
+	s := *r
+	if s.Refusal != nil {
+		s.Message = ""
+	}
+	return s
+}
