@@ -14,10 +14,7 @@ func collectBackups(n *request.Node, yield func(metric.Metric)) {
 	var last token.Instant
 	n.Store.View(func(m *fsm.Machine) { last = m.Maintenance().LastBackup() })
 	if last != 0 {
-		yield(metric.Metric{
-			Name: "backup_age_seconds", Help: "Time since the last complete backup of the cluster began, at any node.",
-			Value: max(0, n.LocalInstant().Sub(last).Seconds()),
-		})
+		yield(metric.Metric{ID: metric.BackupAge, Value: max(0, n.LocalInstant().Sub(last).Seconds())})
 	}
 }
 
@@ -27,9 +24,6 @@ func (a *API) collectCertificates(yield func(metric.Metric)) {
 		return
 	}
 	for name, end := range a.CertificateEnds() { // order: the registry sorts the metrics
-		yield(metric.Metric{
-			Name: "certificate_expiry_timestamp_seconds", Help: "End of a certificate of this node, in seconds since 1970.",
-			Label: "certificate", LabelValue: strings.ToValidUTF8(name, "?"), Value: float64(end.Unix()),
-		})
+		yield(metric.Metric{ID: metric.CertificateExpiry, LabelValue: strings.ToValidUTF8(name, "?"), Value: float64(end.Unix())})
 	}
 }

@@ -67,13 +67,10 @@ func parseBudget(text string) (int64, error) {
 // collectMemoryMetrics yields the budget and its usage.
 func collectMemoryMetrics(n *request.Node, yield func(metric.Metric)) {
 	s, areas := memoryUsage(n)
-	yield(metric.Metric{Name: "memory_budget_bytes", Help: "Memory budget of the state; 0 if there is none.", Value: float64(s.Limit())})
-	yield(metric.Metric{Name: "memory_used_bytes", Help: "Memory that counts against the budget.", Value: float64(s.Used)})
+	yield(metric.Metric{ID: metric.MemoryBudget, Value: float64(s.Limit())})
+	yield(metric.Metric{ID: metric.MemoryUsed, Value: float64(s.Used)})
 	for area, bytes := range areas {
-		yield(metric.Metric{Name: "memory_area_bytes", Help: "Used memory by area of the state.", Label: "area", LabelValue: area, Value: float64(bytes)})
+		yield(metric.Metric{ID: metric.MemoryByArea, LabelValue: area, Value: float64(bytes)})
 	}
-	yield(metric.Metric{
-		Name: "memory_refusals_total", Help: "Requests to this node that the memory budget has refused.",
-		Value: float64(n.BudgetRefusals()), Counter: true,
-	})
+	yield(metric.Metric{ID: metric.MemoryRefusals, Value: float64(n.BudgetRefusals())})
 }

@@ -38,29 +38,23 @@ func wantsText(accept string) bool {
 
 // CollectMetrics yields the current gauges of the node and its cluster.
 func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
-	gauge := func(name, help string, v float64) { yield(metric.Metric{Name: name, Help: help, Value: v}) }
+	gauge := func(id metric.ID, v float64) { yield(metric.Metric{ID: id, Value: v}) }
 	var f fsm.Metrics
 	n.Store.View(func(m *fsm.Machine) { f = m.Metrics() })
 	// Counting fails only while the node shuts down.
 	if count, err := CountLiveTokens(n.Store, n.LocalInstant(), maxDeadToScan); err == nil {
-		gauge("tokens", "Live tokens, excluding batch tokens.", float64(count))
+		gauge(metric.Tokens, float64(count))
 		for _, m := range a.tokenMetrics.get(n, count) {
 			yield(m)
 		}
 	}
-	gauge("leases", "Live leases.", float64(f.Leases))
+	gauge(metric.Leases, float64(f.Leases))
 	collectMemoryMetrics(n, yield)
-	gauge("restores", "Snapshots that were restored in the history of this state.", float64(f.Restores))
-	yield(metric.Metric{
-		Name: "blocking_scans_total", Help: "Revocations by filter during whose scan other requests had to wait.",
-		Value: float64(f.FullScans), Counter: true,
-	})
+	gauge(metric.Restores, float64(f.Restores))
+	yield(metric.Metric{ID: metric.BlockingScans, Value: float64(f.FullScans)})
 	// The registry sorts the metrics, so map order does not matter.
 	for state, n := range revocationsByState(&f) {
-		yield(metric.Metric{
-			Name: "revocations", Help: "Ended leases whose external resources are not revoked yet.", Label: "state",
-			LabelValue: state, Value: float64(n),
-		})
+		yield(metric.Metric{ID: metric.Revocations, LabelValue: state, Value: float64(n)})
 	}
 	st := a.Cluster.Status()
 	collectVersions(n, st.Release, yield)
@@ -70,24 +64,21 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	if st.IsLeader {
 		leads = 1
 	}
-	gauge("raft_leader", "1 if this node is the leader.", leads)
-	gauge("raft_term", "Raft's term.", float64(st.Term))
-	gauge("raft_commit_index", "Last entry that this node knows to be committed.", float64(st.Committed))
-	gauge("raft_applied_index", "Last entry that this node has applied.", float64(st.Applied))
+	gauge(metric.RaftLeader, leads)
+	gauge(metric.RaftTerm, float64(st.Term))
+	gauge(metric.RaftCommitIndex, float64(st.Committed))
+	gauge(metric.RaftAppliedIndex, float64(st.Applied))
 	if !st.LastContact.IsZero() {
-		gauge("raft_last_contact_seconds", "Time since the last contact with the leader.", max(0, time.Since(st.LastContact).Seconds()))
+		gauge(metric.RaftLastContact, max(0, time.Since(st.LastContact).Seconds()))
 	}
 	if st.StateAge != fsm.UnknownAge {
-		gauge("state_age_seconds", "Time since a majority last confirmed that this node's state is current.", st.StateAge.Seconds())
+		gauge(metric.StateAge, st.StateAge.Seconds())
 	}
-	gauge("clock_skew_seconds", "How far this node's clock is from the median of the voters'.", float64(clockSkewMillis(st, st.NodeID))/1000)
+	gauge(metric.ClockSkew, float64(clockSkewMillis(st, st.NodeID))/1000)
 	if n.Audit != nil {
 		failures := n.Audit.Failures()
 		for _, path := range slices.Sorted(maps.Keys(failures)) {
-			yield(metric.Metric{
-				Name: "audit_failures_total", Help: "Records that an audit device failed to write.", Label: "device",
-				LabelValue: path, Value: float64(failures[path]), Counter: true,
-			})
+			yield(metric.Metric{ID: metric.AuditFailures, LabelValue: path, Value: float64(failures[path])})
 		}
 	}
 }

@@ -48,15 +48,15 @@ func (c *tokenMetrics) get(n *request.Node, tokens uint64) []metric.Metric {
 	counts := state.TokenCounts(n.LocalInstant(), 30*24*time.Hour, 24*time.Hour)
 	c.metrics = slices.Concat(
 		[]metric.Metric{
-			{Name: "tokens_unused_30d", Help: "Live tokens without a use in the last 30 days.", Value: float64(counts.Idle)},
-			{Name: "tokens_expiring_24h", Help: "Live tokens that expire within 24 hours.", Value: float64(counts.Expiring)},
+			{ID: metric.TokensUnused, Value: float64(counts.Idle)},
+			{ID: metric.TokensExpiring, Value: float64(counts.Expiring)},
 		},
-		largestSeries("policy", counts.ByPolicy), largestSeries("path", counts.ByPath), largestSeries("role", counts.ByRole),
+		largestSeries(metric.TokensByPolicy, counts.ByPolicy), largestSeries(metric.TokensByPath, counts.ByPath), largestSeries(metric.TokensByRole, counts.ByRole),
 	)
 	if locked, err := state.CountLocked(n.LocalInstant()); err != nil {
 		n.Log.Warn("failed to count the locked tokens", "error", err)
 	} else {
-		c.metrics = append(c.metrics, metric.Metric{Name: "tokens_locked", Help: "Live tokens that a lock suspends.", Value: float64(locked)})
+		c.metrics = append(c.metrics, metric.Metric{ID: metric.TokensLocked, Value: float64(locked)})
 	}
 	if tokens > uncachedTokens {
 		c.scanned = n.Now()
@@ -65,11 +65,9 @@ func (c *tokenMetrics) get(n *request.Node, tokens uint64) []metric.Metric {
 }
 
 // largestSeries turns the numbers of tokens by label value into a bounded number of series.
-func largestSeries(label string, counts map[string]int) (series []metric.Metric) {
+func largestSeries(id metric.ID, counts map[string]int) (series []metric.Metric) {
 	add := func(value string, n int) {
-		series = append(series, metric.Metric{
-			Name: "tokens_by_" + label, Help: "Live tokens by " + label + ".", Label: label, LabelValue: value, Value: float64(n),
-		})
+		series = append(series, metric.Metric{ID: id, LabelValue: value, Value: float64(n)})
 	}
 	largestFirst := func(a, b string) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) }
 	other := 0

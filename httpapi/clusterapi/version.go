@@ -21,7 +21,7 @@ func releaseOf(n *request.Node, id string) string {
 
 // collectVersions yields the metrics that show the progress of an upgrade.
 func collectVersions(n *request.Node, release string, yield func(metric.Metric)) {
-	yield(metric.Metric{Name: "build_info", Help: "1, with the release of this node.", Label: "version", LabelValue: release, Value: 1})
-	yield(metric.Metric{Name: "cluster_version", Help: "The version of the replicated behavior in force.", Value: float64(clusterVersion(n))})
-	yield(metric.Metric{Name: "max_cluster_version", Help: "The newest cluster version that this node supports.", Value: fsm.ClusterVersion})
+	yield(metric.Metric{ID: metric.BuildInfo, LabelValue: release, Value: 1})
+	yield(metric.Metric{ID: metric.ClusterVersion, Value: float64(clusterVersion(n))})
+	yield(metric.Metric{ID: metric.MaxClusterVersion, Value: fsm.ClusterVersion})
 }

@@ -18,15 +18,11 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// namePrefix starts the names of all metrics except those of the process and the Go runtime.
-const namePrefix = "grove_"
-
-// Metric is a metric that is read at each scrape.
+// Metric is the value of a gauge or counter, which is read at each scrape.
 type Metric struct {
-	Name, Help        string // without the prefix
-	Label, LabelValue string // one label and its value; "" for none
-	Value             float64
-	Counter           bool // a counter, otherwise a gauge
+	ID         ID
+	LabelValue string // if the definition has a label
+	Value      float64
 }
 
 // Registry holds the metrics of a node. It is safe for concurrent use.
@@ -37,10 +33,11 @@ type Registry struct {
 
 // New makes a Registry. Each scrape calls read, which yields the metrics of the node.
 func New(read func(yield func(Metric))) *Registry {
+	requests := &definitions[RequestDuration]
 	r := &Registry{prometheus: prometheus.NewRegistry(), requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: namePrefix + "http_request_duration_seconds", Help: "How long requests took, by route and status.",
+		Name: requests.Name, Help: requests.Help,
 		Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10},
-	}, []string{"route", "code"})}
+	}, requests.Labels)}
 	r.prometheus.MustRegister(r.requests, collector(read), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
@@ -55,15 +52,12 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (read collector) Collect(to chan<- prometheus.Metric) {
 	read(func(f Metric) {
-		var labels, values []string
-		if f.Label != "" {
-			labels, values = []string{f.Label}, []string{f.LabelValue}
-		}
-		kind := prometheus.GaugeValue
-		if f.Counter {
+		d, kind := &definitions[f.ID], prometheus.GaugeValue
+		if d.Type == Counter {
 			kind = prometheus.CounterValue
 		}
-		to <- prometheus.MustNewConstMetric(prometheus.NewDesc(namePrefix+f.Name, f.Help, labels, nil), kind, f.Value, values...)
+		values := []string{f.LabelValue}[:len(d.Labels)]
+		to <- prometheus.MustNewConstMetric(prometheus.NewDesc(d.Name, d.Help, d.Labels, nil), kind, f.Value, values...)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 func TestCounting(t *testing.T) {
 	t.Parallel()
 	r := New(func(yield func(Metric)) {
-		yield(Metric{Name: "x_total", Help: "X.", Label: "of", LabelValue: `a"b`, Value: 5, Counter: true})
+		yield(Metric{ID: AuditFailures, LabelValue: `a"b`, Value: 5})
 	})
 	f, same := r.RouteTimer("a"), r.RouteTimer("a")
 	var wait sync.WaitGroup
@@ -36,7 +36,7 @@ func TestCounting(t *testing.T) {
 	for _, line := range []string{
 		of + `_bucket{code="200",route="a",le="0.001"} 0`, of + `_bucket{code="200",route="a",le="0.0025"} 8000`, of + `_count{code="200",route="a"} 8000`,
 		of + `_bucket{code="503",route="a",le="10"} 0`, of + `_count{code="503",route="a"} 8000`, of + `_count{code="other",route="a"} 100`,
-		`grove_x_total{of="a\"b"} 5`, "# TYPE grove_x_total counter",
+		`grove_audit_failures_total{device="a\"b"} 5`, "# TYPE grove_audit_failures_total counter",
 	} {
 		if !strings.Contains(string(b), line+"\n") {
 			t.Errorf("missing: %s", line)

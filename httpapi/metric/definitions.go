@@ -1,0 +1,210 @@
+package metric
+
+import "slices"
+
+// ID names a metric of Grove. A metric can be reported only by its ID, so each has a definition,
+// from which docs/reference/metrics.md is generated.
+type ID int
+
+// The metrics.
+const (
+	RequestDuration ID = iota
+	Tokens
+	TokensByPolicy
+	TokensByPath
+	TokensByRole
+	TokensLocked
+	TokensUnused
+	TokensExpiring
+	Leases
+	Revocations
+	Restores
+	BlockingScans
+	RaftLeader
+	RaftTerm
+	RaftCommitIndex
+	RaftAppliedIndex
+	RaftLastContact
+	StateAge
+	ClockSkew
+	AuditFailures
+	BuildInfo
+	ClusterVersion
+	MaxClusterVersion
+	BackupAge
+	CertificateExpiry
+	MemoryBudget
+	MemoryUsed
+	MemoryByArea
+	MemoryRefusals
+	numberOfIDs
+)
+
+// Type is a type of metric in Prometheus.
+type Type string
+
+// The types.
+const (
+	Gauge     Type = "gauge"
+	Counter   Type = "counter"
+	Histogram Type = "histogram"
+)
+
+// Definition describes a metric.
+type Definition struct {
+	Name    string
+	Type    Type
+	Labels  []string
+	Help    string // is sent with each scrape
+	Details string // continues Help in the reference, in Markdown
+}
+
+// Definitions returns the definitions of all metrics, in the order of their IDs.
+func Definitions() []Definition { return slices.Clone(definitions[:]) }
+
+// The details of the metrics that need a scan of all tokens.
+const (
+	scanDetails   = "With more than 10,000 tokens, it is up to a minute old."
+	seriesDetails = "The 20 most frequent values have their own series, and the others are added up as `(other)`. " + scanDetails
+)
+
+var definitions = [numberOfIDs]Definition{
+	RequestDuration: {
+		Name: "grove_http_request_duration_seconds", Type: Histogram, Labels: []string{"route", "code"},
+		Help: "How long requests took, by route and status.",
+		Details: "`route` is the path up to its first variable, the type of the mount for a login method or lease engine, " +
+			"or `none`. `code` is the status, or `other` for a rare one.",
+	},
+	Tokens: {
+		Name: "grove_tokens", Type: Gauge,
+		Help: "Live tokens, excluding batch tokens.",
+	},
+	TokensByPolicy: {
+		Name: "grove_tokens_by_policy", Type: Gauge, Labels: []string{"policy"},
+		Help:    "Live tokens by policy.",
+		Details: seriesDetails,
+	},
+	TokensByPath: {
+		Name: "grove_tokens_by_path", Type: Gauge, Labels: []string{"path"},
+		Help:    "Live tokens by path.",
+		Details: seriesDetails,
+	},
+	TokensByRole: {
+		Name: "grove_tokens_by_role", Type: Gauge, Labels: []string{"role"},
+		Help:    "Live tokens by role.",
+		Details: seriesDetails,
+	},
+	TokensLocked: {
+		Name: "grove_tokens_locked", Type: Gauge,
+		Help:    "Live tokens that a lock suspends.",
+		Details: scanDetails,
+	},
+	TokensUnused: {
+		Name: "grove_tokens_unused_30d", Type: Gauge,
+		Help:    "Live tokens without a use in the last 30 days.",
+		Details: scanDetails,
+	},
+	TokensExpiring: {
+		Name: "grove_tokens_expiring_24h", Type: Gauge,
+		Help:    "Live tokens that expire within 24 hours.",
+		Details: scanDetails,
+	},
+	Leases: {
+		Name: "grove_leases", Type: Gauge,
+		Help: "Live leases.",
+	},
+	Revocations: {
+		Name: "grove_revocations", Type: Gauge, Labels: []string{"state"},
+		Help:    "Ended leases whose external resources are not revoked yet.",
+		Details: "The state is `pending`, `retrying` or `parked`. A parked revocation needs an operator.",
+	},
+	Restores: {
+		Name: "grove_restores", Type: Gauge,
+		Help: "Snapshots that were restored in the history of this state.",
+	},
+	BlockingScans: {
+		Name: "grove_blocking_scans_total", Type: Counter,
+		Help:    "Revocations by filter during whose scan other requests had to wait.",
+		Details: "It includes those that a starting node has replayed.",
+	},
+	RaftLeader: {
+		Name: "grove_raft_leader", Type: Gauge,
+		Help:    "1 if this node is the leader.",
+		Details: "The sum over all nodes should be 1.",
+	},
+	RaftTerm: {
+		Name: "grove_raft_term", Type: Gauge,
+		Help:    "Raft's term.",
+		Details: "It grows with each election, so a steady rise means an unstable leader.",
+	},
+	RaftCommitIndex: {
+		Name: "grove_raft_commit_index", Type: Gauge,
+		Help: "Last entry that this node knows to be committed.",
+	},
+	RaftAppliedIndex: {
+		Name: "grove_raft_applied_index", Type: Gauge,
+		Help: "Last entry that this node has applied.",
+	},
+	RaftLastContact: {
+		Name: "grove_raft_last_contact_seconds", Type: Gauge,
+		Help:    "Time since the last contact with the leader.",
+		Details: "Only followers have it.",
+	},
+	StateAge: {
+		Name: "grove_state_age_seconds", Type: Gauge,
+		Help: "Time since a majority last confirmed that this node's state is current.",
+		Details: "It is usually under three seconds, and is absent until the node has caught up after its start. Stale reads " +
+			"compare it with `max_stale_age`.",
+	},
+	ClockSkew: {
+		Name: "grove_clock_skew_seconds", Type: Gauge,
+		Help:    "How far this node's clock is from the median of the voters'.",
+		Details: "Alert before it reaches `max_clock_skew`.",
+	},
+	AuditFailures: {
+		Name: "grove_audit_failures_total", Type: Counter, Labels: []string{"device"},
+		Help:    "Records that an audit device failed to write.",
+		Details: "Alert on any increase, because requests fail while no device works.",
+	},
+	BuildInfo: {
+		Name: "grove_build_info", Type: Gauge, Labels: []string{"version"},
+		Help: "1, with the release of this node.",
+	},
+	ClusterVersion: {
+		Name: "grove_cluster_version", Type: Gauge,
+		Help:    "The version of the replicated behavior in force.",
+		Details: "It rises at the end of an upgrade.",
+	},
+	MaxClusterVersion: {
+		Name: "grove_max_cluster_version", Type: Gauge,
+		Help: "The newest cluster version that this node supports.",
+	},
+	BackupAge: {
+		Name: "grove_backup_age_seconds", Type: Gauge,
+		Help:    "Time since the last complete backup of the cluster began, at any node.",
+		Details: "It is absent before the first backup, so also alert on `absent()`.",
+	},
+	CertificateExpiry: {
+		Name: "grove_certificate_expiry_timestamp_seconds", Type: Gauge, Labels: []string{"certificate"},
+		Help: "End of a certificate of this node, in seconds since 1970.",
+		Details: "The label is the file of a listener's certificate, or `node` or `authority` for the links between nodes. " +
+			"Alert when the value less `time()` is under a week.",
+	},
+	MemoryBudget: {
+		Name: "grove_memory_budget_bytes", Type: Gauge,
+		Help: "Memory budget of the state; 0 if there is none.",
+	},
+	MemoryUsed: {
+		Name: "grove_memory_used_bytes", Type: Gauge,
+		Help:    "Memory that counts against the budget.",
+		Details: "Alert before it reaches the budget, at which the cluster refuses to grow.",
+	},
+	MemoryByArea: {
+		Name: "grove_memory_area_bytes", Type: Gauge, Labels: []string{"area"},
+		Help: "Used memory by area of the state.",
+	},
+	MemoryRefusals: {
+		Name: "grove_memory_refusals_total", Type: Counter,
+		Help: "Requests to this node that the memory budget has refused.",
+	},
+}
