@@ -111,6 +111,11 @@ type joinBlock struct {
 	AutoJoin                  string
 }
 
+// defaultConfig returns the configuration before the first file.
+func defaultConfig() *config {
+	return &config{UI: true, Audit: auditOptions{Directory: defaultAuditDirectory}, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}}
+}
+
 // loadConfig reads files and directories and returns the configuration and its warnings. Later
 // files override earlier ones. Parse errors include file, line and column.
 func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
@@ -118,7 +123,7 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &config{UI: true, Audit: auditOptions{Directory: defaultAuditDirectory}, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}}
+	c := defaultConfig()
 	var warnings []string
 	for _, file := range files {
 		text, err := textfile.Read(file)

@@ -77,11 +77,16 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 	return d
 }
 
-func (c *config) decodeListener(it item, warnings *[]string) error {
-	if it.label() != "tcp" && it.label() != "ext_authz" {
-		return it.errorf("listener %q: only listener \"tcp\" is supported, and \"ext_authz\" for Envoy", it.label())
+// newListenerBlock returns the defaults of a listener with a label.
+func newListenerBlock(label string) *listenerBlock {
+	l := &listenerBlock{Address: "127.0.0.1:8200", Proxies: httpapi.Proxies{RejectNotPresent: true, RejectNotAuthorized: true}}
+	if label == "ext_authz" {
+		l.Address, l.ExtAuthz = "127.0.0.1:9191", new(extAuthzOptions)
 	}
-	l := listenerBlock{Address: "127.0.0.1:8200", Proxies: httpapi.Proxies{RejectNotPresent: true, RejectNotAuthorized: true}}
+	return l
+}
+
+func (l *listenerBlock) decoder(warnings *[]string) *decoder {
 	d := &decoder{where: `listener "tcp"`, ignored: ignoredListener, warnings: warnings, values: map[string]any{
 		"address": &l.Address, "cluster_address": &l.ClusterAddress,
 		"tls_disable": &l.TLS.Disable, "tls_cert_file": &l.TLS.CertFile, "tls_key_file": &l.TLS.KeyFile,
@@ -94,14 +99,21 @@ func (c *config) decodeListener(it item, warnings *[]string) error {
 		"x_forwarded_for_authorized_addrs": &l.Proxies.Addresses, "x_forwarded_for_hop_skips": &l.Proxies.HopSkips,
 		"x_forwarded_for_reject_not_present": &l.Proxies.RejectNotPresent, "x_forwarded_for_reject_not_authorized": &l.Proxies.RejectNotAuthorized,
 	}, blocks: map[string]func(item) error{"proxy_protocol_behavior": rejectProxyProtocol}}
-	if it.label() == "ext_authz" {
-		l.Address, l.ExtAuthz = "127.0.0.1:9191", new(extAuthzOptions)
+	if l.ExtAuthz != nil {
 		d.where, d.ignored, d.values["gateway"] = `listener "ext_authz"`, nil, &l.ExtAuthz.Gateway
 		maps.DeleteFunc(d.values, func(name string, _ any) bool {
 			return name == "cluster_address" || strings.HasPrefix(name, "x_forwarded_for_")
 		})
 	}
-	if err := d.decodeBlock(it); err != nil {
+	return d
+}
+
+func (c *config) decodeListener(it item, warnings *[]string) error {
+	if it.label() != "tcp" && it.label() != "ext_authz" {
+		return it.errorf("listener %q: only listener \"tcp\" is supported, and \"ext_authz\" for Envoy", it.label())
+	}
+	l := newListenerBlock(it.label())
+	if err := l.decoder(warnings).decodeBlock(it); err != nil {
 		return err
 	}
 	if err := resolveTemplates(&l.Address, &l.ClusterAddress); err != nil {
@@ -115,7 +127,7 @@ func (c *config) decodeListener(it item, warnings *[]string) error {
 	for l.ExtAuthz == nil && at > 0 && c.Listeners[at-1].ExtAuthz != nil {
 		at--
 	}
-	c.Listeners = slices.Insert(c.Listeners, at, l)
+	c.Listeners = slices.Insert(c.Listeners, at, *l)
 	return nil
 }
 
@@ -160,14 +172,7 @@ func ignoreAutopilot(warnings *[]string) func(item) error {
 	}
 }
 
-func (c *config) decodeStorage(it item, warnings *[]string) error {
-	if it.label() != "raft" {
-		return it.errorf("storage %q: only storage \"raft\" is supported", it.label())
-	}
-	if c.Storage != nil {
-		return it.errorf("only one storage block is allowed")
-	}
-	s := &storageBlock{}
+func (s *storageBlock) decoder(warnings *[]string) *decoder {
 	d := &decoder{where: `storage "raft"`, ignored: ignoredStorage, warnings: warnings, values: map[string]any{
 		"path": &s.Path, "node_id": &s.NodeID, "performance_multiplier": &s.Multiplier, "retry_join_as_non_voter": &s.NonVoter, "non_voter": &s.NonVoter,
 		"snapshot_threshold": &s.Snapshots.Threshold, "trailing_logs": &s.Snapshots.Trailing, "snapshot_interval": &s.Snapshots.Interval,
@@ -178,21 +183,35 @@ func (c *config) decodeStorage(it item, warnings *[]string) error {
 		"retry_join": func(j item) error { return s.decodeRetryJoin(j, warnings) },
 		"autopilot":  ignoreAutopilot(warnings),
 	}
-	if err := d.decodeBlock(it); err != nil {
+	return d
+}
+
+func (c *config) decodeStorage(it item, warnings *[]string) error {
+	if it.label() != "raft" {
+		return it.errorf("storage %q: only storage \"raft\" is supported", it.label())
+	}
+	if c.Storage != nil {
+		return it.errorf("only one storage block is allowed")
+	}
+	s := &storageBlock{}
+	if err := s.decoder(warnings).decodeBlock(it); err != nil {
 		return err
 	}
 	c.Storage = s
 	return nil
 }
 
-func (s *storageBlock) decodeRetryJoin(it item, warnings *[]string) error {
-	var j joinBlock
-	d := &decoder{where: "retry_join", ignored: ignoredJoin, warnings: warnings, values: map[string]any{
+func (j *joinBlock) decoder(warnings *[]string) *decoder {
+	return &decoder{where: "retry_join", ignored: ignoredJoin, warnings: warnings, values: map[string]any{
 		"leader_api_addr": &j.APIAddr, "leader_tls_servername": &j.ServerName, "auto_join": &j.AutoJoin,
 		"leader_ca_cert_file": &j.CAFile, "leader_client_cert_file": &j.CertFile, "leader_client_key_file": &j.KeyFile,
 		"leader_ca_cert": &j.CAText, "leader_client_cert": &j.CertText, "leader_client_key": &j.KeyText,
 	}}
-	if err := d.decodeBlock(it); err != nil {
+}
+
+func (s *storageBlock) decodeRetryJoin(it item, warnings *[]string) error {
+	var j joinBlock
+	if err := j.decoder(warnings).decodeBlock(it); err != nil {
 		return err
 	}
 	if j.AutoJoin != "" {

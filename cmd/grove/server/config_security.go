@@ -14,6 +14,12 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 )
 
+func auditDecoder(device *table.Device, warnings *[]string) *decoder {
+	return &decoder{where: "audit", warnings: warnings, values: map[string]any{
+		"type": &device.Type, "path": &device.Path, "description": &device.Description, "local": &device.Local,
+	}, blocks: map[string]func(item) error{"options": func(o item) error { return decodePairs(o, device.Options) }}}
+}
+
 // decodeAudit decodes `audit "TYPE" "PATH"`. A later block replaces one with the same path.
 func (a *auditOptions) decodeAudit(it item, warnings *[]string) error {
 	if len(it.keys) > 3 { // JSON flattens a block that holds only options
@@ -23,10 +29,7 @@ func (a *auditOptions) decodeAudit(it item, warnings *[]string) error {
 	if len(it.keys) == 3 {
 		device.Path = it.keys[2]
 	}
-	d := &decoder{where: "audit", warnings: warnings, values: map[string]any{
-		"type": &device.Type, "path": &device.Path, "description": &device.Description, "local": &device.Local,
-	}, blocks: map[string]func(item) error{"options": func(o item) error { return decodePairs(o, device.Options) }}}
-	if err := d.decodeBlock(it); err != nil {
+	if err := auditDecoder(&device, warnings).decodeBlock(it); err != nil {
 		return err
 	}
 	device.Path = strings.Trim(device.Path, "/") + "/"
@@ -64,16 +67,20 @@ func decodePairs(block item, pairs map[string]string) error {
 // lockoutMethods are the login methods that count failed logins.
 var lockoutMethods = []string{"userpass", "approle", "ldap"}
 
+// lockoutDecoder stores the threshold outside of l, because it needs a check of its range.
+func lockoutDecoder(l *mount.Lockout, threshold *int64, warnings *[]string) *decoder {
+	return &decoder{where: "user_lockout", warnings: warnings, values: map[string]any{
+		"lockout_threshold": threshold, "lockout_duration": &l.Duration, "lockout_counter_reset": &l.Reset, "disable_lockout": &l.Disabled,
+	}}
+}
+
 // decodeLockout overwrites the fields of l that a user_lockout block sets.
 func decodeLockout(it item, l *mount.Lockout, warnings *[]string) error {
 	if len(it.keys) != 2 || it.label() != "all" && !slices.Contains(lockoutMethods, it.label()) {
 		return it.errorf("user_lockout %q: want one of all, %s", it.label(), strings.Join(lockoutMethods, ", "))
 	}
 	threshold := int64(l.Threshold)
-	d := &decoder{where: "user_lockout", warnings: warnings, values: map[string]any{
-		"lockout_threshold": &threshold, "lockout_duration": &l.Duration, "lockout_counter_reset": &l.Reset, "disable_lockout": &l.Disabled,
-	}}
-	if err := d.decodeBlock(it); err != nil {
+	if err := lockoutDecoder(l, &threshold, warnings).decodeBlock(it); err != nil {
 		return err
 	}
 	if threshold < 0 || threshold > math.MaxInt32 || l.Duration < 0 || l.Reset < 0 {
