@@ -9,6 +9,8 @@
 //	tokenapi     handlers for auth/token/ and cubbyhole/
 //	sysapi       handlers for policies, leases, wrapping, audit devices, mounts and keys
 //	clusterapi   handlers for health, membership, snapshots and metrics
+//	helpapi      handlers for the OpenAPI document and ?help=1
+//	apidoc       the description of all routes, from which those and docs/reference are generated
 //	mounts       requests to mounted auth methods and secrets engines
 //	request      Route, and the Context that handlers receive
 //	field, wire  request decoding and response encoding

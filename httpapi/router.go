@@ -11,10 +11,12 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apidoc"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/explainapi"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
@@ -75,7 +77,10 @@ func New(cfg Config) (http.Handler, error) {
 // routeTable returns all routes except those of mounted engines, in matching order.
 func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
 	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes())
-	return append(routes, explainapi.Route(routes))
+	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
+	routes = append(routes, helpapi.Routes(describe, cluster.Version, slots)...)
+	routes = append(routes, explainapi.Route(routes))
+	return routes
 }
 
 func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
@@ -120,6 +125,9 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if to := cleanRedirect(r.URL); to != "" {
 		http.Redirect(w, r, to, http.StatusMovedPermanently)
 		return
+	}
+	if helpapi.Requested(r) {
+		r = helpapi.Redirect(r)
 	}
 	// Lists are routed with a trailing slash. Unauthenticated routes have no lists.
 	next := ro.static[r.URL.Path]

@@ -27,9 +27,9 @@ func Routes(slots *limit.Concurrency) []request.Route {
 	return slices.Concat(wrappingRoutes(slots), policyRoutes, leaseRoutes, keyringRoutes, auditRoutes, mountRoutes, visibleMountRoutes(slots), schemaRoutes(slots))
 }
 
-// withSlot runs h in a request slot. The pipeline does not limit unauthenticated routes, so those
+// WithSlot runs h in a request slot. The pipeline does not limit unauthenticated routes, so those
 // that wait for a read barrier take a slot themselves.
-func withSlot(slots *limit.Concurrency, h request.Handler) request.Handler {
+func WithSlot(slots *limit.Concurrency, h request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
 		if err := slots.Acquire(rq.Input.HTTP.Context(), rq.Input.HTTP.RemoteAddr); err != nil {
 			return nil, err
@@ -46,8 +46,8 @@ func wrappingRoutes(slots *limit.Concurrency) []request.Route {
 		{Path: "sys/wrapping/unwrap", TakesWrappingToken: true, Ops: request.Ops{acl.Update: request.Write(tokenField, unwrap)}},
 		{Path: "sys/wrapping/rewrap", TakesWrappingToken: true, Ops: request.Ops{acl.Update: request.Write(tokenField, rewrap)}},
 		{Path: "sys/wrapping/lookup", Unauthenticated: true, Ops: request.Ops{
-			acl.Read:   request.Query(tokenField, withSlot(slots, lookupWrapping)),
-			acl.Update: request.Query(tokenField, withSlot(slots, lookupWrapping)),
+			acl.Read:   request.Query(tokenField, WithSlot(slots, lookupWrapping)),
+			acl.Update: request.Query(tokenField, WithSlot(slots, lookupWrapping)),
 		}},
 	}
 }
@@ -187,9 +187,9 @@ var mountRoutes = []request.Route{
 
 func visibleMountRoutes(slots *limit.Concurrency) []request.Route {
 	return []request.Route{
-		{Path: "sys/internal/ui/mounts", Unauthenticated: true, Ops: request.Ops{acl.Read: request.Read(withSlot(slots, listVisibleMounts))}},
+		{Path: "sys/internal/ui/mounts", Unauthenticated: true, Ops: request.Ops{acl.Read: request.Read(WithSlot(slots, listVisibleMounts))}},
 		{Path: "sys/internal/ui/mounts/" + mountPathVar, Unauthenticated: true, Ops: request.Ops{
-			acl.Read: request.Query(engine.Fields{"path": engine.Text}, withSlot(slots, findVisibleMount)),
+			acl.Read: request.Query(engine.Fields{"path": engine.Text}, WithSlot(slots, findVisibleMount)),
 		}},
 	}
 }

@@ -26,6 +26,13 @@ type PathSchema struct {
 	Schema  *engine.Schema `json:"schema"`
 }
 
+// Schemas returns the schemas from which routes outside the mounted engines take their fields.
+func Schemas() map[string]*engine.Schema {
+	return map[string]*engine.Schema{
+		"auth": &authSchema, "mounts": &secretSchema, "tune": authTuneSchema, "audit": audit.Schema, "token-role": tokenapi.RoleSchema,
+	}
+}
+
 // schemaRoutes publish the field definitions. These depend only on the release, so every valid
 // token may read them.
 func schemaRoutes(slots *limit.Concurrency) []request.Route {
@@ -33,14 +40,14 @@ func schemaRoutes(slots *limit.Concurrency) []request.Route {
 		read := func(rq *request.Context) (*wire.Response, error) { return showSchema(rq, find) }
 		return request.Route{
 			Path: "sys/grove/schema/" + path, Unauthenticated: true, NotAudited: true,
-			Ops: request.Ops{acl.Read: request.Read(withSlot(slots, read))},
+			Ops: request.Ops{acl.Read: request.Read(WithSlot(slots, read))},
 		}
 	}
 	return []request.Route{route("{table}", findTableSchema), route("{table}/{type}", findTypeSchemas)}
 }
 
 func showSchema(rq *request.Context, find func(*request.Context) any) (*wire.Response, error) {
-	if known, err := findOptionalCaller(rq); err != nil {
+	if known, err := FindOptionalCaller(rq); err != nil {
 		return nil, err
 	} else if !known {
 		return nil, apierror.ErrMissingToken

@@ -3,6 +3,7 @@ package sysapi
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -17,9 +18,9 @@ import (
 // that path only. These routes therefore need no policy of their own: a token sees every mount in
 // which it has some capability.
 
-// findOptionalCaller authenticates the caller of an unauthenticated route and reports whether a
+// FindOptionalCaller authenticates the caller of an unauthenticated route and reports whether a
 // token was sent. It consumes no use.
-func findOptionalCaller(rq *request.Context) (bool, error) {
+func FindOptionalCaller(rq *request.Context) (bool, error) {
 	if err := rq.Barrier(); err != nil {
 		return false, err
 	}
@@ -40,19 +41,26 @@ func findOptionalCaller(rq *request.Context) (bool, error) {
 	return true, rq.Admit(&t.Record, &t.Status)
 }
 
-// listVisibleMounts lists the mounts that the caller may use, and those that are listed publicly.
+// IsVisible reports whether a mount is listed publicly, or the caller may use it. known is the
+// result of FindOptionalCaller.
+func IsVisible(rq *request.Context, mt *mount.Mount, known bool) bool {
+	return mt.Visibility == "unauth" || known && mayUse(rq, mt)
+}
+
+// VisibleMounts returns the mounts for which IsVisible holds.
+func VisibleMounts(rq *request.Context, known bool) []mount.Mount {
+	var all []mount.Mount
+	rq.Node.Store.View(func(m *fsm.Machine) { all = m.MountTable().All() })
+	return slices.DeleteFunc(slices.Concat(all, request.BuiltinMounts), func(mt mount.Mount) bool { return !IsVisible(rq, &mt, known) })
+}
+
 func listVisibleMounts(rq *request.Context) (*wire.Response, error) {
-	known, err := findOptionalCaller(rq)
+	known, err := FindOptionalCaller(rq)
 	if err != nil {
 		return nil, err
 	}
-	var all []mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { all = m.MountTable().All() })
 	auth, secret := map[string]any{}, map[string]any{}
-	for _, mt := range append(all, request.BuiltinMounts...) {
-		if mt.Visibility != "unauth" && !(known && mayUse(rq, &mt)) {
-			continue
-		}
+	for _, mt := range VisibleMounts(rq, known) {
 		data := showMount(rq.Node, mt)
 		if !known {
 			data = map[string]any{"type": data["type"], "description": data["description"], "options": data["options"]}
@@ -68,7 +76,7 @@ func listVisibleMounts(rq *request.Context) (*wire.Response, error) {
 
 // findVisibleMount shows the mount that serves a path.
 func findVisibleMount(rq *request.Context) (*wire.Response, error) {
-	if known, err := findOptionalCaller(rq); err != nil {
+	if known, err := FindOptionalCaller(rq); err != nil {
 		return nil, err
 	} else if !known {
 		return nil, apierror.ErrMissingToken

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"testing"
 	"time"
@@ -17,9 +19,11 @@ func getFromNode(t *testing.T, node, path string) (int, obj) {
 	}
 	defer resp.Body.Close()
 	var body obj
-	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil {
+	raw, err := io.ReadAll(resp.Body)
+	if err = cmp.Or(err, json.Unmarshal(raw, &body)); err != nil {
 		t.Fatalf("%s %s: %v", node, path, err)
 	}
+	checkConformance(t, resp.Request, resp, raw)
 	return resp.StatusCode, body
 }
 

@@ -108,6 +108,7 @@ func (u user) doOnce(method, path string, body any, headers ...string) *reply {
 	if r.raw, err = io.ReadAll(resp.Body); err != nil {
 		u.Fatal(err)
 	}
+	checkConformance(u.T, req, resp, r.raw)
 	d := json.NewDecoder(bytes.NewReader(r.raw))
 	d.UseNumber()
 	d.Decode(&r.body)

@@ -99,8 +99,10 @@ var libraries = map[string][]string{
 	"github.com/tailscale/hujson": {"cmd"},
 	// Quantiles in bounded memory.
 	"github.com/HdrHistogram": {"cmd"},
-	// -format=yaml, label selectors.
-	"go.yaml.in/yaml/v3": {"cmd", "engine/kubernetes"},
+	// -format=yaml, label selectors, the prose of the reference.
+	"go.yaml.in/yaml/v3": {"cmd", "engine/kubernetes", "httpapi/apidoc"},
+	// Validates the OpenAPI document, and responses against it.
+	"github.com/getkin/kin-openapi": {"tests"},
 	// Bcrypt, OCSP; XChaCha20-Poly1305 for random nonces.
 	"golang.org/x/crypto": {"engine", "cluster/seal"},
 	// Discovery and userinfo.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -38,7 +39,7 @@ func printUsage(c *cobra.Command) error {
 	if c.HasExample() {
 		b.WriteString("\nExamples:\n" + c.Example + "\n")
 	}
-	own, shared := splitFlags(c)
+	own, shared := SplitFlags(c)
 	if own.HasAvailableFlags() {
 		b.WriteString("\nFlags:\n" + own.FlagUsages())
 	}
@@ -49,7 +50,8 @@ func printUsage(c *cobra.Command) error {
 	return err
 }
 
-func splitFlags(c *cobra.Command) (own, shared *pflag.FlagSet) {
+// SplitFlags separates a command's own flags from those that all client commands have.
+func SplitFlags(c *cobra.Command) (own, shared *pflag.FlagSet) {
 	own, shared = pflag.NewFlagSet("", pflag.ContinueOnError), pflag.NewFlagSet("", pflag.ContinueOnError)
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Annotations[commonAnnotation] != nil {
@@ -102,6 +104,8 @@ var examples = map[string]string{
 	"operator raft snapshot restore":     "grove operator raft snapshot restore backup.snap",
 	"operator raft snapshot save":        "grove operator raft snapshot save backup.snap",
 
+	"path-help": "grove path-help auth/token/create",
+
 	"policy delete": "grove policy delete ci",
 	"policy fmt":    "grove policy fmt ci.hcl",
 	"policy list":   "grove policy list",
@@ -134,14 +138,15 @@ var examples = map[string]string{
 	"write":   "grove write auth/ci/role/deploy token_policies=ci token_ttl=15m",
 }
 
-// addExamples sets the examples of all subcommands of c, recursively.
-func addExamples(c *cobra.Command, path string) {
+// addHelpTexts sets the descriptions and examples of all subcommands of c, recursively.
+func addHelpTexts(c *cobra.Command, path string) {
 	for _, sub := range c.Commands() {
 		name := path + sub.Name()
 		if text := examples[name]; text != "" {
 			sub.Example = "  " + text
 		}
-		addExamples(sub, name+" ")
+		sub.Long = cmp.Or(sub.Long, descriptions[name])
+		addHelpTexts(sub, name+" ")
 	}
 }
 
@@ -154,7 +159,7 @@ func newMan(env *process.Env) *cobra.Command {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return fmt.Errorf("manual pages: %w", err)
 			}
-			root := newRoot(env)
+			root := NewRoot(env)
 			root.DisableAutoGenTag = true
 			header := &doc.GenManHeader{Section: "1", Source: "Grove " + env.Version, Manual: "Grove"}
 			if err := doc.GenManTree(root, header, args[0]); err != nil {

@@ -14,7 +14,7 @@ import (
 // TestExamples checks that every command has an example with valid flags and arguments.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	root := newRoot(cmdtest.Env(nil))
+	root := NewRoot(cmdtest.Env(nil))
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		for _, sub := range c.Commands() {

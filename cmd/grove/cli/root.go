@@ -24,7 +24,7 @@ import (
 // Run runs the command in args and returns the exit code: 0 for success, 1 for a local error, 2 for
 // a failed API request.
 func Run(ctx context.Context, args []string, env *process.Env) int {
-	root := newRoot(env)
+	root := NewRoot(env)
 	root.SetArgs(normalizeFlags(args))
 	err := root.ExecuteContext(ctx)
 	if err == nil || errors.Is(err, client.ErrPrinted) {
@@ -55,7 +55,8 @@ func capitalized(text string) string {
 	return string(unicode.ToUpper(r)) + text[n:]
 }
 
-func newRoot(env *process.Env) *cobra.Command {
+// NewRoot returns the tree of all commands.
+func NewRoot(env *process.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use: "grove", Short: "Clustered token store", Version: env.Version,
 		SilenceUsage: true, SilenceErrors: true,
@@ -68,7 +69,7 @@ func newRoot(env *process.Env) *cobra.Command {
 		newVersion(env),
 		newMan(env))
 	addClientCommands(root, env)
-	addExamples(root, "")
+	addHelpTexts(root, "")
 	wrapIntegerFlags(root)
 	return root
 }
@@ -137,6 +138,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 		newWrite(env),
 		newList(env),
 		newDelete(env),
+		newPathHelp(env),
 		newBench(env),
 	)
 }

@@ -41,8 +41,9 @@ func (f *Flags) Register(c *cobra.Command) {
 func (f *Flags) registerCompatibility(c *cobra.Command) {
 	fl := c.Flags()
 	const use = "ignored, accepted for Vault compatibility"
-	fl.StringVar(&f.namespace, "namespace", "", use)
-	fl.StringVar(&f.namespace, "ns", "", use)
+	const namespaceUse = "only root is accepted, because Grove has no namespaces"
+	fl.StringVar(&f.namespace, "namespace", "", namespaceUse)
+	fl.StringVar(&f.namespace, "ns", "", namespaceUse)
 	fl.StringArray("mfa", nil, use)
 	fl.String("unlock-key", "", use)
 	fl.Bool("policy-override", false, use)

@@ -1,0 +1,86 @@
+package cli
+
+// descriptions maps a command path, without "grove", to the text that its help and the reference
+// start with. Commands whose text depends on their code set it themselves.
+var descriptions = map[string]string{
+	"audit disable": "Disable an audit device. Its hash key is deleted, so the hashes in its log can no longer be compared with known values.",
+	"audit enable": "Enable an audit device on all nodes. It records every request and response, with hashes in place of secrets. " +
+		"TYPE is file, socket or syslog, and KEY=VALUE are its options, such as file_path or address. " +
+		"Requests fail while no enabled device accepts their records.",
+	"audit list": "List the audit devices with their paths and types.",
+
+	"auth disable": "Disable a login method. All its tokens are revoked, with their descendants and leases, and its users and roles are deleted.",
+	"auth enable": "Enable a login method, which exchanges credentials for tokens. TYPE is approle, cert, github, jwt, kubernetes, ldap, oidc or userpass. " +
+		"Its routes then lie below auth/TYPE, or below the path that -path names.",
+	"auth list": "List the login methods with their paths, types and accessors.",
+	"auth move": "Move a login method to another path. It keeps its users and roles, but all its tokens are revoked. Policies are not rewritten.",
+	"auth tune": "Change the settings of a login method. Omitted settings are unchanged. " +
+		"The path token stands for the tokens that `grove token create` issues.",
+
+	"secrets disable": "Disable a lease engine. All its leases end at once, and their resources are removed in the background.",
+	"secrets enable": "Enable a lease engine, which ties resources in other systems to tokens. TYPE is database or webhook. " +
+		"Its routes then lie below TYPE, or below the path that -path names.",
+	"secrets list": "List the lease engines and the built-in mounts, with their paths, types and accessors.",
+	"secrets move": "Move a lease engine to another path. It keeps its configuration, but all its leases are revoked. Policies are not rewritten.",
+	"secrets tune": "Change the settings of a lease engine. Omitted settings are unchanged.",
+
+	"lease lookup": "Show when a lease was issued, when it ends, and whether it can be renewed.",
+	"lease renew":  "Extend a lease. The new lifetime counts from now, and cannot exceed the maximum of the lease's role or mount.",
+	"lease revoke": "Revoke a lease. With -prefix, revoke all leases and tokens that were issued at or below a path. " +
+		"They are dead on every node at once, and their resources are removed in the background.",
+
+	"operator init": "Create a new cluster on the node that the command addresses, and print its first root token. " +
+		"Run it once, against one node, and keep the token: it cannot be shown again.",
+	"operator join-token": "Create a token that admits one new node to the cluster. " +
+		"Put it into that node's configuration as join_token, or pass it to `grove operator raft join`.",
+	"operator members":                   "List the nodes of the cluster with their addresses and versions, and show which of them leads.",
+	"operator step-down":                 "Make the leader hand over to another voter. The command ends when that node leads.",
+	"operator raft autopilot get-config": "Show the rules by which the leader judges the health of nodes, gives them their vote, and removes dead ones.",
+	"operator raft autopilot state":      "Show the health of all members as the leader sees it, and the number of voters that can fail without an outage.",
+	"operator raft join": "Make the node that the command addresses join a cluster. The argument is the API address of any member. " +
+		"The node needs a join token, or the cluster key in its configuration.",
+	"operator raft list-peers":       "List the members of the cluster, and show which of them vote and which leads.",
+	"operator raft remove-peer":      "Remove a node from the cluster by its ID. The node can return only with an empty data directory.",
+	"operator raft snapshot inspect": "Verify a snapshot file and summarize its content. The command needs no server.",
+
+	"path-help": "Describe the operations on a path of the API, with their permissions, parameters and responses, and list the paths below it. " +
+		"It needs a token, but no policy. With -format=json or -format=yaml, it prints an OpenAPI document instead.",
+
+	"policy delete": "Delete a policy. The tokens that have it lose its capabilities at once.",
+	"policy fmt":    "Rewrite a policy file in the standard layout. The command needs no server.",
+	"policy list":   "List the names of all policies.",
+	"policy read":   "Print the text of a policy.",
+	"policy write": "Create or replace a policy from a file, or from the standard input if the file is -. " +
+		"The change applies at once to all tokens that have the policy.",
+
+	"token capabilities": "Show what a token may do on a path. Without a token as the first argument, the command asks about the current one.",
+	"token create": "Create a token and print it, which is the only time that it is shown. " +
+		"By default, it is a child of the current token, has the same policies, and ends with its parent.",
+	"token locks":  "List the locks with their filters, reasons and ends.",
+	"token unlock": "Remove a lock, so that its tokens work again. A locked token can do this too, if its policies allow it.",
+	"token lookup": "Show the policies, the metadata, the lifetime and the remaining uses of a token. Without an argument, show the current token.",
+	"token renew": "Extend the lifetime of a token, or of the current one if there is no argument. " +
+		"The new lifetime counts from now, so a short -increment shortens the token.",
+	"token revoke": "Revoke a token, or all tokens that match a filter, with their descendants and leases. " +
+		"When the command ends, every node refuses them. With -filter and without -yes, it shows the effect and asks first.",
+
+	"delete": "Send a DELETE to any path of the API. KEY=VALUE become its query.",
+	"list":   "Send a LIST to any path of the API, and print the names below it. KEY=VALUE become its query.",
+	"login": "Log in, and store the token in ~/.vault-token for later commands. Without -method, the argument is a token, or the command asks for one. " +
+		"The methods take these arguments, and ask for a missing password:\n\n" +
+		"  userpass, ldap   username=NAME [password=PASSWORD]\n" +
+		"  jwt, kubernetes  role=NAME jwt=@FILE\n" +
+		"  oidc             [role=NAME] [port=8250]; prints an address to open in a browser\n" +
+		"  github           [token=TOKEN]\n" +
+		"  cert             [name=ENTRY], with -client-cert and -client-key\n\n" +
+		"If the browser of an oidc login runs elsewhere, listenaddress, callbackhost, callbackport and callbackmethod change the address that it returns to. " +
+		"For approle, write role_id and secret_id to auth/approle/login.",
+	"man":    "Write a manual page for each command into a folder, for packages.",
+	"read":   "Send a GET to any path of the API, and print the response. KEY=VALUE become its query.",
+	"status": "Show whether the node is initialized, its version, and the leader of its cluster. The command needs no token.",
+	"unwrap": "Exchange a wrapping token for the response that it stands for. This works only once. " +
+		"Without an argument, the current token is the wrapping token.",
+	"version": "Print the release of this program, and the commit that it was built from.",
+	"write": "Send a PUT to any path of the API, and print the response. KEY=VALUE become its body. " +
+		"A value @FILE stands for the content of a file, and a value - for the standard input, which keeps secrets out of the process list.",
+}

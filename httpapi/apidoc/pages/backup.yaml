@@ -1,0 +1,126 @@
+title: Backups and encryption keys
+summary: Save and restore snapshots, schedule them, and rotate the keys that encrypt stored secrets.
+intro: |
+  A *snapshot* is a file with the whole state of the cluster. It has no tokens in clear, but
+  accessors, policies and metadata are readable. The secrets of login methods and lease engines are
+  encrypted with *data keys*, and those with the *seal key*, which is in no snapshot. Keep the
+  output of `grove operator seal-key` with your backups.
+parameters:
+  name: (example daily) The name of the schedule.
+routes:
+  - route: GET sys/storage/raft/snapshot
+    summary: Downloads a snapshot with every write that was acknowledged before the request.
+    content: [application/octet-stream]
+    response: The body is the file. The header `X-Grove-Index` has its log index, and
+      `X-Grove-Snapshot-Id` its name.
+
+  - route: POST sys/storage/raft/snapshot
+    summary: Replaces the state of the whole cluster by a snapshot of this cluster.
+    description: |
+      **Tokens that were revoked or used up since the snapshot work again**, and newer tokens are
+      gone. The restore takes effect on all nodes at once, without a restart. The cluster keeps its
+      locks, signing keys, lockouts, nodes, join tokens, autopilot settings, audit devices and
+      snapshot schedules.
+    body: file
+    parameters:
+      dry_run: Only reports what the restore would change.
+    data:
+      tokens: (integer) The number of live tokens after the restore.
+      tokens_returned: (integer) The number of those that did not work before it.
+      tokens_lost: (integer) The number of tokens that the snapshot does not have.
+      snapshot_cluster_id: (string) The ID of the cluster that saved the snapshot.
+      snapshot_index: (integer) The log index at which it was saved.
+      snapshot_time: (time) The time of its state.
+      tokens_extended: (integer; optional) The number of tokens that regain spent uses or a longer
+        lifetime.
+      returned_tokens: (list of object; optional) Some of the tokens that work again, the topmost of
+        each tree first, with the main fields of a lookup.
+      extended_tokens: (list of object; optional) Some of the extended tokens, in the same form.
+      changes: (list of object; optional) The effects on other objects, each with their `kind`,
+        their `count`, some `names`, and the `effect`. That is `returns` for deleted objects,
+        `reverts` for changed ones, `removed` for new ones, `kept` for those that stay as they are,
+        or `omitted` for those that do not come back.
+      dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.
+      index: (integer; optional) The log index of the restore.
+      state_hash: (string; optional) The hash of the restored state.
+      store_epoch: (integer; optional) A number that grows with each restore.
+    errors:
+      400: The file is damaged or comes from another cluster. Nothing was changed.
+
+  - route: POST sys/storage/raft/snapshot-force
+    like: POST sys/storage/raft/snapshot
+    summary: Restores a snapshot, even if another cluster saved it.
+    description: The cluster must have been initialized with the seal key of the other one, or it
+      cannot read the encrypted secrets. Afterwards, only the tokens of the snapshot work.
+    errors:
+      400: The file is damaged, or it comes from another cluster and this cluster has open leases.
+
+  - route: POST sys/storage/raft/snapshot-auto/config/{name}
+    summary: Creates or replaces a schedule, by which the leader saves snapshots on its own machine.
+    description: The first snapshot is taken at once. Each file is verified before the oldest is
+      deleted.
+    parameters:
+      interval: (required) The time between two snapshots.
+      storage_type: (required) It must be `local`.
+      path_prefix: (required) The absolute path of the folder. Use a shared folder to keep the files
+        of all leaders in one place.
+      file_prefix: (default vault-snapshot) The start of the file names.
+      retain: (default 1) The number of files to keep.
+      local_max_space: (default 0) The number of bytes that the kept files may take. 0 means no
+        limit.
+    example: {interval: 24h, retain: 7, storage_type: local, path_prefix: /var/backups/grove}
+
+  - route: GET sys/storage/raft/snapshot-auto/config/{name}
+    summary: Reads a schedule.
+    echo: true
+
+  - route: LIST sys/storage/raft/snapshot-auto/config
+    summary: Lists the schedules.
+
+  - route: DELETE sys/storage/raft/snapshot-auto/config/{name}
+    summary: Deletes a schedule. Its files stay.
+
+  - route: GET sys/storage/raft/snapshot-auto/status/{name}
+    summary: Reports the last successful snapshot of a schedule, and its last attempt.
+    description: Times have the format of RFC 3339. Times and URLs are empty texts before the first
+      snapshot.
+    data:
+      consecutive_errors: (integer) The number of failures since the last success.
+      last_snapshot_error: (string) The reason if the last attempt has failed.
+      last_snapshot_start: (string) The start of the last successful snapshot.
+      last_snapshot_end: (string) Its end.
+      last_snapshot_url: (string) Its file, as a `file://` URL.
+      last_snapshot_node: (string) The ID of the node that has the file.
+      last_snapshot_index: (integer) Its log index.
+      snapshot_start: (string) The start of the last attempt.
+      snapshot_url: (string) The file of the last attempt.
+      snapshot_node: (string) The ID of the node that made the attempt.
+      next_snapshot_start: (string) The time of the next attempt.
+
+  - route: POST sys/rotate
+    summary: Adds a data key, which encrypts all secrets that are stored from now on.
+    description: The older keys stay, so older data remains readable. The seal key does not change.
+
+  - route: POST sys/rotate/keyring
+    summary: Adds a data key. This is another path of `sys/rotate`.
+
+  - route: GET sys/key-status
+    summary: Describes the newest data key.
+    data:
+      term: (integer) The number of the key.
+      install_time: (time) The time at which it was added.
+      encryptions: (integer) It is always 0, because Grove does not count them.
+
+  - route: POST sys/rotate/config
+    summary: Changes when Grove adds a data key by itself.
+    parameters:
+      interval: (default 0) The time between two keys, at least 24 hours. 0 means never.
+      enabled: (default true) With `false`, the interval has no effect.
+      max_operations: (compat) It is stored, and has no effect.
+    example: {interval: 720h}
+
+  - route: GET sys/rotate/config
+    summary: Reads when Grove adds a data key by itself.
+    echo: true
+    data:
+      interval: (any) The duration as a text, such as `720h0m0s`, or the number 0.

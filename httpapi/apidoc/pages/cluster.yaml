@@ -1,0 +1,283 @@
+title: The cluster
+summary: Initialize a cluster, add and remove nodes, compare their states, set the memory budget,
+  and replace a lost root token.
+intro: |
+  The nodes of a cluster agree on every write by the Raft protocol. One of them, the *leader*,
+  orders the writes, and a write is committed when a majority of the *voters* has stored it. A
+  *non-voter* serves requests too, but does not count for the majority. *Autopilot* is the part of
+  the leader that gives new nodes their vote and can remove dead ones.
+routes:
+  - route: POST sys/init
+    summary: Creates a new cluster on this node, and returns its first root token.
+    description: Send it once, to one node. The other nodes then join that node. Until then, anyone
+      who reaches the API can initialize it.
+    parameters:
+      secret_shares: (compat) It has no effect, because Grove has no unseal keys.
+      secret_threshold: (compat) It has no effect.
+      stored_shares: (compat) It has no effect.
+      recovery_shares: (compat) It has no effect.
+      recovery_threshold: (compat) It has no effect.
+      recovery_pgp_keys: (compat) It has no effect.
+      pgp_keys: (compat) It is refused.
+      root_token_pgp_key: (compat) It is refused.
+    plain:
+      root_token: (string) A token that may do everything and never expires. Grove cannot show it
+        again.
+      keys: (list of string) It is always empty.
+      keys_base64: (list of string) It is always empty.
+    errors:
+      400: The node is already initialized, or its `retry_join` names a member of a cluster.
+
+  - route: GET sys/init
+    summary: Tells whether this node is part of a cluster.
+    plain:
+      initialized: (boolean) Whether the node was initialized or has joined a cluster.
+
+  - route: POST sys/grove/join-token
+    summary: Creates a join token, which admits one new node to the cluster.
+    parameters:
+      ttl: (default 1h) The time within which the node must join, at most 24 hours.
+    data:
+      join_token: (string) The join token. Grove cannot show it again.
+      ttl: (seconds) Its lifetime.
+      expire_time: (time) The time at which it expires.
+    example: {ttl: 10m}
+
+  - route: POST sys/storage/raft/join
+    summary: Makes this node join a cluster.
+    description: Send it to the new node. The response arrives when the leader has added the node,
+      which gets its vote once it has caught up. A node with `retry_join` in its configuration needs
+      no such request.
+    permission: The cluster admits the node only with a join token or with the cluster key from the
+      node's configuration.
+    parameters:
+      leader_api_addr: (required) The API address of any member of the cluster.
+      join_token: The join token, unless the configuration of the node has one or a cluster key.
+      non_voter: Makes the node a permanent non-voter.
+      leader_ca_cert: The certificate authority of that member's listener, in PEM format.
+      leader_client_cert: A client certificate for that listener, in PEM format.
+      leader_client_key: The key of the client certificate, in PEM format.
+      leader_tls_servername: The name in the listener's certificate, if it differs from the host of
+        the address.
+      retry: (compat) It has no effect.
+      auto_join: (compat) It has no effect.
+      auto_join_scheme: (compat) It has no effect.
+      auto_join_port: (compat) It has no effect.
+    plain:
+      joined: (boolean) It is true.
+    errors:
+      400: The node is already a member of a cluster.
+      503: No cluster was found at the address, or it did not admit the node. Only the node's log
+        has the reason, because the caller is not authenticated.
+    example: {leader_api_addr: "https://grove1.example.com:8200", leader_ca_cert: <CA of the listener>, join_token: <join token>}
+
+  - route: GET sys/grove/cluster
+    summary: Names the cluster and the addresses of its leader. A joining node reads it.
+    plain:
+      initialized: (boolean) Whether this node is part of a cluster.
+      node_id: (string) The ID of this node.
+      cluster_id: (string) The ID of the cluster.
+      cluster_name: (string) The name of the cluster.
+      grove_version: (string) The release of Grove that this node runs.
+      cluster_version: (integer) The version of the replicated behavior that is in force. It rises
+        when all members support a newer one.
+      max_cluster_version: (integer) The newest cluster version that this node supports.
+      memory_level: (string) The `level` of the [memory budget](#memory).
+      leader_id: (string) The ID of the leader, or an empty text if there is none.
+      leader_api_address: (string) The API address of the leader.
+      leader_cluster_address: (string) The address at which other nodes reach the leader.
+
+  - route: GET sys/storage/raft/configuration
+    summary: Lists the members of the cluster, and tells which of them vote.
+    description: Without a majority, the node answers within two seconds with what it knows, and
+      adds a warning.
+    data:
+      config: (object) An `index` for Vault's clients, and the `servers`, each with `node_id`,
+        `address`, `leader`, `voter`, `protocol_version` and the `version` of its release.
+
+  - route: POST sys/storage/raft/autopilot/configuration
+    summary: Changes the rules by which the leader judges, promotes and removes nodes.
+    parameters:
+      last_contact_threshold: (default 10s) The silence after which a node is unhealthy.
+      max_trailing_logs: (default 1000) The number of log entries by which a healthy node may be
+        behind.
+      server_stabilization_time: (default 10s) The time for which a new node must be healthy before
+        it gets its vote.
+      cleanup_dead_servers: Removes dead nodes automatically. It needs a `min_quorum` of at least 3.
+      dead_server_last_contact_threshold: (default 24h) The silence after which a node is dead, at
+        least one minute.
+      min_quorum: (default 0) The number of voters below which no dead node is removed.
+      disable_upgrade_migration: (compat) The value `true` is refused.
+    example: {cleanup_dead_servers: true, min_quorum: 3, server_stabilization_time: 1s}
+
+  - route: GET sys/storage/raft/autopilot/configuration
+    summary: Reads the rules of autopilot.
+    echo: true
+    omit: [dr_operation_token]
+    data:
+      last_contact_threshold: (string) The duration as a text, such as `10s`.
+      server_stabilization_time: (string) The duration as a text.
+      dead_server_last_contact_threshold: (string) The duration as a text.
+
+  - route: GET sys/storage/raft/autopilot/state
+    summary: Returns the leader's view of the health of all members.
+    data:
+      healthy: (boolean) Whether all members are healthy.
+      failure_tolerance: (integer) The number of voters that can fail without an outage.
+      leader: (string) The ID of the leader.
+      cluster_version: (integer) The version of the replicated behavior that is in force.
+      voters: (list of string) The IDs of the voters.
+      non_voters: (list of string) The IDs of the permanent non-voters.
+      servers: (map of server) The members, by ID.
+
+  - route: GET sys/grove/memory
+    summary: Reports the memory budget of the state, and what uses it.
+    description: Every node holds the whole state in memory, so the cluster has one budget. When it
+      is used up, new tokens and data get a 503, while lookups, renewals and revocations go on.
+    data:
+      +: memory
+      areas: (map of integer) The used bytes by area of the state.
+      automatic_bytes: (integer) The budget that follows from the memory of the smallest voter.
+      smallest_voter: (string) The ID of that voter.
+      configured_bytes: (integer) The budget that an operator has set, or 0.
+
+  - route: POST sys/grove/memory
+    summary: Sets the memory budget, or returns to the automatic one.
+    description: A warning tells if the budget is too large for the smallest voter, or is already
+      used up.
+    parameters:
+      budget: (required) A size of at least 1 MiB, such as `512MiB` or `2GiB`, or `auto`.
+    example: {budget: 16MiB}
+
+  - route: POST sys/grove/check
+    summary: Compares the states of all nodes at one log index, and verifies the invariants of each.
+    description: The status is 200 even if the check finds a problem, so look at `ok`.
+    data:
+      +: state_check
+
+  - route: GET sys/grove/check
+    summary: Returns the result of the leader's last comparison of the states.
+    description: The leader compares them every `state_check_interval`.
+    data:
+      +: state_check
+
+  - route: POST sys/step-down
+    summary: Makes the leader hand over to another voter.
+    description: Any node accepts the request. The response arrives when another node leads, or has
+      the reason why none can.
+
+  - route: POST sys/storage/raft/remove-peer
+    summary: Removes a node from the cluster.
+    description: The node can return only with an empty data directory. If it is no longer trusted,
+      rotate the authority afterwards.
+    parameters:
+      server_id: (required) The ID of the node.
+    example: {server_id: grove2}
+
+  - route: POST sys/grove/rotate-ca
+    summary: Starts to replace the certificate authority that secures the links between the nodes.
+    description: All certificates of the nodes and the gossip key are replaced too, while the
+      cluster serves. A node that is down delays the rotation. The certificates of the API listeners
+      are not affected.
+    data:
+      +: link_authorities
+
+  - route: GET sys/grove/rotate-ca
+    summary: Describes the authority of the links, and the progress of its rotation.
+    data:
+      +: link_authorities
+
+  - route: POST sys/generate-root/attempt
+    summary: Starts the generation of a root token, for an operator who has access to this node's
+      disk.
+    description: The node writes a key to the file `generate-root.key` in its data directory. The
+      attempt exists only on this node, and lasts ten minutes. `grove operator generate-root`
+      performs all steps.
+    parameters:
+      otp: A one-time pad of `otp_length` characters, with which the token is encoded. By default,
+        Grove generates one and returns it once.
+      pgp_key: (compat) It is refused.
+    plain:
+      +: root_generation
+    errors:
+      400: An attempt is already under way.
+
+  - route: GET sys/generate-root/attempt
+    summary: Tells whether the generation of a root token is under way on this node.
+    plain:
+      +: root_generation
+
+  - route: DELETE sys/generate-root/attempt
+    summary: Cancels the generation of a root token, and deletes its key file.
+
+  - route: POST sys/generate-root/update
+    summary: Completes the generation, and returns the encoded root token.
+    description: The token cannot be renewed.
+    permission: The caller proves its access to the node with the content of the key file.
+    parameters:
+      nonce: (required) The `nonce` of the attempt.
+      key: (required) The content of `generate-root.key`.
+      ttl: (default 1h) The lifetime of the root token, at most 24 hours.
+    plain:
+      +: root_generation
+    errors:
+      400: No attempt is under way, or the nonce or the key is wrong. A wrong key does not end the
+        attempt.
+    example: {nonce: <nonce>, key: <content of generate-root.key>}
+objects:
+  - name: server
+    summary: The health of a member.
+    fields:
+      id: (string) The ID of the node.
+      name: (string) The same ID.
+      address: (string) The address at which other nodes reach it.
+      status: (string) Its present part, which is `leader`, `voter` or `non-voter`.
+      node_type: (string) Whether it is meant to be a `voter` or a `non-voter`.
+      node_status: (string) Whether the other nodes consider it `alive`.
+      healthy: (boolean) Whether it is in contact and has caught up.
+      stable_since: (time) The time at which `healthy` last changed.
+      last_contact: (string) The time since its last contact with the leader, such as `12ms`.
+      last_term: (integer) Its Raft term.
+      last_index: (integer) The last log index of the leader, less the lag of the node.
+      version: (string) The release of Grove that it runs.
+      max_cluster_version: (integer or null) The newest cluster version that it supports, if that is
+        known.
+  - name: memory
+    summary: The memory budget and its use.
+    fields:
+      budget_bytes: (integer) The budget in force, or 0 if there is none.
+      used_bytes: (integer) The memory that counts against it.
+      used_percent: (integer) The used share.
+      level: (string) It is `ok`, `low` from 80 percent on, or `full`.
+      warning: (string) The remedy if the level is not `ok`, and otherwise an empty text.
+  - name: state_check
+    summary: The result of comparing the states of all nodes.
+    fields:
+      ok: (boolean) Whether all nodes have the same sound state.
+      index: (integer) The log index at which they were compared.
+      state_hash: (string) The hash of the majority's state.
+      nodes: (list of object) For each node, its `node_id`, `index`, `state_hash`, `error`, and
+        `state`. That is `ok`, `mismatch` for another hash, `broken` for a violated invariant,
+        `unreachable`, or `unknown` if no majority agrees.
+  - name: link_authorities
+    summary: The certificate authorities of the links between the nodes.
+    fields:
+      rotating: (boolean) Whether a rotation is under way.
+      version: (integer) A number that grows with each step of a rotation.
+      authorities: (list of object) The trusted authorities, each with its `fingerprint`, its
+        `expire_time`, and whether it `signs` new certificates.
+      waiting_for: (list of string) The IDs of the nodes that have not completed the current step.
+  - name: root_generation
+    summary: The state of an attempt to generate a root token.
+    fields:
+      started: (boolean) Whether an attempt is under way.
+      nonce: (string) The ID of the attempt.
+      otp: (string) The one-time pad, only in the response that generated it.
+      otp_length: (integer) The length that a one-time pad must have.
+      complete: (boolean) Whether the token was generated.
+      encoded_token: (string) The root token, combined with the one-time pad by XOR, in base64
+        without padding.
+      encoded_root_token: (string) The same value.
+      progress: (integer) The number of keys that were accepted.
+      required: (integer) It is always 1.
+      pgp_fingerprint: (string) It is always empty.

@@ -1,0 +1,141 @@
+title: Authorization checks and gateways
+summary: Let your own services and reverse proxies ask whether a token may do something.
+intro: |
+  Policies can describe your own applications: paths below `app/` stand for resources outside Grove.
+  A service sends the token of its caller to `sys/grove/authorize`, and asks about a path and a
+  capability. A *gateway* is a reverse proxy, such as nginx or Envoy, that asks about each HTTP
+  request before it passes the request on. The [guide to gateways](../gateways.md) has complete
+  configurations.
+
+  A rule that restricts parameters or demands wrapping grants nothing in these checks, because Grove
+  does not see the request itself. Do not mount a lease engine below `app/`, because the same rules
+  would apply to it.
+parameters:
+  name: (example shop) The name of the gateway, of up to 64 letters, digits, hyphens and
+    underscores.
+routes:
+  - route: GET sys/grove/authorize
+    summary: Checks one capability of the calling token, and answers with the status.
+    description: Unknown parameters are refused.
+    access: token
+    permission: The request consumes a use only with `charge`.
+    parameters:
+      path: (required) The path to ask about, such as `app/shop/orders/7`.
+      capability: (required) One of `create`, `read`, `update`, `patch`, `delete`, `list` and
+        `sudo`.
+      charge: Consumes one use of a limited token if the request is allowed.
+      request_id: An ID of the service's own request, of up to 255 bytes. A repetition within 30
+        seconds consumes no further use.
+      client_address: The IP address of the service's client. A token that is bound to networks must
+        allow it, and the address of the service too.
+      gateway: The name of a gateway whose `trusted_addresses` include the service. The token then
+        needs to allow only `client_address`.
+    response: The status is 200 if the capability is granted. The headers `X-Grove-Accessor` and
+      `X-Grove-Display-Name` describe the token.
+    data:
+      allowed: (boolean) It is true.
+    errors:
+      401: The token is missing, has ended, or is locked.
+      403: The token's policies do not grant the capability.
+    example: {path: app/shop/orders/7, capability: read}
+
+  - route: POST sys/grove/authorize
+    like: GET sys/grove/authorize
+    summary: Checks up to 100 capabilities of the calling token, and describes the token.
+    description: A denial is no error here, so **check `allowed`** and not only the status.
+    access: token
+    permission: The request consumes a use only with `charge`.
+    parameters:
+      questions: (direct; type objects) From 1 to 100 objects with a `path` and a `capability`,
+        instead of these two parameters.
+      path: The path to ask about, if there are no `questions`.
+      capability: The capability to ask about, if there are no `questions`.
+    data:
+      allowed: (boolean) Whether all capabilities are granted.
+      results: (list of object) For each question, its `path` and `capability`, and whether it is
+        `allowed`.
+      token: (authorized_token) The token.
+      index: (integer) The log index of the state that decided.
+    errors:
+      401: The token is missing, has ended, or is locked.
+    example: {questions: [{path: app/shop/orders/7, capability: read}, {path: app/shop/orders/7, capability: delete}]}
+
+  - route: POST sys/grove/gateways/{name}
+    summary: Creates or changes a gateway, which tells Grove how to read the requests of a reverse
+      proxy.
+    description: The proxy must overwrite every header that the gateway names, or its clients can
+      choose the values. Unknown parameters are refused. The preset `ingress-nginx`,
+      `allow_preflight`, `allow_encoded_slash` and `extra_methods` need cluster version 4, so they
+      are refused until all nodes are upgraded.
+    parameters:
+      preset: The kind of proxy, which sets the names of the headers. It is one of `nginx`,
+        `ingress-nginx`, `haproxy`, `traefik`, `caddy` and `envoy`. `nginx` and `haproxy` read
+        `X-Original-Method`, `X-Original-Host` and `X-Original-URI`; `ingress-nginx` reads
+        `X-Original-Method` and `X-Original-URL`; `caddy` and `traefik` read `X-Forwarded-Method`,
+        `X-Forwarded-Host` and `X-Forwarded-Uri`; `envoy` uses gRPC. Without it, `method_header` and
+        `uri_header` are required.
+      path_prefix: (default app/{name}) The start of the paths that policies see. The path of the
+        client's request follows it. It lies below `app/`, and may contain `{host}`, which stands
+        for the host in lower case and without its port.
+      token_from: (default header:X-Vault-Token,bearer) The places where clients may send their
+        token. Each is `bearer`, `header:NAME`, `cookie:NAME` or `query:NAME`.
+      response_headers: (default display_name,accessor) The properties of the token that the proxy
+        gets in `X-Grove-*` headers, percent-encoded. Each is `display_name`, `accessor`, `policies`
+        or `meta.KEY`.
+      charge: Makes each allowed request consume one use of a limited token.
+      request_id_header: The header with the proxy's ID of the request. A repetition within 30
+        seconds consumes no further use.
+      client_address_header: The header with the address of the client. Tokens that are bound to
+        networks need it.
+      trusted_addresses: The networks from which the proxy connects. By default, any address may
+        ask. `client_address_header` needs this parameter.
+      method_header: The header with the method of the client's request. By default, the preset
+        names it.
+      host_header: The header with its host. By default, the preset names it.
+      uri_header: The header with its path and query. By default, the preset names it. Only
+        `X-Original-URL` may hold an absolute URL.
+      allow_preflight: Admits the CORS preflight requests of browsers, which carry no token.
+      allow_encoded_slash: Admits `%2F` in paths if the policies allow every reading of it.
+      extra_methods: Further HTTP methods with the capability that each needs, such as
+        `PROPFIND:read`.
+    example: {preset: nginx, token_from: [bearer], response_headers: [accessor, meta.team]}
+
+  - route: GET sys/grove/gateways/{name}
+    summary: Reads a gateway, with the names of the headers that its preset supplies.
+    echo: true
+
+  - route: LIST sys/grove/gateways
+    summary: Lists the gateways.
+
+  - route: DELETE sys/grove/gateways/{name}
+    summary: Deletes a gateway. Its proxy then gets a 403 for every request.
+
+  - route: GET sys/grove/authorize/{name}
+    summary: Checks the request that a reverse proxy describes in its headers.
+    description: The proxy may use any method. The client's method selects the capability. `GET`,
+      `HEAD` and `OPTIONS` need `read`, `POST` needs `create`, `PUT` needs `update`, `PATCH` needs
+      `patch`, and `DELETE` needs `delete`.
+    access: token
+    permission: Grove looks for the client's token in the places that `token_from` names.
+    content: [application/json]
+    response: The status is 200 if the request is allowed. The body is empty, and the
+      `response_headers` of the gateway describe the token.
+    errors:
+      401: The token is missing, has ended, or is locked, or the request has two different tokens.
+      403: The token's policies do not allow the request, the gateway is unknown, a header is
+        missing or repeated, or the path is ambiguous.
+    headers: {Authorization: Bearer <token>, X-Original-Method: GET, X-Original-URI: /orders/7}
+objects:
+  - name: authorized_token
+    summary: The token of an authorization check. Its name and metadata are those that Grove vouches
+      for, so a holder cannot choose them by creating a child.
+    fields:
+      accessor: (string) The accessor. A batch token has none.
+      display_name: (string) The display name.
+      policies: (list of string) The policies.
+      meta: (map of string or null) The metadata.
+      type: (string) Either `service` or `batch`.
+      limited: (boolean) Whether the number of uses is limited.
+      num_uses: (integer) The number of uses that remain.
+      expire_time: (time or null) The time at which the token expires.
+      bound_cidrs: (list of string) The networks from which it works.

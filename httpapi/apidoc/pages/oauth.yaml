@@ -1,0 +1,239 @@
+title: OAuth2 and identity tokens
+summary: Let other systems check, revoke and obtain tokens by standard protocols, or verify a signed
+  JWT offline.
+intro: |
+  The routes below `sys/grove/oauth2/` speak OAuth2. A *client* is a role of the [AppRole login
+  method](auth-approle.md): its role ID is the client ID, and a secret ID is the client secret. A
+  client sends both by HTTP Basic authentication or in the body. That counts as a login, and the
+  role's policies then decide. These routes answer without the envelope, and their errors are an
+  [oauth_error](#oauth_error).
+
+  The routes below `identity/oidc/` issue *identity tokens*: short-lived JWTs that describe the
+  calling token. A verifier needs only Grove's public keys, but it then does not see revocations and
+  locks.
+parameters:
+  token_type_hint: (compat) It has no effect.
+routes:
+  - route: POST sys/grove/oauth2/config
+    summary: Chooses the AppRole mount that authenticates OAuth2 clients.
+    parameters:
+      approle_mount: (required) The path of the mount, without `auth/`. Until it is written, it is
+        `approle`.
+    errors:
+      400: No AppRole method is enabled at the path.
+    example: {approle_mount: clients}
+
+  - route: GET sys/grove/oauth2/config
+    summary: Reads which AppRole mount authenticates OAuth2 clients.
+    echo: true
+
+  - route: POST sys/grove/oauth2/token
+    summary: Issues a token to a client (RFC 6749, client credentials).
+    access: credentials
+    body: form
+    parameters:
+      grant_type: (direct; type string; required) It must be `client_credentials`.
+      client_id: (direct; type string) The role ID of the client, unless it uses Basic
+        authentication.
+      client_secret: (direct; type string) A secret ID of the client, unless it uses Basic
+        authentication.
+      scope: (direct; type string; compat) It is refused, because the token gets the policies of the
+        role.
+    plain:
+      access_token: (string) The token.
+      token_type: (string) It is always `Bearer`.
+      expires_in: (seconds) The lifetime of the token.
+      scope: (string; optional) Its policies, separated by spaces.
+    errors:
+      401: The credentials are missing or wrong.
+    example: {grant_type: client_credentials, client_id: shop, client_secret: <client secret>}
+
+  - route: POST sys/grove/oauth2/introspect
+    summary: Tells whether a token or an identity token is valid, and describes it (RFC 7662).
+    description: It works for the tokens of all clients, and consumes none of their uses. It does
+      not tell why a token is inactive.
+    access: client
+    body: form
+    parameters:
+      token: (required) The token or identity token to check.
+      scope: The scopes that the token must have, separated by spaces. A token that lacks one is
+        inactive. The scopes of a token are its policies.
+      client_address: The IP address of the token's bearer. A token that is bound to networks is
+        inactive without it.
+      client_id: (direct; type string) The role ID of the client, unless it uses Basic
+        authentication or a token.
+      client_secret: (direct; type string) A secret ID of that client.
+    plain:
+      active: (boolean) Whether the token is valid. If it is not, the other fields are absent.
+      sub: (string; optional) The accessor.
+      username: (string; optional) The display name that Grove vouches for.
+      scope: (string; optional) The policies, percent-encoded and separated by spaces.
+      meta: (map of string; optional) The metadata that Grove vouches for.
+      token_type: (string; optional) It is `Bearer`.
+      iat: (integer; optional) The time of the creation, in seconds since 1970.
+      exp: (integer; optional) The time at which the token or one of its ancestors expires.
+      num_uses: (integer; optional) The remaining uses of a limited token.
+      "*": (any) The claims of an identity token.
+    errors:
+      401: The caller's credentials are missing or wrong, or its token lacks the capability.
+      403: The policies of the client's role lack the capability.
+    example: {token: <token>}
+
+  - route: POST sys/grove/oauth2/revoke
+    summary: Revokes a token with its descendants (RFC 7009).
+    description: It works for the tokens of all clients. An unknown token is no error.
+    access: client
+    body: form
+    parameters:
+      token: (required) The token to revoke.
+      client_id: (direct; type string) The role ID of the client, unless it uses Basic
+        authentication or a token.
+      client_secret: (direct; type string) A secret ID of that client.
+    response: The body is an empty object.
+    plain: {}
+    errors:
+      400: With `unsupported_token_type`, the token is a batch token or an identity token. Revoke
+        the token that issued it.
+    example: {token: <token>}
+
+  - route: POST identity/oidc/config
+    summary: Sets the address by which clients and verifiers reach the cluster.
+    description: The issuer of identity tokens is this address followed by `/v1/identity/oidc`.
+    parameters:
+      issuer: The scheme, host and port, without a path. If it is empty, Grove uses the `api_addr`
+        of the node with the lowest ID.
+    status: 200
+    may_be_empty: true
+    response: A warning names the issuer that verifiers must expect.
+    example: {issuer: "https://grove.example.com"}
+
+  - route: GET identity/oidc/config
+    summary: Reads the address by which clients and verifiers reach the cluster.
+    echo: true
+
+  - route: POST identity/oidc/key/{name}
+    summary: Creates or changes a key that signs identity tokens.
+    description: Grove generates the key and never reveals its private part. There can be 64 keys.
+    parameters:
+      name: (example main) The name of the key.
+      allowed_client_ids: The client IDs of the roles that may use the key. A `*` allows all. By
+        default, none may.
+      algorithm: (default RS256) One of `RS256`, `RS384`, `RS512`, `ES256`, `ES384`, `ES512` and
+        `EdDSA`. A change rotates the key.
+      rotation_period: (default 24h) The time between automatic rotations, at least one minute.
+      verification_ttl: (default 24h) The time for which a public key stays published after its
+        rotation. It cannot be shorter than the `ttl` of a role that uses the key.
+    example: {allowed_client_ids: [shop], algorithm: ES256}
+
+  - route: GET identity/oidc/key/{name}
+    like: POST identity/oidc/key/{name}
+    summary: Reads the settings of a key.
+    echo: true
+
+  - route: LIST identity/oidc/key
+    summary: Lists the keys.
+
+  - route: DELETE identity/oidc/key/{name}
+    like: POST identity/oidc/key/{name}
+    summary: Deletes a key. The identity tokens that it has signed can no longer be verified.
+    errors:
+      400: A role still uses the key.
+
+  - route: POST identity/oidc/key/{name}/rotate
+    summary: Rotates a key now.
+    description: The next key is always published in advance. After a leak, rotate twice with a
+      `verification_ttl` of 0.
+    parameters:
+      name: (example main) The name of the key.
+      verification_ttl: The time for which the old public key stays published. By default, it is the
+        setting of the key.
+
+  - route: POST identity/oidc/role/{name}
+    summary: Creates or changes a role, which describes the identity tokens for one audience.
+    description: There can be 1,024 roles.
+    parameters:
+      name: (example shop) The name of the role.
+      key: (required) The name of the key that signs the tokens. It must allow the client ID.
+      client_id: The audience of the tokens, in their claim `aud`. By default, it is random.
+      ttl: (default 5m) The lifetime of an identity token. It never outlives the token that asked
+        for it.
+      template: Further claims as a JSON object, as it is or in base64. A value can be
+        `{{time.now}}`, `{{time.now.plus.1h}}`, `{{token.accessor}}`, `{{token.display_name}}`,
+        `{{token.policies}}`, `{{token.path}}`, `{{token.role}}`, `{{token.meta}}` or
+        `{{token.meta.KEY}}`.
+    example: {key: main, client_id: shop, template: '{"policies": {{token.policies}}}'}
+
+  - route: GET identity/oidc/role/{name}
+    like: POST identity/oidc/role/{name}
+    summary: Reads a role.
+    echo: true
+
+  - route: LIST identity/oidc/role
+    summary: Lists the roles.
+
+  - route: DELETE identity/oidc/role/{name}
+    like: POST identity/oidc/role/{name}
+    summary: Deletes a role.
+
+  - route: GET identity/oidc/token/{name}
+    summary: Issues an identity token that describes the calling token.
+    description: Its claim `sub` is the accessor of the caller. It has no limit on uses or networks.
+    parameters:
+      name: (example shop) The name of the role.
+    data:
+      token: (string) The signed JWT.
+      client_id: (string) Its audience.
+      ttl: (seconds) Its lifetime.
+    errors:
+      400: The role does not exist, its key does not allow its client ID, or the caller is a batch
+        token.
+
+  - route: POST identity/oidc/introspect
+    summary: Verifies an identity token, and checks that the token behind it is alive and not
+      locked.
+    parameters:
+      token: (required) The identity token.
+      client_id: The audience that the token must have. By default, any is accepted.
+    plain:
+      active: (boolean) Whether the identity token is valid.
+      error: (string; optional) The reason if it is not.
+    example: {token: <identity token>, client_id: shop}
+
+  - route: GET identity/oidc/.well-known/keys
+    summary: Returns the public keys that verify identity tokens, as a JSON Web Key Set.
+    description: Verifiers may cache it for five minutes, or until the next rotation if that is
+      sooner.
+    plain:
+      keys: (list of object) The current, the next and the recently rotated keys.
+
+  - route: GET identity/oidc/.well-known/openid-configuration
+    summary: Describes the issuer for OpenID Connect discovery.
+    plain:
+      +: issuer_metadata
+
+  - route: GET .well-known/oauth-authorization-server/v1/identity/oidc
+    like: GET identity/oidc/.well-known/openid-configuration
+    summary: Describes the issuer for OAuth2 discovery (RFC 8414). The path is also served without
+      `/v1/`.
+
+  - route: GET .well-known/oauth-authorization-server
+    like: GET identity/oidc/.well-known/openid-configuration
+    summary: Describes the server for OAuth2 clients that know only its address. The path is also
+      served without `/v1/`.
+    description: The `issuer` in this response has no path.
+objects:
+  - name: issuer_metadata
+    summary: The addresses and abilities of the issuer.
+    fields:
+      issuer: (string) The name of the issuer.
+      jwks_uri: (string) The address of the public keys.
+      token_endpoint: (string) The address at which clients obtain tokens.
+      introspection_endpoint: (string) The address at which they check tokens.
+      revocation_endpoint: (string) The address at which they revoke tokens.
+      "*": (list of string) The supported grants, algorithms and ways to authenticate, in fields
+        whose names end with `_supported`.
+  - name: oauth_error
+    summary: The body of a failed OAuth2 request.
+    fields:
+      error: (string) The error code of OAuth2, such as `invalid_client` or `invalid_request`.
+      error_description: (string) The reason in words.

@@ -1,0 +1,180 @@
+title: Policies
+summary: Write the rules that decide what tokens may do, test them, and define how passwords are
+  generated.
+intro: |
+  A *policy* is a named list of rules. Each rule grants capabilities on a path, and a token may do
+  only what one of its policies grants:
+
+  ```hcl
+  path "database/creds/reader" { capabilities = ["read"] }
+  path "app/shop/orders/*"     { capabilities = ["read", "create"] }
+  ```
+
+  The capabilities are `create`, `read`, `update`, `patch`, `delete`, `list`, `sudo` and `deny`. A
+  `*` at the end of a path matches any rest, and a `+` matches one segment. Two policies are built
+  in: `root` allows everything, and `default` lets a token manage itself.
+
+  A *password policy* is something else: it describes the passwords that Grove generates for
+  databases.
+parameters:
+  name: (example shop) The name of the policy. Grove converts it to lower case.
+  paths: (required) The paths to ask about, without `/v1/`.
+  path: (compat) The deprecated name of `paths`.
+routes:
+  - route: POST sys/policies/acl/{name}
+    summary: Creates or replaces a policy.
+    description: The change applies at once to all tokens that have the policy. The response warns
+      of rules that cannot have the intended effect.
+    parameters:
+      policy: (required) The text of the policy in HCL or JSON, as it is or in base64. It has at
+        most 1 MiB.
+    errors:
+      400: The text has a mistake, or the name is `root` or `response-wrapping`.
+    example: {policy: 'path "app/shop/orders/*" { capabilities = ["read"] }'}
+
+  - route: GET sys/policies/acl/{name}
+    summary: Reads a policy.
+    data:
+      name: (string) The name of the policy.
+      policy: (string) Its text as it was written. That of `root` is empty.
+
+  - route: LIST sys/policies/acl
+    summary: Lists the policies.
+
+  - route: DELETE sys/policies/acl/{name}
+    summary: Deletes a policy.
+    description: Tokens keep its name, which grants nothing until a policy with that name is written
+      again. If tokens, roles or users have the policy, the header `X-Grove-Warning` says so. That
+      search covers 1,048,576 tokens, and 65,536 roles and users.
+    errors:
+      400: The policy is built in.
+
+  - route: POST sys/grove/explain
+    summary: Tells whether a request would be allowed, and which rules decide.
+    description: The subject is the calling token, unless the request has one of `policies`,
+      `accessor` and `token`. Unknown parameters are refused.
+    permission: It must also be allowed to read each policy of the subject at
+      `sys/policies/acl/{name}`, and to look up the subject's token at `auth/token/lookup` or
+      `auth/token/lookup-accessor`.
+    parameters:
+      path: (required) The path of the request, without `/v1/`.
+      capability: (required) One of `create`, `read`, `update`, `patch`, `delete`, `list` and
+        `sudo`.
+      policies: Asks about a token that has exactly these policies.
+      accessor: Asks about the token with this accessor.
+      token: Asks about this token.
+      parameters: The parameters of the request, for rules that restrict them.
+      wrap_ttl: The `X-Vault-Wrap-TTL` of the request, for rules that demand wrapping.
+    data:
+      allowed: (boolean) Whether the request would be allowed.
+      reason: (string) An allowed request has `granted`, `root`, or `public` for a route that checks
+        no policy. A refused one has `no_rule`, `deny`, `missing_capability`, `missing_sudo`,
+        `parameters`, `wrapping` or `locked`. Below `app/`, `conditional` means that a gateway
+        cannot check the rule's conditions, and `other_spelling` that a rule forbids the path in
+        another letter case or with a final slash.
+      path: (string) The path as policies see it.
+      policies: (list of string or null) The policies of the subject.
+      rules: (list of rule) The rules that match the path, with the deciding ones first.
+    errors:
+      403: The caller may not read one of the policies, or may not look up the token. The message
+        names the missing capability.
+    example: {path: app/shop/orders/7, capability: delete, policies: [shop]}
+
+  - route: POST sys/capabilities
+    summary: Lists the capabilities of a token on some paths.
+    parameters:
+      token: (required) The token to ask about.
+    data:
+      "*": (list of string) The capabilities, by path. They are `deny` if there are none, and `root`
+        for a root token.
+      capabilities: (list of string; optional) The same list, if the request has one path.
+    example: {token: <token>, paths: [auth/token/lookup-self, sys/audit]}
+
+  - route: POST sys/capabilities-self
+    like: POST sys/capabilities
+    summary: Lists the capabilities of the calling token on some paths.
+    parameters:
+      token: (compat) It has no effect.
+    example: {paths: [auth/token/lookup-self]}
+
+  - route: POST sys/capabilities-accessor
+    like: POST sys/capabilities
+    summary: Lists the capabilities of the token that has an accessor.
+    parameters:
+      accessor: (required) The accessor of the token to ask about.
+    example: {accessor: <accessor>, paths: [auth/token/lookup-self]}
+
+  - route: GET sys/internal/ui/resultant-acl
+    summary: Returns the combined rules of the calling token, for user interfaces.
+    data:
+      root: (boolean) Whether the token may do everything. The other fields are then absent.
+      exact_paths: (map of object; optional) The `capabilities` and conditions of the rules without
+        a wildcard, by path.
+      glob_paths: (map of object; optional) Those of the rules with a wildcard.
+
+  - route: POST sys/policies/password/{name}
+    summary: Creates or replaces a password policy.
+    parameters:
+      name: (example long) The name of the password policy.
+      policy: (required) The text in HCL, as it is or in base64. It has a `length` of 4 to 100, and
+        one or more blocks `rule "charset"`, each with a `charset` and an optional `min-chars`.
+    example: {policy: "length = 32\nrule \"charset\" { charset = \"ABCDEFGHJKLMNPQRSTUVWXYZ23456789\" }"}
+
+  - route: GET sys/policies/password/{name}
+    like: POST sys/policies/password/{name}
+    summary: Reads a password policy.
+    data:
+      policy: (string) The text of the policy.
+
+  - route: GET sys/policies/password/{name}/generate
+    like: POST sys/policies/password/{name}
+    summary: Generates a password by a password policy.
+    data:
+      password: (string) A new random password. Grove does not store it.
+
+  - route: LIST sys/policies/password
+    summary: Lists the password policies.
+
+  - route: DELETE sys/policies/password/{name}
+    like: POST sys/policies/password/{name}
+    summary: Deletes a password policy.
+    description: Database connections that name it cannot generate passwords until it exists again.
+
+  - route: POST sys/policy/{name}
+    like: POST sys/policies/acl/{name}
+    summary: Creates or replaces a policy. This is the older path of `sys/policies/acl/{name}`.
+    parameters:
+      rules: (compat) The deprecated name of `policy`.
+
+  - route: GET sys/policy/{name}
+    summary: Reads a policy at its older path.
+    data:
+      name: (string) The name of the policy.
+      rules: (string) Its text.
+
+  - route: GET sys/policy
+    summary: Lists the policies at their older path.
+    data:
+      keys: (list of string) The names.
+      policies: (list of string) The same names.
+
+  - route: LIST sys/policy
+    summary: Lists the policies at their older path, as `GET` does.
+    data:
+      keys: (list of string) The names.
+      policies: (list of string) The same names.
+
+  - route: DELETE sys/policy/{name}
+    like: DELETE sys/policies/acl/{name}
+    summary: Deletes a policy at its older path.
+objects:
+  - name: rule
+    summary: A rule of a policy that matches a path.
+    fields:
+      policy: (string) The name of the policy.
+      line: (integer) The line of the rule in its text.
+      pattern: (string) The path of the rule.
+      capabilities: (list of string) The capabilities of the rule.
+      conditional: (boolean) Whether the rule restricts parameters or wrapping.
+      decides: (boolean) It is false if a more specific pattern has priority, or if a `deny`
+        replaces the rule.

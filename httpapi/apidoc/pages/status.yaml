@@ -1,0 +1,165 @@
+title: Health and monitoring
+summary: Ask a node about its health, its leader, its metrics and its profiles.
+intro: |
+  These routes describe the node that receives the request. Health, leader, members, metrics and
+  profiles are answered even while the cluster has no majority. Several fields exist only because
+  Vault's clients expect them, and are constant.
+routes:
+  - route: GET sys/health
+    summary: Tells a load balancer whether this node can serve requests.
+    description: Every healthy node answers 200, because every node serves reads and writes. The
+      request is never queued or audited. A query parameter can replace a status by any other from
+      100 to 999.
+    parameters:
+      activecode: (direct; type integer; default 200) The status of a healthy node.
+      haunhealthycode: (direct; type integer; default 474) The status of a node that has no leader
+        or is far behind it.
+      uninitcode: (direct; type integer; default 501) The status of a node that is not part of a
+        cluster yet.
+      removedcode: (direct; type integer; default 530) The status of a node that was removed from
+        its cluster.
+      sealedcode: (direct; type integer; compat) It has no effect.
+      standbycode: (direct; type integer; compat) It has no effect.
+      performancestandbycode: (direct; type integer; compat) It has no effect.
+      drsecondarycode: (direct; type integer; compat) It has no effect.
+      standbyok: (direct; type boolean; compat) It has no effect.
+      perfstandbyok: (direct; type boolean; compat) It has no effect.
+    any_status: true
+    response: The body is the same for every status.
+    plain:
+      +: node_identity
+      standby: (boolean) It is true until the node is initialized.
+      server_time_utc: (integer) The time of the node, in seconds since 1970.
+      clock_skew_ms: (integer) The difference between its clock and the median of the voters'
+        clocks.
+      performance_standby: (boolean) It is always false.
+      enterprise: (boolean) It is always false.
+      replication_performance_mode: (string) It is always `disabled`.
+      replication_dr_mode: (string) It is always `disabled`.
+      replication_primary_canary_age_ms: (integer) It is always 0.
+      echo_duration_ms: (integer) It is always 0.
+    errors:
+      474: The node has had no leader for five seconds, or its state is not confirmed as current.
+      501: The node is not initialized and has not joined a cluster.
+      530: The node was removed from its cluster.
+
+  - route: HEAD sys/health
+    summary: Answers with the status of `GET`, without a body. It takes the same parameters.
+    any_status: true
+    response: There is no body.
+    plain: {}
+
+  - route: GET sys/seal-status
+    summary: Describes the node in the form that `vault status` expects.
+    description: Vault must be unsealed with keys after each start. Grove has no such step.
+    plain:
+      +: node_identity
+      storage_type: (string) It is always `raft`.
+      type: (string) It is always `shamir`.
+      t: (integer) It is always 1.
+      n: (integer) It is always 1.
+      progress: (integer) It is always 0.
+      nonce: (string) It is always empty.
+      migration: (boolean) It is always false.
+      recovery_seal: (boolean) It is always false.
+      build_date: (time) It is always the start of 1970, so that equal sources give equal binaries.
+
+  - route: GET sys/leader
+    summary: Tells which node this node takes for the leader.
+    description: The leader is the node that orders all writes. Clients need not know it.
+    plain:
+      is_self: (boolean) Whether this node is the leader.
+      leader_address: (string) The API address of the leader, or an empty text if there is none.
+      leader_cluster_address: (string) The address at which other nodes reach the leader.
+      active_time: (time) The time at which this node became the leader, or the year 1 on other
+        nodes.
+      raft_committed_index: (integer) The last log entry that this node knows to be committed.
+      raft_applied_index: (integer) The last log entry that it has applied.
+      ha_enabled: (boolean) It is always true.
+      performance_standby: (boolean) It is always false.
+      performance_standby_last_remote_wal: (integer) It is always 0.
+
+  - route: GET sys/ha-status
+    summary: Lists the nodes with their addresses and versions.
+    data:
+      nodes: (list of node) The members of the cluster.
+
+  - route: GET sys/metrics
+    summary: Returns the [metrics](metrics.md) of this node.
+    parameters:
+      format: With `prometheus`, the response has the text format of Prometheus. By default, it is
+        JSON, unless the header `Accept` asks for Prometheus or OpenMetrics.
+    content: [text/plain]
+    plain:
+      Timestamp: (string) The time of the node.
+      Gauges: (list of object) The gauges, each with `Name`, `Labels` and `Value`.
+      Counters: (list of object) The counters, each with `Name`, `Labels` and `Count`.
+      Samples: (list of object) The histograms and summaries, each with `Name`, `Labels`, `Count`,
+        `Sum` and `Mean`.
+      Points: (list of object) It is always empty.
+    example: {format: prometheus}
+
+  - route: GET sys/grove/stats
+    summary: Returns the figures that `grove top` shows. They are cheap enough to read every second.
+    data:
+      node_id: (string) The ID of this node.
+      time: (time) Its time.
+      index: (integer) The last log entry that it has applied.
+      tokens: (integer) The number of live service tokens.
+      leases: (integer) The number of live leases.
+      locks: (integer) The number of locks.
+      revocations: (map of integer) The numbers of `pending`, `retrying` and `parked` revocations.
+      memory: (memory) The memory budget and its use.
+      counters: (map of integer) The `requests` of this node, with those that were `refused` or have
+        `failed`, and the cluster's totals of tokens that were `created` or have `ended`, and of
+        consumed `uses`.
+
+  - route: GET sys/internal/counters/tokens
+    summary: Counts the live service tokens.
+    data:
+      counters: (map of map of integer) The number, in `service_tokens.total`.
+
+  - route: LIST sys/version-history
+    summary: Returns the version of this node. Grove does not record earlier ones.
+    data:
+      keys: (list of string) The version.
+      key_info: (map of object) Constant dates for Vault's clients, by version.
+
+  - route: GET sys/pprof/{profile}
+    summary: Returns a profile of this node's process for `go tool pprof`, or a trace for `go tool
+      trace`.
+    parameters:
+      profile: (example heap) One of `allocs`, `block`, `goroutine`, `heap`, `mutex`,
+        `threadcreate`, `trace`, and `profile` for the CPU.
+      seconds: (default 30) The duration of a CPU profile or a trace, at most five minutes.
+      debug: (default 0) With 1 or 2, the other profiles are readable text.
+    content: [application/octet-stream, text/plain]
+    response: The body is the profile.
+    errors:
+      503: A CPU profile or a trace is already running on this node.
+objects:
+  - name: node_identity
+    summary: The version of a node, and the cluster that it belongs to.
+    fields:
+      initialized: (boolean) Whether the node is part of a cluster.
+      sealed: (boolean) It is true until the node is initialized. Grove is never sealed afterwards.
+      version: (string) The version of Vault's API that Grove serves, followed by `+grove.` and its
+        own release.
+      cluster_name: (string; optional) The name of the cluster.
+      cluster_id: (string; optional) The ID of the cluster.
+      removed_from_cluster: (boolean) Whether the node was removed from its cluster.
+  - name: node
+    summary: A member of the cluster.
+    fields:
+      node_id: (string) The ID of the node.
+      hostname: (string) The name of its machine.
+      api_address: (string) The address of its API.
+      cluster_address: (string) The address at which other nodes reach it.
+      active_node: (boolean) Whether it is the leader.
+      version: (string) The version of Grove that it runs.
+      upgrade_version: (string) The same version.
+      clock_skew_ms: (integer) The difference between its clock and the median of the voters'
+        clocks.
+      last_echo: (time or null) It is always null.
+      echo_duration_ms: (integer) It is always 0.
+      replication_primary_canary_age_ms: (integer) It is always 0.

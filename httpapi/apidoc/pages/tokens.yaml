@@ -1,0 +1,238 @@
+title: Tokens
+summary: Create, look up, renew and revoke tokens, and manage token roles.
+intro: |
+  A *token* is the secret with which a client proves who it is. It carries policies, which decide
+  what it may do, and it ends when its lifetime (TTL) is over, when it has spent its uses, or when
+  it is revoked. A token that creates another becomes its *parent*, and all descendants end with it.
+  A token without a parent is an *orphan*.
+
+  Each token has an *accessor*, a public name with which operators can look it up, renew it and
+  revoke it, but not use it. This holds for *service tokens*, the default type. A *batch token*
+  carries its own data and is not stored, so it has no accessor and cannot be renewed or revoked
+  individually.
+parameters:
+  token: (required) The token.
+  accessor: (required) The accessor of the token.
+  increment: The new lifetime, counted from now, so it can also shorten the token. By default, it is
+    the lifetime that the token was created with. A periodic token always gets its period.
+  role_name: (example api-key) The name of the token role. It consists of letters, digits and
+    underscores, with dots and dashes between them.
+routes:
+  - route: POST auth/token/create
+    summary: Creates a child of the calling token.
+    permission: The parameters `id`, `no_parent` and `period`, and policies that the caller lacks,
+      also need `sudo`.
+    parameters:
+      policies: The policies of the token, which must be among those of the caller. By default, it
+        gets all of the caller's.
+      no_default_policy: Keeps Grove from adding the policy `default`, which lets a token look up,
+        renew and revoke itself.
+      ttl: (type duration) The lifetime. By default, it is the `default_lease_ttl` of the mount
+        `auth/token`; a token with the policy `root` does not expire by default.
+      renewable: (default true) Whether the token can be renewed.
+      explicit_max_ttl: (type duration) A hard limit of the lifetime, which neither renewals nor a
+        period can exceed.
+      period: (type duration) Makes the token periodic. It then lives for as long as it is renewed
+        within this time.
+      num_uses: (default 0) The number of requests that the token can make. 0 means no limit.
+      display_name: A name for lists and audit records. Grove puts `token-` before it, and replaces
+        characters other than letters and digits by dashes.
+      meta: Metadata for searches, audit records and applications. Gateways, introspection and
+        identity tokens show the creator's value for a key that the creator has too, unless the
+        request has `sudo` or uses a role.
+      type: (default service) Either `service` or `batch`.
+      no_parent: Makes the token an orphan.
+      id: The token itself, instead of a random one. It must not contain a dot.
+      lease: (type duration; compat) The deprecated name of `ttl`.
+      entity_alias: (compat) It is refused, because Grove has no entities.
+    issues: auth
+    errors:
+      400: The request names policies that the caller lacks, or a parameter that needs `sudo`. Batch
+        tokens and tokens with a limited number of uses cannot create tokens.
+    example: {policies: [web], ttl: 1h, display_name: shop, meta: {team: a}}
+
+  - route: POST auth/token/create-orphan
+    like: POST auth/token/create
+    summary: Creates a token without a parent, which outlives its creator.
+    permission: The parameters `id` and `period`, and policies that the caller lacks, also need
+      `sudo`.
+
+  - route: GET auth/token/lookup-self
+    summary: Describes the calling token.
+    parameters:
+      token: (compat) It has no effect.
+    data:
+      +: token
+      id: (string) The calling token.
+
+  - route: POST auth/token/lookup-self
+    like: GET auth/token/lookup-self
+    summary: Describes the calling token, as `GET` does.
+    data:
+      +: token
+      id: (string) The calling token.
+
+  - route: POST auth/token/lookup
+    summary: Describes a token, without consuming one of its uses.
+    parameters:
+      token: The token to describe. By default, it is the calling token.
+    data:
+      +: token
+      id: (string) The token.
+    errors:
+      403: With the message `bad token`, the token has ended or never existed.
+    example: {token: <token>}
+
+  - route: GET auth/token/lookup
+    like: POST auth/token/lookup
+    summary: Describes a token, as `POST` does.
+    description: Prefer `POST`, because proxies write queries to their logs.
+    parameters:
+      token: The token to describe. By default, it is the calling token.
+    data:
+      +: token
+      id: (string) The token.
+    example: {token: <token>}
+
+  - route: POST auth/token/lookup-accessor
+    summary: Describes the token that has an accessor.
+    data:
+      +: token
+      id: (string) It is empty, because an accessor does not reveal its token.
+    errors:
+      400: No live token has this accessor.
+    example: {accessor: <accessor>}
+
+  - route: LIST auth/token/accessors
+    summary: Lists the accessors of all live tokens.
+    description: The response is not paged. [`sys/grove/tokens`](search.md#get-sysgrovetokens)
+      filters, sorts and pages.
+    data:
+      keys: (list of string) The accessors.
+
+  - route: POST auth/token/renew
+    summary: Extends the lifetime of a token.
+    description: If the maximum lifetime shortens the renewal, the response has a warning. A token
+      from a login is renewed by the current settings of its user or role.
+    issues: auth
+    errors:
+      400: The token has ended or is not renewable. A renewal is also refused if the token's user or
+        role was deleted or has other policies now.
+    example: {token: <token>, increment: 2h}
+
+  - route: POST auth/token/renew-self
+    like: POST auth/token/renew
+    summary: Extends the lifetime of the calling token.
+    parameters:
+      token: (compat) It has no effect.
+    example: {increment: 2h}
+
+  - route: POST auth/token/renew-accessor
+    like: POST auth/token/renew
+    summary: Extends the lifetime of the token that has an accessor.
+    example: {accessor: <accessor>, increment: 2h}
+
+  - route: POST auth/token/revoke
+    summary: Revokes a token with all its descendants, their leases and their cubbyholes.
+    description: When the response arrives, every node refuses these tokens. An unknown token is no
+      error.
+    errors:
+      400: The token is a batch token. Revoke its parent or its path instead.
+    example: {token: <token>}
+
+  - route: POST auth/token/revoke-self
+    summary: Revokes the calling token with all its descendants.
+
+  - route: POST auth/token/revoke-accessor
+    summary: Revokes the token that has an accessor, with all its descendants.
+    description: An unknown accessor causes only a warning.
+    example: {accessor: <accessor>}
+
+  - route: POST auth/token/revoke-orphan
+    summary: Revokes one token, and turns its children into orphans.
+    errors:
+      400: The token has ended or never existed, or a lock covers its descendants.
+    example: {token: <token>}
+
+  - route: POST auth/token/roles/{role_name}
+    schema: token-role
+    summary: Creates or changes a token role.
+    description: A token role lets its users create tokens with fixed settings, even with policies
+      that they lack themselves. A policy then needs to grant only `auth/token/create/{role_name}`.
+    parameters:
+      allowed_policies: The policies that the tokens can have. A request that names none gets all of
+        these. Without any allowed policies, the tokens can have those of their creator.
+      orphan: Makes the tokens orphans, so that they outlive their creator.
+      renewable: Whether the tokens can be renewed.
+      token_type: The type of the tokens. A request can override a type that starts with `default-`.
+        A role of the type `batch` must create orphans that are not renewable.
+      path_suffix: A last segment for the source path of the tokens, such as `v2`. The tokens with
+        one suffix can be [revoked together](leases.md#post-sysleasesrevoke-prefixprefix).
+      explicit_max_ttl: The deprecated name of `token_explicit_max_ttl`.
+    example: {allowed_policies: [web], orphan: true, token_explicit_max_ttl: 720h}
+
+  - route: GET auth/token/roles/{role_name}
+    summary: Reads a token role.
+    echo: true
+    data:
+      name: (string) The name of the role.
+      token_bound_cidrs: (list of string; optional) The networks, if the role has any.
+      token_num_uses: (integer; optional) The number of uses, if the role limits it.
+
+  - route: LIST auth/token/roles
+    summary: Lists the token roles.
+
+  - route: DELETE auth/token/roles/{role_name}
+    summary: Deletes a token role.
+    description: Its tokens stay valid until they expire, but cannot be renewed.
+
+  - route: POST auth/token/create/{role_name}
+    like: POST auth/token/create
+    summary: Creates a token with the settings of a token role.
+    description: The role decides about the parent and the networks, and limits the policies. If
+      both the request and the role set a period, a hard limit of the lifetime or a number of uses,
+      the smaller value applies.
+    permission: The parameters `id` and `period` also need `sudo`.
+    parameters:
+      policies: The policies of the token, which the role must allow. By default, it gets the
+        `allowed_policies` of the role.
+      no_parent: (compat) It has no effect, because the role decides.
+    errors:
+      400: The role does not exist, or does not allow one of the policies.
+    example: {ttl: 24h, meta: {customer: acme}}
+
+  - route: POST auth/token/tidy
+    summary: Does nothing, because Grove leaves nothing to clean up. It exists for Vault's scripts.
+    status: 202
+    response: The status is 202, and the envelope has only a warning.
+objects:
+  - name: token
+    summary: The properties of a token.
+    fields:
+      accessor: (string) The public name of the token. A batch token has none.
+      display_name: (string) The name for lists and audit records.
+      path: (string) The source path, at which the token was created, such as
+        `auth/userpass/login/amy`.
+      role: (string; optional) The token role that created it.
+      type: (string) Either `service` or `batch`.
+      policies: (list of string) The policies.
+      meta: (map of string or null) The metadata.
+      orphan: (boolean) Whether the token has no parent.
+      num_uses: (integer) The number of uses that remain. It is 0 for a token without a limit, and
+        in the response to the last use.
+      bound_cidrs: (list of string; optional) The networks from which the token works.
+      ttl: (seconds) The remaining lifetime, or 0 if the token never expires.
+      expire_time: (time or null) The time at which the token expires.
+      creation_time: (integer) The time of the creation, in seconds since 1970.
+      issue_time: (time; optional) The same time as a text. The first root token has none.
+      creation_ttl: (seconds) The lifetime that the token was created with.
+      explicit_max_ttl: (seconds) The hard limit of the lifetime, or 0.
+      period: (seconds; optional) The period that the token was created with.
+      renewable: (boolean; optional) Whether the token can be renewed.
+      last_renewal: (time; optional) The time of the last renewal.
+      last_renewal_time: (integer; optional) The same time in seconds since 1970.
+      last_used: (time; optional) The time of the last use, accurate to five minutes.
+      locks: (list of string; optional) The [locks](search.md#post-sysgrovelocksname) that suspend
+        the token.
+      entity_id: (string) An ID that is equal for all logins of one user at one mount. It is empty
+        for other tokens.

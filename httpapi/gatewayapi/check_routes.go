@@ -1,0 +1,15 @@
+package gatewayapi
+
+import (
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// CheckRoutes declares the authorization checks for the reference. They have no handlers, because a
+// Check serves them outside of the route table.
+func CheckRoutes() []request.Route {
+	return []request.Route{
+		{Path: Path, Unauthenticated: true, Ops: request.Ops{acl.Read: {Fields: checkFields}, acl.Update: {Fields: checkFields}}},
+		{Path: Path + "/{name}", Unauthenticated: true, Ops: request.Ops{acl.Read: {}}},
+	}
+}

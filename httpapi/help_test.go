@@ -1,0 +1,154 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/httpapi/helpapi"
+	"github.com/tokengrove/grove/test/openapitest"
+)
+
+const openAPIPath = "sys/internal/specs/openapi"
+
+func TestHelpDescribesAPath(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, allEngines)
+	s.post(rootID, "sys/auth/a/b", obj{"type": "approle"}).want(204)
+	for _, tt := range []struct{ path, want, without, below string }{
+		{path: "auth/token/create", want: "explicit_max_ttl (duration)", below: "auth/token/create/{role_name}"},
+		{path: "auth/token/roles/web", want: "or `create` if nothing exists", without: "LIST"},
+		{path: "auth/token/roles/{role_name}", want: "DELETE auth/token/roles/{role_name}"},
+		{path: "auth/token/roles/", want: "LIST auth/token/roles", below: "auth/token/roles/{role_name}"},
+		{path: "sys/auth/x/y/tune", want: "POST sys/auth/{path}/tune", without: "Enables a login method"},
+		{path: "sys/health", want: "No token is needed"},
+		{path: "auth/a/b", want: "AppRole login method", below: "auth/a/b/login"},
+		{path: "auth/a/b/role/web", want: "secret_id_ttl", below: "auth/a/b/role/{role_name}/secret-id"},
+		{path: "", want: "POST sys/init", below: "sys/health"},
+	} {
+		a := s.get(rootID, tt.path+"?help=1").want(200)
+		below, _ := a.at("see_also").([]any)
+		if text := a.text("help"); !strings.Contains(text, tt.want) || tt.without != "" && strings.Contains(text, tt.without) {
+			t.Errorf("%s: want a help with %q and without %q, got:\n%s", tt.path, tt.want, tt.without, text)
+		}
+		if tt.below != "" && !slices.Contains(below, any(tt.below)) {
+			t.Errorf("%s: see_also is %v, want %s among them", tt.path, below, tt.below)
+		}
+		if a.at("openapi.paths") == nil {
+			t.Errorf("%s: the response has no OpenAPI document", tt.path)
+		}
+	}
+	for _, path := range []string{"sys/nothing", "auth/token/creat", "auth/a/b/nothing", "auth/a/c", "sys/health/%2e%2e/x"} {
+		s.get(rootID, path+"?help=1").want(404)
+	}
+}
+
+func TestHelpReplacesTheOperation(t *testing.T) {
+	t.Parallel()
+	s := newAuditedServer(t)
+	s.enable("f", s.file)
+	id := s.token(obj{"policies": arr{"default"}, "num_uses": 1})
+	for _, method := range []string{"POST", "PUT", "DELETE", "LIST"} {
+		s.call(method, id, "auth/token/revoke-self?help=true", nil).want(200).text("help")
+	}
+	s.call("HELP", id, "auth/token/revoke-self", nil).want(200).text("help")
+	if rq, _ := s.last(); rq["request.path"] != helpapi.Path+"auth/token/revoke-self" || rq["request.operation"] != "read" {
+		t.Errorf("the audit record is %v, want a read of the help", rq)
+	}
+	s.wantUses(id, 1)
+	for _, query := range []string{"help=", "help", "selfhelp=1"} {
+		s.get(rootID, "auth/token/lookup-self?"+query).want(200).is("data.id", rootID)
+	}
+}
+
+func TestHelpNeedsATokenAndHidesMounts(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, allEngines)
+	s.post(rootID, "sys/auth/people", obj{"type": "userpass"}).want(204)
+	for _, id := range []string{"", "hvs.unknown", s.token(obj{"policies": arr{"default"}, "ttl": "1h"}) + "x"} {
+		s.get(id, "sys/health?help=1").refused(403, "permission denied")
+	}
+	weak := s.token(obj{"policies": arr{"default"}})
+	s.get(weak, "sys/audit?help=1").want(200)
+	hidden, absent := s.get(weak, "auth/people/users?help=1").want(404), s.get(weak, "auth/others/users?help=1").want(404)
+	if string(hidden.raw) != string(absent.raw) {
+		t.Errorf("a hidden mount answers %s, and a missing one %s", hidden.raw, absent.raw)
+	}
+	s.get(s.tokenWithPolicy(`path "auth/people/users/amy" { capabilities = ["read"] }`), "auth/people/users?help=1").want(200)
+}
+
+// TestHelpNeverAnswersAnAuthorizationCheck: a gateway would take the 200 for a permission.
+func TestHelpNeverAnswersAnAuthorizationCheck(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, allEngines)
+	s.raiseClusterVersion()
+	s.post(rootID, "sys/grove/gateways/shop", obj{"preset": "nginx"}).want(204)
+	weak := s.token(obj{"policies": arr{"default"}})
+	for _, path := range []string{"sys/grove/authorize/shop?", "sys/grove/authorize?path=app/shop&capability=read&", "/sys/grove/authorize/shop?"} {
+		for method, query := range map[string]string{"GET": "help=1", "HELP": ""} {
+			if a := s.call(method, weak, path+query, nil, "X-Original-Method", "GET", "X-Original-URI", "/"); a.status < 300 {
+				t.Errorf("%s %s: got status %d, want no success", method, path+query, a.status)
+			}
+		}
+	}
+	s.get(weak, helpapi.Path+"sys/grove/authorize/shop").want(200)
+}
+
+func TestRequestsWithoutHelpAllocateNothingForIt(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, "/v1/sys/grove/tokens?limit=1", nil)
+	if n := testing.AllocsPerRun(10, func() { helpapi.Requested(r) }); n != 0 {
+		t.Errorf("got %v allocations, want 0", n)
+	}
+}
+
+// documentedPaths validates the OpenAPI document that a token gets, and returns its paths.
+func (s *server) documentedPaths(id, query string) []string {
+	s.Helper()
+	spec, err := openapitest.Load([]byte(s.get(id, openAPIPath+query).want(200).raw))
+	if err != nil {
+		s.Fatal(err)
+	}
+	return spec.Paths.InMatchingOrder()
+}
+
+func TestOpenAPIHasTheMountsThatTheCallerMaySee(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, allEngines)
+	s.post(rootID, "sys/auth/hidden", obj{"type": "userpass"}).want(204)
+	s.post(rootID, "sys/auth/public", obj{"type": "userpass", "config": obj{"listing_visibility": "unauth"}}).want(204)
+	s.post(rootID, "sys/mounts/a-b", obj{"type": "webhook"}).want(204)
+	s.post(rootID, "sys/mounts/a/b", obj{"type": "webhook"}).want(204)
+	s.post(rootID, "sys/mounts/%7B%22x%22%7D", obj{"type": "webhook"}).want(204)
+	for _, tt := range []struct {
+		name, id, query string
+		want, without   []string
+	}{
+		{"root", rootID, "", []string{"/auth/hidden/users/", "/a-b/config", "/a/b/config", "/%7B%22x%22%7D/config"}, nil},
+		{"default", s.token(obj{"policies": arr{"default"}}), "", []string{"/sys/audit", "/auth/public/users/"}, []string{"/auth/hidden/login/{username}"}},
+		{"no token", "", "", []string{"/sys/health", "/auth/public/login/{username}"}, []string{"/sys/audit", "/auth/public/users/", "/auth/hidden/login/{username}"}},
+		{"generic", rootID, "?generic_mount_paths=true", []string{"/auth/{hidden_mount_path}/users/"}, []string{"/auth/{public_mount_path}/users/"}},
+	} {
+		paths := s.documentedPaths(tt.id, tt.query)
+		for _, path := range slices.Concat(tt.want, tt.without) {
+			if got, want := slices.Contains(paths, path), slices.Contains(tt.want, path); got != want {
+				t.Errorf("%s: the document has %s: %v, want %v", tt.name, path, got, want)
+			}
+		}
+	}
+	s.get("hvs.unknown", openAPIPath).refused(403, "permission denied")
+}
+
+func TestOpenAPIDescribesABoundedNumberOfMounts(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, allEngines)
+	for i := range 101 {
+		s.post(rootID, fmt.Sprintf("sys/mounts/hook%03d", i), obj{"type": "webhook"}).want(204)
+	}
+	a := s.get(rootID, openAPIPath).want(200)
+	if a.at("paths./hook099/config") == nil || a.at("paths./hook100/config") != nil || !strings.Contains(a.text("info.description"), "first 100 mounts") {
+		t.Errorf("want the first 100 mounts and a note, got the description %q", a.text("info.description"))
+	}
+}
