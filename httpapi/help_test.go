@@ -44,6 +44,7 @@ func TestHelpDescribesAPath(t *testing.T) {
 	for _, path := range []string{"sys/nothing", "auth/token/creat", "auth/a/b/nothing", "auth/a/c", "sys/health/%2e%2e/x"} {
 		s.get(rootID, path+"?help=1").want(404)
 	}
+	s.get(rootID, strings.Repeat("a", 1025)+"?help=1").refused(400, "up to 1024")
 }
 
 func TestHelpReplacesTheOperation(t *testing.T) {

@@ -80,6 +80,7 @@ var accesses = []access{
 	{"POST sys/capabilities", `{"paths":["x"],"token":"TOKEN"}`, 403, 403, 200},
 	{"POST sys/capabilities-accessor", `{"paths":["x"],"accessor":"ACCESSOR"}`, 403, 403, 200},
 	{"POST sys/grove/explain", `{"path":"x","capability":"read","accessor":"ACCESSOR"}`, 403, 403, 200},
+	{"GET sys/grove/help", ``, 403, 200, 200},
 	{"GET sys/grove/help/sys/audit", ``, 403, 200, 200},
 	{"GET sys/internal/specs/openapi", ``, 200, 200, 200},
 	{"POST sys/internal/specs/openapi", `{}`, 200, 200, 200},

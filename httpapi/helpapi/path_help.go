@@ -39,6 +39,9 @@ func Redirect(r *http.Request) *http.Request {
 	return help
 }
 
+// maxPath bounds the work of comparing a path with the patterns of all routes.
+const maxPath = 1024
+
 // errNoHelp is the same for a hidden mount as for none, so that it does not reveal which exist.
 var errNoHelp = apierror.New(http.StatusNotFound, apierror.Multi(
 	"unsupported path: no route is at or below this path, or the token has no access to its mount"))
@@ -55,6 +58,9 @@ func (a *api) readHelp(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	path := strings.Trim(rq.Fields.Text("path"), "/")
+	if len(path) > maxPath {
+		return nil, apierror.BadRequest("the path has %d bytes: help is available for paths of up to %d", len(path), maxPath)
+	}
 	help := catalog.FindHelp(candidates(rq, catalog, path), path)
 	if help == nil {
 		return nil, errNoHelp

@@ -6,6 +6,7 @@
 package helpapi
 
 import (
+	"strings"
 	"sync"
 
 	"github.com/tokengrove/grove/engine"
@@ -40,14 +41,14 @@ func (a *api) catalog(rq *request.Context) (*apidoc.Catalog, error) {
 // Routes returns the routes of this package. slots is the node's limit on concurrent requests.
 func Routes(describe Describe, version string, slots *limit.Concurrency) []request.Route {
 	a := &api{describe: describe, version: version}
+	help := request.Ops{acl.Read: request.Read(sysapi.WithSlot(slots, a.readHelp))}
 	return []request.Route{
 		{Path: "sys/internal/specs/openapi", Unauthenticated: true, Ops: request.Ops{
 			acl.Read:   request.Query(documentFields, sysapi.WithSlot(slots, a.readDocument)),
 			acl.Update: request.Query(documentFields, sysapi.WithSlot(slots, a.readDocument)),
 		}},
-		{Path: Path + "{path:.*}", Unauthenticated: true, Ops: request.Ops{
-			acl.Read: request.Read(sysapi.WithSlot(slots, a.readHelp)),
-		}},
+		{Path: strings.TrimSuffix(Path, "/"), Unauthenticated: true, Ops: help},
+		{Path: Path + "{path:.*}", Unauthenticated: true, Ops: help},
 	}
 }
 

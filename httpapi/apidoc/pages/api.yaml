@@ -124,8 +124,8 @@ routes:
     permission: The request consumes no use of the token. A mount is described only if the token has
       some capability below it, or if the mount is listed publicly.
     parameters:
-      path: (example auth/token/tidy) The path to describe. It may have real names or variables,
-        such as `{role_name}`, or be empty.
+      path: (example auth/token/tidy) The path to describe. It may have real names, or variables
+        such as `{role_name}`.
     plain:
       help: (string) The text for a terminal.
       see_also: (list of string) The paths below the path.
@@ -133,6 +133,11 @@ routes:
         below it.
     errors:
       404: No route is at or below the path, or the token has no access to its mount.
+
+  - route: GET sys/grove/help
+    like: GET sys/grove/help/{path}
+    summary: Lists all routes that need no mount.
+    errors: {}
 
   - route: GET sys/internal/specs/openapi
     summary: Returns an OpenAPI 3.0 document for code generators and API browsers.

@@ -14,7 +14,8 @@ parameters:
   token: (required) The token.
   accessor: (required) The accessor of the token.
   increment: The new lifetime, counted from now, so it can also shorten the token. By default, it is
-    the lifetime that the token was created with. A periodic token always gets its period.
+    that of the last renewal or of the creation; a token from a login gets the `token_ttl` of its
+    user or role. A periodic token always gets its period.
   role_name: (example api-key) The name of the token role. It consists of letters, digits and
     underscores, with dots and dashes between them.
 routes:

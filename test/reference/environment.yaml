@@ -1,0 +1,77 @@
+title: Environment variables
+summary: Every environment variable that the commands and the server read.
+intro: |
+  Each variable that starts with `GROVE_` can also start with `BAO_` or `VAULT_`, so that scripts
+  for OpenBao and Vault work unchanged. If several are set, `GROVE_` wins, and then `BAO_`. A flag
+  takes precedence over its variable.
+sections:
+  - title: Client commands
+    prefix: GROVE_
+    entries:
+      ADDR: The address of the server, as `https://HOST:PORT`, `http://HOST:PORT` or `unix://FILE`.
+        The default is `https://127.0.0.1:8200`.
+      TOKEN: The token to send. It takes precedence over the one that `grove login` has stored.
+      TOKEN_PATH: The file in which `grove login` stores the token. The default is `~/.vault-token`.
+      CACERT: A PEM file with the authorities that the server's certificate is verified against. By
+        default, those of the system are trusted.
+      CACERT_BYTES: The same as a text, if `GROVE_CACERT` is not set.
+      CAPATH: A folder of such files, if neither of the two is set.
+      CLIENT_CERT: A PEM file with the certificate that the client presents.
+      CLIENT_KEY: A PEM file with the key of that certificate.
+      CLIENT_CERT_BYTES: The client's certificate as a text.
+      CLIENT_KEY_BYTES: The client's key as a text.
+      TLS_SERVER_NAME: The name to expect in the server's certificate, if it differs from the host
+        of the address.
+      SKIP_VERIFY: With `true`, the server's certificate is not verified, which exposes the token to
+        attackers.
+      AGENT_ADDR: The address of an agent or proxy, which is used instead of `GROVE_ADDR`.
+      PROXY_ADDR: The URL of an HTTP proxy for all requests.
+      HTTP_PROXY: The same, if `GROVE_PROXY_ADDR` is not set.
+      CLIENT_TIMEOUT: The longest time for one request, such as `90s`.
+      MAX_RETRIES: The number of times that a request is repeated after a 503 that had no effect.
+      DISABLE_REDIRECTS: With `true`, a redirect is not followed.
+      FORMAT: The format of the output, which is `table`, `json` or `yaml`.
+      CLI_NO_COLOR: With any value, the output has no colors.
+      WRAP_TTL: A duration for which each response is [wrapped](wrapping.md).
+      NAMESPACE: It must be empty or `root`, because Grove has no namespaces.
+      LDAP_PASSWORD: The password for `grove login -method=ldap`.
+      AUTH_GITHUB_TOKEN: The access token for `grove login -method=github`.
+
+  - title: The server
+    intro: These variables override the [options](configuration.md) in the configuration files of
+      `grove server` and `grove validate`.
+    prefix: GROVE_
+    entries:
+      API_ADDR: It overrides `api_addr`.
+      CLUSTER_ADDR: It overrides `cluster_addr`.
+      CLUSTER_KEY: It overrides `cluster_key`.
+      CLUSTER_KEY_FILE: It overrides `cluster_key_file`.
+      JOIN_TOKEN: It overrides `join_token`.
+      LOG_LEVEL: It overrides `log_level`.
+      LOG_FORMAT: It overrides `log_format`.
+      RAFT_PATH: It overrides `path` in the storage block.
+      RAFT_NODE_ID: It overrides `node_id` in the storage block.
+      DEV_LISTEN_ADDRESS: The address of the first node of `grove server -dev`.
+      DEV_ROOT_TOKEN_ID: The root token of `grove server -dev`.
+
+  - title: Variables of the system
+    entries:
+      HOME: The folder of `.vault-token`.
+      LOGNAME: The default user name for `grove login -method=ldap`.
+      USER: The same, if `LOGNAME` is not set.
+      NO_COLOR: With any value, the output has no colors.
+      TERM: With `dumb`, the output has no colors.
+      TMPDIR: The folder in which `grove server -dev` keeps its data, unless it has `-dev-data`.
+      NOTIFY_SOCKET: The socket on which the server tells systemd that it is ready.
+      GOGC: The growth of the heap between two garbage collections, in percent. By default, the
+        server lets it grow by 96 MiB or by an eighth, whichever is more.
+
+  - title: Variables of the Go runtime and libraries
+    foreign: true
+    entries:
+      GOMEMLIMIT: The memory that the server may use, such as `2GiB`. By default, it is nine tenths
+        of the limit of its container or systemd unit. The [memory
+        budget](cluster.md#get-sysgrovememory) follows from it.
+      GOMAXPROCS: The number of cores that the server uses. Set it to the number that the node can
+        rely on if other programs keep the machine busy.
+      SOURCE_DATE_EPOCH: The date of the pages that `grove man` writes, in seconds since 1970.

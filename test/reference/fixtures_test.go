@@ -1,0 +1,181 @@
+package reference
+
+import (
+	"crypto/rand"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+)
+
+// fixtures prepares what the examples of a page need, by the name of the page.
+var fixtures = map[string]func(*lab){
+	"tokens": prepareTokens, "wrapping": prepareWrapping, "leases": prepareLeases, "mounts": prepareMounts, "audit": prepareAudit,
+	"search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
+	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
+	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
+	"engine-webhook": func(l *lab) { l.standIns["https://ci.example.com"] = l.receiver(http.StatusOK) },
+}
+
+// furtherRules holds the further permissions that the reference states in words, by route.
+var furtherRules = map[string]string{
+	"POST sys/grove/explain": `path "sys/policies/acl/shop" { capabilities = ["read"] }`,
+}
+
+func newLab(t *testing.T, n *node, root string) *lab {
+	l := &lab{
+		T: t, root: root, standIns: map[string]string{}, before: map[string]func(){}, target: map[string]*node{}, last: map[string]response{},
+	}
+	l.use(n)
+	password := rand.Text()
+	l.values = map[string]func() string{
+		"<token>":        func() string { return l.newToken().at("auth", "client_token") },
+		"<accessor>":     func() string { return l.newToken().at("auth", "accessor") },
+		"<password>":     func() string { return password },
+		"<new password>": rand.Text,
+		"<random text>":  rand.Text,
+	}
+	return l
+}
+
+// use makes n the node of the examples.
+func (l *lab) use(n *node) {
+	l.node = n
+	l.standIns["https://grove1.example.com:8200"], l.standIns["grove1.example.com:8201"] = n.url, n.clusterAddress
+}
+
+// newToken creates a token that lives until the end of the page.
+func (l *lab) newToken() response {
+	r := l.asRoot("POST auth/token/create", object{"policies": []string{"web"}, "ttl": "1h", "display_name": "shop", "meta": object{"team": "a"}})
+	l.undo("POST auth/token/revoke", object{"token": r.at("auth", "client_token")})
+	return r
+}
+
+// receiver starts a server that answers every request with a status, and returns its URL.
+func (l *lab) receiver(status int) string {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	l.Cleanup(s.Close)
+	return s.URL
+}
+
+// await polls until ok returns true.
+func (l *lab) await(what string, ok func() bool) {
+	l.Helper()
+	for deadline := time.Now().Add(patience); !ok(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			l.Fatalf("still waiting for %s after %s", what, patience)
+		}
+	}
+}
+
+func prepareTokens(l *lab) {
+	l.before["POST auth/token/revoke-accessor"] = func() { l.caller = "" } // it has revoked itself
+	l.undo("POST sys/leases/revoke-prefix/auth/token/create-orphan", nil)
+	l.undo("POST sys/leases/revoke-prefix/auth/token/create/api-key", nil)
+}
+
+func prepareWrapping(l *lab) {
+	l.values["<wrapping token>"] = func() string {
+		return l.asRoot("POST sys/wrapping/wrap", object{"password": "correct-horse"}, "X-Vault-Wrap-TTL", "5m").at("wrap_info", "token")
+	}
+	l.undo("POST sys/leases/revoke-prefix/sys/wrapping", nil)
+}
+
+// leaseEngine mounts a webhook engine whose receiver answers with a status. It returns the
+// function that issues a lease to a token.
+func (l *lab) leaseEngine(path string, status int) func(token string) string {
+	url := l.receiver(status)
+	l.mount(path, "webhook")
+	l.undo("POST sys/leases/revoke-force/"+path, nil)
+	l.asRoot("POST "+path+"/config", object{"allowed_urls": url})
+	return func(token string) string {
+		return l.call(l.T, token, "POST "+path+"/leases", object{"url": url + "/42", "ttl": "1h"}).at("lease_id")
+	}
+}
+
+func prepareLeases(l *lab) {
+	issue, issueFailing := l.leaseEngine("hooks", http.StatusOK), l.leaseEngine("runners", http.StatusBadGateway)
+	l.values["<lease ID>"] = func() string { return issue(l.root) }
+	failing := issueFailing(l.root)
+	l.values["<ID of a revoked lease>"] = func() string { return failing }
+	l.before["GET sys/grove/revocations"] = func() {
+		l.asRoot("POST sys/leases/revoke", object{"lease_id": failing})
+		l.await("the only revocation to fail", func() bool {
+			r := l.asRoot("GET sys/grove/revocations", nil)
+			return r.at("data", "pending") == "0" && r.at("data", "retrying") == "1"
+		})
+	}
+}
+
+func prepareMounts(l *lab) {
+	l.values["<migration ID>"] = func() string { return l.last["POST sys/remount"].at("data", "migration_id") }
+	l.values["<mount accessor>"] = func() string { return l.last["GET sys/auth/{path}"].at("data", "accessor") }
+	l.before["DELETE sys/mounts/{path}"] = func() { l.asRoot("POST sys/remount", object{"from": "runners", "to": "builds"}) }
+	l.before["GET sys/locked-users"] = func() {
+		l.asRoot("POST auth/staff/users/amy", object{"password": rand.Text()})
+		for range 3 {
+			l.send(l.T, http.MethodPost, "auth/staff/login/amy", http.Header{}, []byte(`{"password": "wrong"}`))
+		}
+	}
+}
+
+func prepareAudit(l *lab) {
+	l.standIns["/var/log/grove"] = filepath.Join(l.dir, "log")
+	if err := os.MkdirAll(l.standIns["/var/log/grove"], 0o700); err != nil {
+		l.Fatal(err)
+	}
+}
+
+func prepareSearch(l *lab) {
+	accessor := l.newToken().at("auth", "accessor")
+	l.values["<accessor>"] = func() string { return accessor }
+	l.asRoot("POST sys/policies/acl/builder", object{"policy": `path "hooks/leases" { capabilities = ["update"] }`})
+	other := l.asRoot("POST auth/token/create", object{"policies": []string{"builder"}, "ttl": "1h", "meta": object{"team": "b"}})
+	l.undo("POST auth/token/revoke", object{"token": other.at("auth", "client_token")})
+	l.leaseEngine("hooks", http.StatusOK)(other.at("auth", "client_token"))
+	l.values["<accessor of a token with a lease>"] = func() string { return other.at("auth", "accessor") }
+	l.standIns["https://hooks.example.com"] = l.receiver(http.StatusOK)
+}
+
+func prepareOAuth(l *lab) {
+	l.mount("auth/clients", "approle")
+	l.asRoot("POST auth/clients/role/shop", object{"role_id": "shop", "token_policies": "web", "token_ttl": "1h"})
+	l.values["<client secret>"] = func() string { return l.asRoot("POST auth/clients/role/shop/secret-id", nil).at("data", "secret_id") }
+	l.values["<identity token>"] = func() string { return l.last["GET identity/oidc/token/{name}"].at("data", "token") }
+}
+
+func prepareCluster(l *lab) {
+	l.use(startNode(l.T, "grove1"))
+	second := startNode(l.T, "grove2")
+	l.standIns["https://grove2.example.com:8200"], l.standIns["grove2.example.com:8201"] = second.url, second.clusterAddress
+	l.target["POST sys/storage/raft/join"] = second
+	l.before["GET sys/init"] = func() { l.root = l.last["POST sys/init"].at("root_token") }
+	l.values["<CA of the listener>"] = func() string { return l.certificate }
+	l.values["<join token>"] = func() string { return l.last["POST sys/grove/join-token"].at("data", "join_token") }
+	l.before["GET sys/storage/raft/autopilot/state"] = func() {
+		l.await("the vote of the second node", func() bool {
+			r := l.asRoot("GET sys/storage/raft/autopilot/state", nil)
+			return r.at("data", "healthy") == "true" && r.at("data", "servers", "grove2", "status") == "voter"
+		})
+	}
+	l.before["POST sys/storage/raft/remove-peer"] = func() { l.asRoot("POST sys/step-down", nil) } // back to the first node
+	l.values["<nonce>"] = func() string { return l.last["POST sys/generate-root/attempt"].at("nonce") }
+	l.values["<content of generate-root.key>"] = func() string {
+		return strings.TrimSpace(cmdtest.ReadFile(l.T, filepath.Join(l.dir, "data", "generate-root.key")))
+	}
+}
+
+func prepareBackup(l *lab) {
+	l.values["<file>"] = func() string { return string(l.last["GET sys/storage/raft/snapshot"].body) }
+	l.standIns["/var/backups/grove"] = filepath.Join(l.dir, "backups")
+	l.before["GET sys/storage/raft/snapshot-auto/status/{name}"] = func() {
+		l.await("the first snapshot", func() bool {
+			return l.asRoot("GET sys/storage/raft/snapshot-auto/status/daily", nil).at("data", "last_snapshot_url") != ""
+		})
+	}
+}

@@ -1,0 +1,30 @@
+package reference
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/httpapi/metric"
+)
+
+const metricsIntro = "Every node serves its metrics at [`sys/metrics`](status.md#get-sysmetrics), also while the cluster has no majority. " +
+	"Scrape all nodes. The figures about tokens and leases describe the whole cluster and are equal on all nodes, so do not add them up.\n\n" +
+	"A node also has the usual metrics of a Go program, whose names start with `go_` and `process_`."
+
+func metricsPage(t *testing.T) *page {
+	p := newPage("metrics", "Metrics", "Every metric of a node, with its type and its labels.")
+	p.paragraph(metricsIntro)
+	definitions := metric.Definitions()
+	slices.SortFunc(definitions, func(a, b metric.Definition) int { return cmp.Compare(a.Name, b.Name) })
+	var rows [][]string
+	for _, d := range definitions {
+		if d.Name == "" || d.Help == "" || d.Type == "" {
+			t.Errorf("httpapi/metric has an ID without a complete definition: %+v", d)
+		}
+		rows = append(rows, []string{code(d.Name), string(d.Type), codeList(d.Labels), strings.TrimSpace(d.Help + " " + d.Details)})
+	}
+	p.table([]string{"metric", "type", "labels", "meaning"}, rows)
+	return p
+}

@@ -1,0 +1,214 @@
+title: Configuration options
+summary: Every option of a node's configuration files, including those that are ignored.
+intro: |
+  `grove server -config=PATH` reads files in HCL or JSON, and `grove validate PATH` checks them. A
+  file needs one `storage "raft"` block and at least one `listener "tcp"`. The [guide to the
+  configuration](../configuration.md) has a complete example, and some options can be set by
+  [environment variables](environment.md#the-server).
+
+  A duration is a number of seconds, or a text such as `"90s"`, `"1h30m"` or `"30d"`. A list is
+  written in brackets, or as one text with commas. An address can be a template, such as `"{{
+  GetPrivateIP }}:8200"`. An unknown option is an error. A change needs a restart, unless its
+  description says that SIGHUP applies it.
+sections:
+  - title: Top level
+    entries:
+      api_addr: The URL at which clients and joining nodes reach this node's API. By default, it
+        follows from the first listener.
+      cluster_addr: The URL at which other nodes reach this node. By default, it follows from the
+        `cluster_address` of the first listener.
+      cluster_name: The name of a cluster that this node initializes. By default, it is generated.
+      cluster_key: A secret of at least 32 random characters that admits any number of nodes to the
+        cluster. It is needed only to join, and can be changed at any time.
+      cluster_key_file: A file with the cluster key, instead of `cluster_key`.
+      join_token: A token from `grove operator join-token` that admits this one node, instead of a
+        cluster key.
+      seal_key_file: A file with the seal key for a cluster that this node initializes. Set it to
+        restore another cluster's snapshot. By default, a new key is generated. It has no effect
+        after the initialization.
+      default_lease_ttl: (default 768h) The lifetime of tokens and leases for which neither the
+        request, the role nor the mount sets one.
+      max_lease_ttl: (default 768h) The lifetime that tokens and leases cannot exceed, unless their
+        mount has its own limit.
+      ui: Serves the web interface at `/ui/`.
+      log_level: (default info) One of `trace`, `debug`, `info`, `warn` and `error`. SIGHUP applies
+        a change.
+      log_format: (default standard) Either `standard` or `json`. The log goes to the standard
+        error.
+      pid_file: A file into which the server writes its process ID.
+      leave_on_terminate: Makes a node that is stopped leave the cluster, if at least three voters
+        remain.
+      max_stale_age: The oldest state that a stale read may use. An isolated node accepts a revoked
+        token for such reads for at most this time. 0 turns stale reads off.
+      max_requests: (default 1024) The number of requests that are processed at once. Further ones
+        wait, and the addresses of the clients take turns.
+      max_requests_waiting: (default 16384) The number of requests that may wait. Beyond it, the
+        clients with the most waiting requests get a 503.
+      max_request_wait: (default 2s) The longest time that a request waits before it gets a 503.
+      max_body_memory: The bytes for all request bodies and responses above 64 KiB, including their
+        decoded form. One client gets at most half. Beyond that, the large response to a write must
+        be read within a second. By default, it is a quarter of the node's memory, from 32 to 256
+        MiB.
+      login_rate: (default 100) The logins per second from one address at one login method, with a
+        burst of ten seconds. Further ones get a 429. Logins with a correct generated secret ID are
+        counted separately for each role. A negative value means no limit.
+      audit_directory: The folder below which audit devices that are enabled through the API may
+        write files. `"/"` allows every place except the data directory, and `""` allows none.
+      allow_audit_log_raw: Permits audit devices with `log_raw`, which record secrets in clear.
+      allow_audit_log_prefixing: Permits audit devices with a `prefix`.
+      listener: An address on which the node serves. See [`listener "tcp"`](#listener-tcp) and
+        [`listener "ext_authz"`](#listener-ext_authz). It can be repeated.
+      storage: The data directory and the membership. See [`storage "raft"`](#storage-raft).
+      backend: An older name of `storage`.
+      audit: An audit device that is enabled before the first request. See [`audit`](#audit).
+      user_lockout: The defaults for locking users out. See [`user_lockout`](#user_lockout).
+      autopilot: It has no effect, and causes a warning. Use `grove operator raft autopilot
+        set-config`.
+      seal: It asks for a protection that Grove lacks, unless its type is `shamir` or it is
+        disabled. `grove validate` and a node with a new data directory refuse it, and an existing
+        node starts with a warning. Keep the data directory on an encrypted disk instead.
+      kms: It is treated like `seal`.
+      hsm: It is treated like `seal`.
+      initialize: Its requests are never run, so it is refused like `seal`. Use `grove operator
+        init`.
+    ignored:
+      log_file: The log goes to the standard error, where systemd or the container runtime collects
+        it.
+      telemetry: Metrics are always served at `sys/metrics`, and are not sent anywhere.
+      disable_mlock: Grove never locks its memory. Turn off or encrypt the swap space of the
+        machine.
+      enable_ui: The option `ui` controls the web interface.
+
+  - title: listener "tcp"
+    intro: |
+      This block serves the API and the web interface. SIGHUP reads its certificate, its key and its
+      `tls_client_ca_file` again.
+    entries:
+      address: The host and port of the API.
+      cluster_address: The host and port for the links between nodes, in the first listener. By
+        default, it is the port after that of `address`. Gossip uses the port after this one, with
+        TCP and UDP.
+      tls_cert_file: A PEM file with the certificate, followed by its intermediate authorities. It
+        is required unless TLS is disabled.
+      tls_key_file: A PEM file with the key of the certificate.
+      tls_disable: Serves plain HTTP, so tokens cross the network in clear. The links between nodes
+        always use TLS.
+      tls_min_version: (default tls12) The oldest accepted version, which is `tls12` or `tls13`.
+      tls_max_version: (default tls13) The newest accepted version.
+      tls_cipher_suites: The cipher suites for TLS 1.2, by their IANA names. By default, those of Go
+        apply.
+      tls_require_and_verify_client_cert: Refuses clients without a certificate from
+        `tls_client_ca_file`.
+      tls_client_ca_file: A PEM file with the authorities of such client certificates.
+      tls_disable_client_certs: Keeps the listener from asking for a client certificate, so that
+        browsers do not prompt their users. The certificate login method then cannot be used.
+      http_read_header_timeout: (default 10s) The time within which a client must send the headers
+        of a request.
+      http_read_timeout: (default 60s) The time within which it must send the whole request.
+      http_write_timeout: (default 60s) The time within which it must read the response.
+      http_idle_timeout: (default 5m) The time after which an idle connection is closed.
+      max_connections: The number of open connections. Further ones are closed at once. By default,
+        it is one for each 256 KiB of the node's memory, from 1,024 to 16,384.
+      max_connections_per_client: The number of connections from one IPv4 address or one IPv6 /64
+        network. Trusted proxies are exempt. By default, it is half of the default of
+        `max_connections`.
+      x_forwarded_for_authorized_addrs: The addresses or networks of the proxies whose
+        `X-Forwarded-For` header names the client. Without it, the header is ignored.
+      x_forwarded_for_hop_skips: (default 0) The number of trusted proxies that the header lists
+        after the client.
+      x_forwarded_for_reject_not_present: Refuses requests without the header, if proxies are
+        configured. `sys/health` and the checks of gateways never need it.
+      x_forwarded_for_reject_not_authorized: Refuses requests with the header from other addresses.
+        With `false`, their header is ignored.
+      proxy_protocol_behavior: Any value is an error, because Grove does not speak the PROXY
+        protocol. Use `X-Forwarded-For`.
+    ignored:
+      max_request_size: A body has at most 32 MiB.
+      cors_enabled: Grove sends no CORS headers, so pages of other origins cannot read its
+        responses.
+      disable_unauthed_generate_root_endpoints: The routes of `sys/generate-root` are always served.
+        They need a file from the node's disk.
+      redact_addresses: The routes that need no token, such as `sys/leader`, always show the
+        addresses.
+      redact_version: They always show the version.
+      redact_cluster_name: They always show the name of the cluster.
+      telemetry: The route `sys/metrics` always needs a token.
+
+  - title: listener "ext_authz"
+    intro: |
+      This block answers the authorization checks of Envoy over gRPC. It also answers gRPC health
+      checks (`grpc.health.v1.Health/Check`) with the state that `sys/health` reports.
+    entries:
+      address: The host and port of the service.
+      gateway: The [gateway](gateways.md#post-sysgrovegatewaysname) for the checks that name none in
+        their context extension `gateway`.
+
+  - title: storage "raft"
+    intro: |
+      This block names the data directory, which belongs to one node and must never be copied.
+    entries:
+      path: The data directory. It is required.
+      node_id: The name of this node in its cluster. By default, it is random and is kept in the
+        data directory.
+      retry_join: A member through which this node joins the cluster. See
+        [`retry_join`](#retry_join). It can be repeated.
+      non_voter: Makes the node join as a permanent non-voter, which serves reads and writes but
+        does not count for the majority.
+      retry_join_as_non_voter: Another name of `non_voter`.
+      performance_multiplier: (default 1) A factor of up to 100 for all timeouts of Raft. Raise it
+        for a slow network or busy machines, at the price of slower failovers.
+      snapshot_threshold: (default 65536) The number of log entries after which the node writes its
+        state to disk and shortens its log.
+      snapshot_interval: (default 30s) The interval at which it checks that threshold.
+      trailing_logs: (default 65536) The number of entries that it keeps afterwards, for nodes that
+        are behind.
+      max_clock_skew: (default 10s) The largest difference between the leader's clock and the median
+        of the voters' clocks. Beyond it, the leader hands over.
+      state_check_interval: (default 1m) The interval at which the leader compares the states of all
+        nodes.
+      redirect_addr: An older place for the top-level `api_addr`, which takes precedence.
+      advertise_addr: Another name of `redirect_addr`.
+      cluster_addr: An older place for the top-level `cluster_addr`, which takes precedence.
+      autopilot: It has no effect, and causes a warning. Use `grove operator raft autopilot
+        set-config`.
+
+  - title: retry_join
+    intro: |
+      A node that is not a member yet tries these blocks until a cluster admits it, for which it
+      needs the cluster key or a join token. All nodes can have the same list.
+    entries:
+      leader_api_addr: The URL of the API of any member. It is required.
+      leader_ca_cert_file: A PEM file with the authority of that member's listener. By default,
+        those of the system are trusted.
+      leader_ca_cert: The same as a text.
+      leader_client_cert_file: A PEM file with a client certificate, if the listener demands one.
+      leader_client_cert: The same as a text.
+      leader_client_key_file: A PEM file with the key of the client certificate.
+      leader_client_key: The same as a text.
+      leader_tls_servername: The name in the listener's certificate, if it differs from the host of
+        the URL.
+      auto_join: Any value is an error, because Grove does not discover nodes in clouds.
+
+  - title: audit
+    intro: |
+      `audit "TYPE" "PATH" { … }` enables an audit device before the first request, regardless of
+      `audit_directory` and the `allow_audit_*` options. To remove the device, delete the block on
+      all nodes, restart them, and run `grove audit disable PATH`.
+    entries:
+      type: One of `file`, `socket` and `syslog`, instead of the first label.
+      path: The name of the device, instead of the second label.
+      description: A note for other operators.
+      options: The [options of the device](audit.md#post-sysauditpath), such as `file_path`.
+      local: It is stored, and has no effect.
+
+  - title: user_lockout
+    intro: |
+      `user_lockout "all" { … }` sets the lockout for all login methods that count failures. A block
+      for `"userpass"`, `"approle"` or `"ldap"` overrides it. Grove copies the values into a mount
+      that has none when the mount is enabled, tuned or used. **Editing or removing the block does
+      not change the copies**; use `grove auth tune` for that.
+    entries:
+      lockout_threshold: (default 5) The number of failed logins that lock a user out.
+      lockout_duration: (default 15m) The duration of a lockout.
+      lockout_counter_reset: (default 15m) The time after which failed logins are forgotten.
+      disable_lockout: Turns the lockout off.
