@@ -217,7 +217,7 @@ func (d *Deduplication) findAnswer(caller token.Hash, k idempotency.Key, now tok
 func (d *Deduplication) afterDeathOf(ref forest.Ref, rec *token.Record) idempotency.AfterDeath {
 	left := idempotency.AfterDeath{Deadline: rec.Deadline, Path: rec.Path, BoundCIDRs: rec.BoundCIDRs}
 	if parent := d.tokens.forest.Parent(ref); parent != 0 {
-		left.Parent = d.tokens.forest.Record(parent).Accessor
+		left.Parent = new(d.tokens.forest.Token(parent).Copy()).Accessor()
 	}
 	return left
 }

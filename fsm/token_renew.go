@@ -68,6 +68,6 @@ func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *applyC
 	}
 	ts.forest.Renew(ref, g.Until, x.at, g.TTL)
 	ts.meta.events.addToken(EventTokenRenewed, "", ts.forest.Token(ref))
-	*rec = ts.forest.Record(ref)
+	rec.Deadline, rec.Renewed, rec.LeaseTTL = g.Until, x.at, g.TTL
 	return Result{Token: rec, Granted: g.TTL, Asked: g.Asked, Max: g.Max}
 }

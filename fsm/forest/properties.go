@@ -59,8 +59,11 @@ func (t *propertyTable) init() {
 // tokens that differ only in their TTLs share their properties. Large properties keep the TTL:
 // omitting it would change ExcessBytes, on which replicated results depend.
 func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
-	t.scratch = appendProperties(t.scratch[:0], rec, 0)
-	ttlOmitted = len(t.scratch)+binary.MaxVarintLen64 <= LargeProperties
+	// A pair has at least two bytes. Sorting thousands of keys twice would delay all other writes.
+	if 2*len(rec.Meta) <= LargeProperties {
+		t.scratch = appendProperties(t.scratch[:0], rec, 0)
+		ttlOmitted = len(t.scratch)+binary.MaxVarintLen64 <= LargeProperties
+	}
 	if !ttlOmitted {
 		t.scratch = appendProperties(t.scratch[:0], rec, rec.TTL)
 	}

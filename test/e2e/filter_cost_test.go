@@ -1,8 +1,11 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -23,22 +26,45 @@ const costlyPattern = `[a-z]{1,64}@[a-z]{1,64}[.]nowhere$`
 type filterLab struct {
 	*testing.B
 	cluster *grovetest.Cluster
+	client  *http.Client
 }
 
-func (l filterLab) call(method, path, token string, body any) grovetest.Response {
-	header := http.Header{}
+// issued is the part of an answer that the clients need. Decoding all metadata would take processor
+// time from the server.
+type issued struct {
+	ID       string `json:"client_token"`
+	Accessor string
+}
+
+func (l filterLab) call(method, path, token string, body any) issued {
+	encoded, _ := json.Marshal(body)
+	if body == nil {
+		encoded = nil
+	}
+	rq, _ := http.NewRequestWithContext(l.Context(), method, l.cluster.Nodes[0].URL+"/v1/"+path, bytes.NewReader(encoded))
+	rq.Header.Set("X-Vault-Token", token)
 	if path == "sys/wrapping/wrap" {
-		header.Set("X-Vault-Wrap-TTL", "1s")
+		rq.Header.Set("X-Vault-Wrap-TTL", "1s")
 	}
-	r, err := l.cluster.Nodes[0].CallWithHeader(l.Context(), method, path, token, header, body)
-	if err != nil || r.Status >= 300 {
-		l.Errorf("%s %.80s: status %d, error %v: %.300s", method, path, r.Status, err, r.Raw)
+	rs, err := l.client.Do(rq)
+	if err != nil {
+		l.Error(err)
+		return issued{}
 	}
-	return r
+	defer rs.Body.Close()
+	text, err := io.ReadAll(rs.Body)
+	var answer struct{ Auth issued }
+	if err == nil && path == "auth/token/create" {
+		err = json.Unmarshal(text, &answer)
+	}
+	if err != nil || rs.StatusCode >= 300 {
+		l.Errorf("%s %.80s: status %d, error %v: %.300s", method, path, rs.StatusCode, err, text)
+	}
+	return answer.Auth
 }
 
 func (l filterLab) create(parent string, fields map[string]any) string {
-	return l.call("POST", "auth/token/create", parent, fields).Text("auth", "client_token")
+	return l.call("POST", "auth/token/create", parent, fields).ID
 }
 
 // filterCondition is what happens while the other client writes.
@@ -135,6 +161,7 @@ func (l filterLab) measure(c *filterCondition, other string) {
 //
 //   - alone: no lock and no other client.
 //   - plain: no lock, and neighbours with small tokens and a simple filter.
+//   - large: no lock, and neighbours with the largest tokens and a simple filter.
 //   - locks: the most expensive locks, and no other client.
 //   - worst: these locks, and neighbours with the largest tokens and the most expensive filter.
 func BenchmarkWriteUnderFilters(b *testing.B) {
@@ -142,7 +169,7 @@ func BenchmarkWriteUnderFilters(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	l := filterLab{B: b}
+	l := filterLab{B: b, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 8}}}
 	if l.cluster, err = grovetest.New(bin, b.TempDir(), 1, grovetest.Options{}); err != nil {
 		b.Fatal(err)
 	}
@@ -159,16 +186,18 @@ func BenchmarkWriteUnderFilters(b *testing.B) {
 	}
 	l.call("POST", "sys/policies/acl/holder", root, map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] }`})
 	other := l.create(root, map[string]any{"ttl": "1h", "policies": []string{"default"}})
-	stranger := l.call("POST", "auth/token/create", root, map[string]any{"ttl": "1h"}).Text("auth", "accessor")
+	stranger := l.call("POST", "auth/token/create", root, map[string]any{"ttl": "1h"}).Accessor
 	deepest := root
 	for range filter.DepthLimit - 2 {
 		deepest = l.create(deepest, map[string]any{"ttl": "1h"})
 	}
 	small := map[string]any{"ttl": "1h", "policies": []string{"holder"}}
-	large := map[string]any{"ttl": "1h", "policies": []string{"holder"}, "meta": largestMetadata()}
+	meta, _ := json.Marshal(largestMetadata())
+	large := map[string]any{"ttl": "1h", "policies": []string{"holder"}, "meta": json.RawMessage(meta)}
 	locks := costliestLocks(stranger)
 	conditions := []*filterCondition{
 		{name: "alone"}, {name: "plain", loops: l.neighbours(root, small, `role == "r"`)},
+		{name: "large", loops: l.neighbours(deepest, large, `role == "r"`)},
 		{name: "locks", locks: locks}, {name: "worst", locks: locks, loops: l.neighbours(deepest, large, costliestFilter())},
 	}
 	for b.Loop() {
@@ -187,5 +216,6 @@ func BenchmarkWriteUnderFilters(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(medians["locks"]/medians["alone"], "locks/alone")
 	b.ReportMetric(medians["worst"]/medians["plain"], "worst/plain")
+	b.ReportMetric(medians["worst"]/medians["large"], "worst/large")
 	b.ReportMetric(medians["worst"]/medians["alone"], "worst/alone")
 }
