@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -125,7 +126,7 @@ func (id Identity) Bequest(heir *token.Record) *token.Inherited {
 	if id.DisplayName != heir.DisplayName {
 		in.DisplayName = id.DisplayName
 	}
-	if !maps.Equal(id.passTo(heir).Meta, heir.Meta) {
+	if !maps.Equal(id.Meta, heir.Meta) && !maps.Equal(id.passTo(heir).Meta, heir.Meta) {
 		in.Meta = id.Meta
 	}
 	if in.DisplayName == "" && in.Meta == nil {
@@ -139,9 +140,9 @@ func (id Identity) Overrides(meta map[string]string) (keys []string) {
 	if len(meta) == 0 || len(id.Meta) == 0 {
 		return nil
 	}
-	taken := foldedKeys(id.Meta)
+	taken := sync.OnceValue(func() map[string]bool { return foldedKeys(id.Meta) })
 	for key, value := range meta {
-		if inherited, ok := id.Meta[key]; (!ok || inherited != value) && taken[foldKey(key)] {
+		if inherited, ok := id.Meta[key]; ok && inherited != value || !ok && taken()[foldKey(key)] {
 			keys = append(keys, key)
 		}
 	}
