@@ -31,7 +31,9 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 		"replication_primary_canary_age_ms": 0, "removed_from_cluster": isRemoved(st),
 	}
 	if st.Initialized {
-		body["cluster_name"], body["cluster_id"] = rq.State.Identity.ClusterName, rq.State.Identity.ClusterID
+		var id fsm.Identity // the replica may have caught up since the request began
+		rq.Node.Store.View(func(m *fsm.Machine) { id = m.Identity() })
+		body["cluster_name"], body["cluster_id"] = id.ClusterName, id.ClusterID
 	}
 	return &wire.Response{Status: code, PlainBody: body}, nil
 }
