@@ -161,6 +161,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		rq := newContext(ro.node, w, r)
 		p := pipeline{router: ro, rq: rq, route: rt, audit: auditTrail{rq: rq, route: rt}}
 		defer p.releaseListSlot()
+		defer p.endLargeTokenTurn()
 		defer rq.ReleaseResponse()
 		if mounts.HasDotDot(rq.Path) {
 			p.route = nil
