@@ -170,11 +170,15 @@ func (t *Table) Clear(u User) bool {
 
 // ClearMount forgets all failures at a mount.
 func (t *Table) ClearMount(uuid string) {
-	for _, f := range t.order.All {
-		if f.User.Mount == uuid {
-			t.Clear(f.User)
+	t.order = t.order.DeleteFunc(func(f Failures) bool {
+		if f.User.Mount != uuid {
+			return false
 		}
-	}
+		e := t.users[f.User]
+		t.rank(e).Remove(e.place)
+		delete(t.users, f.User)
+		return true
+	})
 }
 
 // All returns all failures, the oldest first.

@@ -83,6 +83,23 @@ func (m Map[V]) Delete(key string) Map[V] {
 	return Map[V]{merge(before, after)}
 }
 
+// DeleteFunc returns a Map without the values for which del returns true. It takes one pass, whereas
+// each Delete would copy a path.
+func (m Map[V]) DeleteFunc(del func(V) bool) Map[V] { return Map[V]{m.root.without(del)} }
+
+func (n *node[V]) without(del func(V) bool) *node[V] {
+	if n == nil {
+		return nil
+	}
+	switch left, deleted, right := n.left.without(del), del(n.value), n.right.without(del); {
+	case deleted:
+		return merge(left, right)
+	case left != n.left || right != n.right:
+		return n.join(left, right)
+	}
+	return n
+}
+
 // Cut splits the map: cut has the keys that start with prefix, rest has all others.
 func (m Map[V]) Cut(prefix string) (rest, cut Map[V]) {
 	before, from := m.root.split(prefix)

@@ -55,6 +55,10 @@ func TestMap(t *testing.T) {
 			}
 			m = rest
 			maps.DeleteFunc(want, func(k string, _ int) bool { return strings.HasPrefix(k, prefix) })
+			divisor := 1 + r.IntN(12)
+			m = m.DeleteFunc(func(v int) bool { return v%divisor == 1 })
+			maps.DeleteFunc(want, func(_ string, v int) bool { return v%divisor == 1 })
+			compare(t, m, want)
 		default:
 			m = m.Put(k, step, step)
 			want[k] = step
