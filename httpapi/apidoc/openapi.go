@@ -228,10 +228,13 @@ func (op *Operation) responseObjects(schemas *schemaBuilder) map[string]response
 	if access := op.Permission.Access; access == Client || access == ClientByPolicy {
 		errorSchema = schemas.ref("oauth_error")
 	}
-	if r.AnyStatus {
-		errorSchema = &jsonSchema{AnyOf: []*jsonSchema{schemas.ofResponse(r), errorSchema}}
-	}
 	failure := map[string]mediaObject{jsonMedia: {Schema: errorSchema}}
+	if r.AnyStatus {
+		failure[jsonMedia] = mediaObject{Schema: &jsonSchema{AnyOf: []*jsonSchema{schemas.ofResponse(r), errorSchema}}}
+		for _, mediaType := range r.Content {
+			failure[mediaType] = mediaObject{}
+		}
+	}
 	responses := map[string]responseObject{"default": {"The request failed.", failure}}
 	for _, e := range op.Errors {
 		responses[strconv.Itoa(e.Status)] = responseObject{withoutLinks(e.Text), failure}

@@ -70,7 +70,7 @@ func fetchDocument(t *testing.T) []byte {
 // checkConformance validates a response against the OpenAPI document of the servers.
 func checkConformance(t *testing.T, rq *http.Request, rs *http.Response, body []byte) {
 	t.Helper()
-	if !strings.HasPrefix(rq.URL.Path, "/v1/") || rs.Request != rq { // not the API, or redirected
+	if !strings.HasPrefix(rq.URL.Path, "/v1/") || rs.Request.Response != nil { // not the API, or redirected
 		return
 	}
 	// The document lacks the mounts that were enabled since it was fetched. Another test may have

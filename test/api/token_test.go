@@ -161,7 +161,7 @@ func TestReadYourWriteOnAnotherNode(t *testing.T) {
 		t.Fatalf("index headers %q and %q", index, w.header.Get("X-Grove-Index"))
 	}
 	u.do("GET", "auth/token/lookup-self", nil, "X-Vault-Index", index).want(200)
-	u.do("GET", "auth/token/lookup-self", nil, "X-Vault-Index", "x").refused(400, "not an index")
+	u.do("GET", "auth/token/lookup-self", nil, "X-Vault-Index", "x").refused(400, "not a log index")
 }
 
 func TestCreateOrphan(t *testing.T) {

@@ -131,13 +131,10 @@ func (s *Spec) Check(r *http.Request, status int, contentType string, body []byt
 		return validate(s.Components.Schemas["error"], body)
 	}
 	response := op.Responses.Status(status)
-	if response == nil && status >= http.StatusBadRequest {
-		response = op.Responses.Default()
+	if response == nil {
+		response = op.Responses.Default() // an unexpected success does not match its error schema
 	}
-	switch {
-	case response == nil:
-		return fmt.Errorf("%s has no status %d", op.OperationID, status)
-	case len(body) == 0 && (response.Value.Content == nil || r.Method == http.MethodHead):
+	if len(body) == 0 && (response.Value.Content == nil || r.Method == http.MethodHead) {
 		return nil
 	}
 	mediaType, _, _ := mime.ParseMediaType(contentType)

@@ -100,7 +100,8 @@ routes:
       client_nonce: (compat) It has no effect here.
     content: [text/html]
     any_status: true
-    response: The body is a web page that continues the login with `GET oidc/callback`.
+    response: The body is a web page that continues the login with `GET oidc/callback`, or that
+      shows why it has failed.
     errors:
       405: The mount does not use `form_post`.
     example: {state: <state>, code: <code>}
