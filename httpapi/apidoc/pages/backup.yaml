@@ -33,13 +33,17 @@ routes:
       snapshot_time: (time) The time of its state.
       tokens_extended: (integer; optional) The number of tokens that regain spent uses or a longer
         lifetime.
-      returned_tokens: (list of object; optional) Some of the tokens that work again, the topmost of
-        each tree first, with the main fields of a lookup.
-      extended_tokens: (list of object; optional) Some of the extended tokens, in the same form.
+      returned_tokens: (list of object; optional) Up to 1,000 of the tokens that work again, or
+        10,000 in a dry run, with `accessor`, `parent`, `display_name`, `path`, `policies`, `meta`,
+        `expire_time`, `num_uses` and `locked`. The topmost tokens of the returning trees come
+        first, and revoking them revokes the others. The texts of a token are left out if they
+        exceed 1 KiB.
+      extended_tokens: (list of object; optional) The extended tokens, in the same form and number.
       changes: (list of object; optional) The effects on other objects, each with their `kind`,
-        their `count`, some `names`, and the `effect`. That is `returns` for deleted objects,
+        their `count`, up to 200 `names`, and the `effect`. That is `returns` for deleted objects,
         `reverts` for changed ones, `removed` for new ones, `kept` for those that stay as they are,
-        or `omitted` for those that do not come back.
+        or `omitted` for those that do not come back. The kind `batch_tokens_of_path` names revoked
+        paths whose earlier batch tokens work again.
       dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.
       index: (integer; optional) The log index of the restore.
       state_hash: (string; optional) The hash of the restored state.

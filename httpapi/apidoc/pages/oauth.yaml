@@ -65,7 +65,7 @@ routes:
       client_secret: (direct; type string) A secret ID of that client.
     plain:
       active: (boolean) Whether the token is valid. If it is not, the other fields are absent.
-      sub: (string; optional) The accessor.
+      sub: (string; optional) The accessor. A batch token has none.
       username: (string; optional) The display name that Grove vouches for.
       scope: (string; optional) The policies, percent-encoded and separated by spaces.
       meta: (map of string; optional) The metadata that Grove vouches for.
