@@ -87,7 +87,8 @@ func (c *Context) checkSession() error {
 // redirectToSignIn leads to the sign-in page, which shows the reason and returns to this page. The
 // cookie stays, so that every open tab learns the reason.
 func (c *Context) redirectToSignIn(reason string) error {
-	if c.wantsJSON() || c.isLiveUpdate() {
+	// An event stream would follow the redirect, and use up the reason that is meant for the user.
+	if c.wantsJSON() || c.isLiveUpdate() || c.Request.Header.Get("Accept") == "text/event-stream" {
 		return c.sendJSON(http.StatusUnauthorized, map[string]string{"error": "The session has ended."})
 	}
 	if reason != "" {
