@@ -23,8 +23,6 @@ func newRaftListPeers(env *process.Env) *cobra.Command {
 		}
 		config, _ := a.Data()["config"].(map[string]any)
 		servers, _ := config["servers"].([]any)
-		columns := []column{{"Node", "node_id"}, {"Address", "address"}, {"State", "state"}, {"Voter", "voter"}}
-		hasVersions := false // earlier releases and Vault report none
 		for _, e := range servers {
 			m, ok := e.(map[string]any)
 			if !ok {
@@ -34,12 +32,8 @@ func newRaftListPeers(env *process.Env) *cobra.Command {
 			if leads, _ := m["leader"].(bool); leads {
 				m["state"] = "leader"
 			}
-			_, hasVersions = m["version"]
 		}
-		if hasVersions {
-			columns = append(columns, column{"Version", "version"})
-		}
-		return s.printColumns(servers, columns)
+		return s.printColumns(servers, []column{{"Node", "node_id"}, {"Address", "address"}, {"State", "state"}, {"Voter", "voter"}})
 	})
 }
 

@@ -27,7 +27,8 @@ func TestVersionsAreShown(t *testing.T) {
 	}
 	shows(`Grove v`+release, command("version"))
 	shows(`(?s)Version +1\.21\.1\+grove\.`+release+`\n.*Cluster Version +`+version, command("status"))
-	shows(`leader +true +`+release, command("operator", "raft", "list-peers"))
+	shows(`(?m)leader +true$`, command("operator", "raft", "list-peers")) // scripts count these lines
+	shows(`"version": "`+release, command("operator", "raft", "list-peers", "-format=json"))
 	shows(`(?s)Cluster Version: +`+version+`.*Version: +`+release+`.*Supports: +cluster version `+version, command("operator", "raft", "autopilot", "state"))
 	shows(`(?s)grove_build_info\{version="`+release+`"\} 1.*grove_cluster_version `+version+`.*grove_max_cluster_version `+version, func() string {
 		_, text := callAPI(t, s.addrs[0], s.root, "GET", "sys/metrics?format=prometheus", "")
