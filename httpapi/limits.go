@@ -86,7 +86,7 @@ type limits struct {
 	sudoDryRunSlots *limit.Concurrency
 	pageSlots       *limit.Concurrency // pages of the web interface with a valid token
 	publicPageSlots *limit.Concurrency
-	largeTokenSlots *limit.Concurrency
+	costlySlots     *limit.Concurrency
 	bodyMemory      *limit.BodyMemory
 	loginRates      *limit.Rate
 }
@@ -102,7 +102,7 @@ func newLimits(l Limits) limits {
 		sudoDryRunSlots: limit.NewConcurrency(2, maxWaitingDryRuns, maxListWait),
 		pageSlots:       limit.NewConcurrency(min(l.Requests, maxConcurrentPages), l.Waiting, l.Wait),
 		publicPageSlots: limit.NewConcurrency(min(l.Requests, maxConcurrentPages), l.Waiting, l.Wait),
-		largeTokenSlots: newLargeTokenSlots(),
+		costlySlots:     newCostlySlots(),
 		bodyMemory:      limit.NewBodyMemory(l.BodyBytes),
 		loginRates:      limit.NewRate(l.LoginRate),
 	}

@@ -28,9 +28,9 @@ type pipeline struct {
 	route  *request.Route // nil if the path is not in the route table; a mount may serve it
 	audit  auditTrail
 
-	holdsListSlot     bool
-	largeTokenRelease func() // nil unless the request has had a turn
-	loginRateKey      string // under which the login was counted against its rate limit; "" before
+	holdsListSlot bool
+	costlyRelease func() // nil unless the request has had a turn
+	loginRateKey  string // under which the login was counted against its rate limit; "" before
 }
 
 // serve runs a request's stages: decode, limit, authorize and handle, charge, audit.
@@ -131,7 +131,7 @@ func (p *pipeline) authorizeAndHandle() (*wire.Response, error) {
 	if err := rq.Authorize(rt); err != nil {
 		return nil, sysapi.WrappingTokenError(rq, rt, err)
 	}
-	if err := p.awaitLargeTokenTurn(); err != nil {
+	if err := p.awaitCostlyTurn(); err != nil {
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {

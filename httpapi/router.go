@@ -161,7 +161,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		rq := newContext(ro.node, w, r)
 		p := pipeline{router: ro, rq: rq, route: rt, audit: auditTrail{rq: rq, route: rt}}
 		defer p.releaseListSlot()
-		defer p.endLargeTokenTurn()
+		defer p.endCostlyTurn()
 		defer rq.ReleaseResponse()
 		if mounts.HasDotDot(rq.Path) {
 			p.route = nil

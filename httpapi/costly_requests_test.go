@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,20 +12,20 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-func TestLargeTokensTakeTurns(t *testing.T) {
+func TestCostlyRequestsTakeTurns(t *testing.T) {
 	t.Parallel()
 	stored, sent := map[string]string{}, map[string]any{}
 	for i := range largeTokenKeys + 1 {
 		stored[fmt.Sprint(i)], sent[fmt.Sprint(i)] = "", ""
 	}
-	ro := &router{limits: limits{largeTokenSlots: limit.NewConcurrency(1, 0, 0)}}
+	ro := &router{limits: limits{costlySlots: limit.NewConcurrency(1, 0, 0)}}
 	begin := func(caller token.Record, data map[string]any) (*pipeline, error) {
 		p := &pipeline{router: ro, rq: &request.Context{Caller: caller}}
 		p.rq.Input.HTTP, p.rq.Input.Data = httptest.NewRequest("POST", "/", nil), data
-		return p, p.awaitLargeTokenTurn()
+		return p, p.awaitCostlyTurn()
 	}
 
-	if err := ro.limits.largeTokenSlots.Acquire(t.Context(), ""); err != nil {
+	if err := ro.limits.costlySlots.Acquire(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -36,6 +37,7 @@ func TestLargeTokensTakeTurns(t *testing.T) {
 		{"small", token.Record{Meta: map[string]string{"a": "b"}}, map[string]any{"meta": map[string]any{"c": "d"}}, false},
 		{"large caller", token.Record{Meta: stored}, nil, true},
 		{"large by inheritance", token.Record{Inherited: &token.Inherited{Meta: stored}}, nil, true},
+		{"long filter, which is never refused", token.Record{}, map[string]any{"filter": strings.Repeat(" ", longFilter+1)}, false},
 		{"large child", token.Record{}, map[string]any{"meta": sent}, true},
 	} {
 		if _, err := begin(c.caller, c.data); (err != nil) != c.waits {
@@ -44,12 +46,12 @@ func TestLargeTokensTakeTurns(t *testing.T) {
 	}
 
 	// A request that never ends loses its turn.
-	ro.limits.largeTokenSlots = limit.NewConcurrency(1, 1, time.Minute)
+	ro.limits.costlySlots = limit.NewConcurrency(1, 1, time.Minute)
 	for range 2 {
 		p, err := begin(token.Record{Meta: stored}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer p.endLargeTokenTurn()
+		defer p.endCostlyTurn()
 	}
 }
