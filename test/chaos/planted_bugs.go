@@ -91,7 +91,7 @@ var bugs = []bug{
 		{"cluster/leadership/wait.go", "l.cfg.Replica.Err() != nil || l.IsRemoved()", "true"},
 	}},
 	{"stale-after-restart", "a restarted follower takes a heartbeat for a current state, and waits for its entries", []string{"stale"}, []edit{
-		{"cluster/freshness.go", "\treturn n.freshness.age(time.Now())\n", `	if r := n.raft.Get(); r != nil && !r.LastContact().IsZero() {
+		{"cluster/freshness.go", "\treturn n.freshness.age(time.Now())\n", `	if r := n.raft.Get(); r != nil && r.State().String() == "Follower" && !r.LastContact().IsZero() {
 		return time.Since(r.LastContact())
 	}
 	return n.freshness.age(time.Now())
