@@ -60,7 +60,9 @@ import (
 //   - refusalVersion: results store a refusal as its reason and arguments instead of its text.
 //   - optionsVersion in package httpapi/gatewayapi: the setting of a gateway may have the preset
 //     ingress-nginx and the options allow_preflight, allow_encoded_slash and extra_methods.
-const ClusterVersion = 4
+//
+// Version 5 is that of release 0.4.0. Its changes have named constants, too:
+const ClusterVersion = 5
 
 // FilterVersion is the cluster version that commands with a token filter need.
 const FilterVersion = 2
