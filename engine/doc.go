@@ -40,7 +40,7 @@
 //  9. Store secrets that are needed again with Request.Seal. Without a Sealer the request
 //     fails, so no clear text reaches the log.
 //  10. Test the handlers with engine/enginetest, the servers that they call with test/testservices,
-//     equal refusals in httpapi/login_enumeration_test.go, and the API in test/api.
+//     equal refusals in httpapi/mounts/login_cases_test.go, and the API in test/api.
 //
 // # How to add a lease engine
 //

@@ -1,121 +1,13 @@
-package httpapi
+package httpapi_test
 
 import (
-	"context"
 	"encoding/json"
-	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/httpapi/apitest"
 )
-
-// reference lists the documented fields of Vault's audit records with their types: text, number,
-// flag, texts (a list), policies (granting policies) or any. A name that ends in ".*" allows any
-// key below it.
-var reference = map[string]string{
-	"time": "text", "type": "text", "error": "text", "forwarded": "flag", "forwarded_from": "text",
-
-	"auth.accessor": "text", "auth.client_token": "text", "auth.display_name": "text", "auth.entity_created": "flag", "auth.entity_id": "text",
-	"auth.external_namespace_policies.*": "texts", "auth.identity_policies": "texts", "auth.metadata.*": "text", "auth.no_default_policy": "flag",
-	"auth.num_uses": "number", "auth.policies": "texts", "auth.policy_results.allowed": "flag", "auth.policy_results.granting_policies": "policies",
-	"auth.remaining_uses": "number", "auth.token_issue_time": "text", "auth.token_policies": "texts", "auth.token_ttl": "number", "auth.token_type": "text",
-
-	"request.client_certificate_serial_number": "text", "request.client_id": "text", "request.client_token": "text", "request.client_token_accessor": "text",
-	"request.data.*": "any", "request.headers.*": "texts", "request.id": "text", "request.mount_accessor": "text", "request.mount_class": "text",
-	"request.mount_is_external_plugin": "flag", "request.mount_point": "text", "request.mount_running_sha256": "text", "request.mount_running_version": "text",
-	"request.mount_type": "text", "request.namespace.id": "text", "request.namespace.path": "text", "request.operation": "text", "request.path": "text",
-	"request.policy_override": "flag", "request.remote_address": "text", "request.remote_port": "number", "request.replication_cluster": "text",
-	"request.request_uri": "text", "request.wrap_ttl": "number",
-
-	"response.auth.accessor": "text", "response.auth.client_token": "text", "response.auth.display_name": "text", "response.auth.entity_id": "text",
-	"response.auth.identity_policies": "texts", "response.auth.metadata.*": "text", "response.auth.num_uses": "number", "response.auth.policies": "texts",
-	"response.auth.token_issue_time": "text", "response.auth.token_policies": "texts", "response.auth.token_ttl": "number", "response.auth.token_type": "text",
-	"response.data.*": "any", "response.headers.*": "texts", "response.mount_accessor": "text", "response.mount_class": "text",
-	"response.mount_is_external_plugin": "flag", "response.mount_point": "text", "response.mount_running_sha256": "text",
-	"response.mount_running_plugin_version": "text", "response.mount_type": "text", "response.redirect": "text", "response.secret.lease_id": "text",
-	"response.warnings": "texts", "response.wrap_info.accessor": "text", "response.wrap_info.creation_path": "text", "response.wrap_info.creation_time": "text",
-	"response.wrap_info.token": "text", "response.wrap_info.ttl": "number", "response.wrap_info.wrapped_accessor": "text",
-}
-
-// requiredAuditFields lists the mandatory fields for each kind of record.
-var requiredAuditFields = map[string][]string{
-	"every":    strings.Fields("time type auth.token_type request.operation request.path request.namespace.id"),
-	"request":  strings.Fields("request.id request.remote_address request.remote_port"),
-	"mounted":  strings.Fields("request.mount_point request.mount_type request.mount_class request.mount_accessor request.mount_running_version"),
-	"known":    strings.Fields("auth.client_token auth.policies auth.token_policies auth.policy_results.allowed auth.token_issue_time request.client_id request.client_token"),
-	"response": strings.Fields("response.mount_point response.mount_type response.mount_class response.mount_accessor response.mount_running_plugin_version"),
-	"issued":   strings.Fields("response.auth.client_token response.auth.display_name response.auth.policies response.auth.token_policies response.auth.token_type"),
-	"wrapped":  strings.Fields("response.wrap_info.token response.wrap_info.accessor response.wrap_info.creation_path response.wrap_info.creation_time response.wrap_info.ttl"),
-	"death":    strings.Fields("auth.accessor auth.policies auth.token_issue_time request.data.reason"),
-	"revoked":  strings.Fields("request.id"),
-}
-
-// typeOf is the type of a decoded value as the table names it.
-func typeOf(v any) string {
-	switch v := v.(type) {
-	case string:
-		return "text"
-	case float64:
-		return "number"
-	case bool:
-		return "flag"
-	case []any:
-		if !slices.ContainsFunc(v, func(e any) bool { _, ok := e.(string); return !ok }) {
-			return "texts"
-		}
-		for _, e := range v {
-			p, _ := e.(map[string]any)
-			for k, w := range p {
-				if _, ok := w.(string); !ok || !slices.Contains([]string{"name", "namespace_id", "namespace_path", "type"}, k) {
-					return "a list of " + fmt.Sprint(p)
-				}
-			}
-		}
-		return "policies"
-	}
-	return fmt.Sprintf("%T", v)
-}
-
-// auditRecordErrors returns the differences between a flattened record and Vault's format.
-func auditRecordErrors(l map[string]any) (found []string) {
-	for name, v := range l {
-		if empty, ok := v.(map[string]any); ok && name == "response" && len(empty) == 0 {
-			continue // no mount serves the path
-		}
-		want := reference[name]
-		for below := name; want == "" && strings.Contains(below, "."); {
-			below = below[:strings.LastIndex(below, ".")]
-			want = reference[below+".*"]
-		}
-		if got := typeOf(v); want == "" {
-			found = append(found, "there is no field "+name)
-		} else if got != want && want != "any" {
-			found = append(found, fmt.Sprintf("%s is a %s, want %s", name, got, want))
-		}
-	}
-	_, issued := l["response.auth.client_token"]
-	_, wrapped := l["response.wrap_info.token"]
-	_, mounted := l["request.mount_point"]
-	probe := l["request.path"] == "sys/audit/test"
-	for kind, is := range map[string]bool{
-		"every": true, "request": l["type"] != "death" && !probe, "mounted": mounted, "known": l["auth.policy_results.granting_policies"] != nil,
-		"response": l["type"] == "response" && mounted, "issued": issued, "wrapped": wrapped, "death": l["type"] == "death", "revoked": l["request.data.reason"] == "revoked" && l["type"] == "death",
-	} {
-		for _, name := range requiredAuditFields[kind] {
-			if is && l[name] == nil {
-				found = append(found, "it lacks "+name)
-			}
-		}
-	}
-	if !mounted && l["type"] != "death" && !probe && l["request.path"] != "no/such/path" {
-		found = append(found, "it has no mount")
-	}
-	return found
-}
 
 // TestAuditRecordErrors: auditRecordErrors detects invalid records.
 func TestAuditRecordErrors(t *testing.T) {
@@ -126,7 +18,7 @@ func TestAuditRecordErrors(t *testing.T) {
 			"request.id": "1", "request.operation": "revoke", "request.path": "p", "request.namespace.id": "root", "request.data.reason": "revoked", "request.data.deep.er": 7.0,
 		}
 	}
-	if found := auditRecordErrors(good()); len(found) != 0 {
+	if found := apitest.AuditRecordErrors(good()); len(found) != 0 {
 		t.Errorf("found %q in a good record", found)
 	}
 	for name, v := range map[string]any{
@@ -136,25 +28,8 @@ func TestAuditRecordErrors(t *testing.T) {
 		if bad[name] = v; v == nil {
 			delete(bad, name)
 		}
-		if len(auditRecordErrors(bad)) == 0 {
+		if len(apitest.AuditRecordErrors(bad)) == 0 {
 			t.Errorf("%s = %v is not found", name, v)
-		}
-	}
-}
-
-// recordDeaths audits the dead tokens, as a node does in the background.
-func (r *auditedServer) recordDeaths() {
-	r.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		(&audit.DeathRecorder{Broker: r.trail, Store: r.store, Leads: func() bool { return true }}).Run(ctx)
-		close(done)
-	}()
-	defer func() { cancel(); <-done }()
-	for end := time.Now().Add(time.Minute); len(r.deaths()) > 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			r.Fatal("the dead are not on record in time")
 		}
 	}
 }
@@ -163,75 +38,75 @@ func (r *auditedServer) recordDeaths() {
 // missing fields, and for secrets.
 func TestAuditFields(t *testing.T) {
 	t.Parallel()
-	r := newAuditedServer(t)
-	r.put(rootID, "sys/config/auditing/request-headers/X-Vault-Token", obj{"hmac": true}).want(204)
-	r.enable("f", r.file)
+	r := apitest.NewAuditedServer(t)
+	r.Put(rootID, "sys/config/auditing/request-headers/X-Vault-Token", obj{"hmac": true}).Want(204)
+	r.Enable("f", r.File)
 	secrets := []string{"wonderland", "hidden-amy", "queen"}
-	keep := func(a *answer, paths ...string) string {
+	keep := func(a *apitest.Response, paths ...string) string {
 		t.Helper()
 		for _, p := range paths {
-			secrets = append(secrets, a.text(p))
+			secrets = append(secrets, a.Text(p))
 		}
 		return secrets[len(secrets)-1]
 	}
-	child := keep(r.post(rootID, "auth/token/create", obj{"policies": "default", "num_uses": 9, "meta": obj{"a": "b"}, "display_name": "ci"}).want(200), "auth.accessor", "auth.client_token")
+	child := keep(r.Post(rootID, "auth/token/create", obj{"policies": "default", "num_uses": 9, "meta": obj{"a": "b"}, "display_name": "ci"}).Want(200), "auth.accessor", "auth.client_token")
 	accessor := secrets[len(secrets)-2]
-	r.get(child, "auth/token/lookup-self").want(200)
-	r.post(child, "auth/token/renew-self", obj{"increment": "10m"}).want(200)
-	r.post(rootID, "auth/token/lookup-accessor", obj{"accessor": accessor}).want(200)
-	r.list(rootID, "auth/token/accessors").want(200)
-	r.post(rootID, "auth/token/roles/ci", obj{"orphan": true}).want(204)
-	r.list(rootID, "auth/token/roles").want(200)
-	r.get(rootID, "auth/token/roles/ci").want(200)
-	keep(r.post(rootID, "auth/token/create/ci", obj{}).want(200), "auth.accessor", "auth.client_token")
-	r.delete(rootID, "auth/token/roles/ci").want(204)
-	r.put(rootID, "sys/policies/acl/p", obj{"policy": `path "x" { capabilities = ["read"] }`}).want(204)
+	r.Get(child, "auth/token/lookup-self").Want(200)
+	r.Post(child, "auth/token/renew-self", obj{"increment": "10m"}).Want(200)
+	r.Post(rootID, "auth/token/lookup-accessor", obj{"accessor": accessor}).Want(200)
+	r.List(rootID, "auth/token/accessors").Want(200)
+	r.Post(rootID, "auth/token/roles/ci", obj{"orphan": true}).Want(204)
+	r.List(rootID, "auth/token/roles").Want(200)
+	r.Get(rootID, "auth/token/roles/ci").Want(200)
+	keep(r.Post(rootID, "auth/token/create/ci", obj{}).Want(200), "auth.accessor", "auth.client_token")
+	r.Delete(rootID, "auth/token/roles/ci").Want(204)
+	r.Put(rootID, "sys/policies/acl/p", obj{"policy": `path "x" { capabilities = ["read"] }`}).Want(204)
 	for _, path := range []string{"sys/policies/acl/p", "sys/internal/ui/resultant-acl", "sys/auth", "sys/auth/token/tune", "sys/ha-status"} {
-		r.get(rootID, path).want(200)
+		r.Get(rootID, path).Want(200)
 	}
-	r.post(rootID, "sys/capabilities-self", obj{"path": "x"}).want(200)
-	r.list(rootID, "sys/leases/lookup/").want(200)
+	r.Post(rootID, "sys/capabilities-self", obj{"path": "x"}).Want(200)
+	r.List(rootID, "sys/leases/lookup/").Want(200)
 	// Logins, denials and errors.
-	r.post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).want(204)
-	r.post(rootID, "auth/userpass/users/alice", obj{"password": "wonderland"}).want(204)
-	keep(r.post("", "auth/userpass/login/alice", obj{"password": "wonderland"}).want(200), "auth.accessor", "auth.client_token")
-	r.post("", "auth/userpass/login/alice", obj{"password": "queen"}).want(400)
+	r.Post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).Want(204)
+	r.Post(rootID, "auth/userpass/users/alice", obj{"password": "wonderland"}).Want(204)
+	keep(r.Post("", "auth/userpass/login/alice", obj{"password": "wonderland"}).Want(200), "auth.accessor", "auth.client_token")
+	r.Post("", "auth/userpass/login/alice", obj{"password": "queen"}).Want(400)
 	// the audit log must not quote the value
-	r.post("", "auth/userpass/login/alice", obj{"password": arr{"queen"}}).refused(400, "queen")
-	r.post(rootID, "auth/token/revoke", obj{"token": arr{child}}).refused(400, child)
+	r.Post("", "auth/userpass/login/alice", obj{"password": arr{"queen"}}).Refused(400, "queen")
+	r.Post(rootID, "auth/token/revoke", obj{"token": arr{child}}).Refused(400, child)
 	for id, path := range map[string]string{child: "sys/mounts", "": "sys/mounts", "hvs.unknown": "sys/mounts"} {
-		r.get(id, path).want(403)
+		r.Get(id, path).Want(403)
 	}
-	r.get(rootID, "no/such/path").want(404)
-	r.post(rootID, "auth/token/create", obj{"ttl": "soon"}).want(400)
+	r.Get(rootID, "no/such/path").Want(404)
+	r.Post(rootID, "auth/token/create", obj{"ttl": "soon"}).Want(400)
 	// Batch tokens, wrapped responses, leases, cubbyholes.
-	batch := keep(r.post(rootID, "auth/token/create", obj{"type": "batch", "ttl": "10m", "policies": "default"}).want(200), "auth.client_token")
-	r.get(batch, "auth/token/lookup-self").want(200)
-	wrapping := keep(r.wrapped("POST", rootID, "auth/token/create", obj{}), "wrap_info.accessor", "wrap_info.wrapped_accessor", "wrap_info.token")
-	keep(r.unwrap(rootID, wrapping).want(200), "auth.accessor", "auth.client_token")
-	r.unwrap(rootID, wrapping).want(400)
-	r.post(rootID, "sys/mounts/bank", obj{"type": "bank"}).want(204)
-	lease := r.get(rootID, "bank/creds/amy").want(200).text("lease_id")
-	r.put(rootID, "sys/leases/renew", obj{"lease_id": lease}).want(200)
-	r.put(rootID, "sys/leases/revoke", obj{"lease_id": lease}).want(204)
-	r.post(rootID, "cubbyhole/x", obj{"a": "wonderland"}).want(204)
-	r.get(rootID, "cubbyhole/x").want(200)
+	batch := keep(r.Post(rootID, "auth/token/create", obj{"type": "batch", "ttl": "10m", "policies": "default"}).Want(200), "auth.client_token")
+	r.Get(batch, "auth/token/lookup-self").Want(200)
+	wrapping := keep(r.Wrapped("POST", rootID, "auth/token/create", obj{}), "wrap_info.accessor", "wrap_info.wrapped_accessor", "wrap_info.token")
+	keep(r.Unwrap(rootID, wrapping).Want(200), "auth.accessor", "auth.client_token")
+	r.Unwrap(rootID, wrapping).Want(400)
+	r.Post(rootID, "sys/mounts/bank", obj{"type": "bank"}).Want(204)
+	lease := r.Get(rootID, "bank/creds/amy").Want(200).Text("lease_id")
+	r.Put(rootID, "sys/leases/renew", obj{"lease_id": lease}).Want(200)
+	r.Put(rootID, "sys/leases/revoke", obj{"lease_id": lease}).Want(204)
+	r.Post(rootID, "cubbyhole/x", obj{"a": "wonderland"}).Want(204)
+	r.Get(rootID, "cubbyhole/x").Want(200)
 	// Deaths.
-	r.post(rootID, "auth/token/revoke-accessor", obj{"accessor": accessor}).want(204)
-	r.put(rootID, "sys/leases/revoke-prefix/auth/userpass", nil).want(204)
-	r.recordDeaths()
+	r.Post(rootID, "auth/token/revoke-accessor", obj{"accessor": accessor}).Want(204)
+	r.Put(rootID, "sys/leases/revoke-prefix/auth/userpass", nil).Want(204)
+	r.RecordDeaths()
 
 	kinds := map[any]int{}
-	for i, l := range r.lines() {
+	for i, l := range r.Lines() {
 		kinds[l["type"]]++
-		for _, what := range auditRecordErrors(l) {
+		for _, what := range apitest.AuditRecordErrors(l) {
 			t.Errorf("record %d, a %v of %v: %s", i, l["type"], l["request.path"], what)
 		}
 	}
 	if kinds["request"] < 40 || kinds["response"] < 40 || kinds["death"] < 3 {
 		t.Errorf("only %v records", kinds)
 	}
-	b, err := os.ReadFile(r.file)
+	b, err := os.ReadFile(r.File)
 	if err != nil {
 		t.Fatal(err)
 	}

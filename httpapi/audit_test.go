@@ -1,8 +1,6 @@
-package httpapi
+package httpapi_test
 
 import (
-	"bufio"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,102 +8,25 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/httpapi/apitest"
 )
-
-// auditedServer is a server whose requests are recorded.
-type auditedServer struct {
-	*server
-	trail *audit.Broker
-	file  string
-}
-
-func newAuditedServer(t *testing.T) *auditedServer {
-	t.Helper()
-	r := &auditedServer{trail: audit.New(audit.Config{}), file: filepath.Join(t.TempDir(), "audit.log")}
-	t.Cleanup(r.trail.Close)
-	r.server = newServer(t, func(c *Config) {
-		c.Audit = r.trail
-		c.Engines.Secrets = map[string]engine.LeaseEngine{"bank": &fakeLeaseEngine{}}
-	})
-	return r
-}
-
-// auditWriteTimeout is a generous write_timeout, so that devices do not fail on a busy machine.
-const auditWriteTimeout = "30s"
-
-// enable enables the file device at name.
-func (r *auditedServer) enable(name, file string) {
-	r.Helper()
-	r.put(rootID, "sys/audit/"+name, obj{"type": "file", "options": obj{"file_path": file, "write_timeout": auditWriteTimeout}}).want(204)
-}
-
-// device returns the replicated configuration of the file device f/.
-func (r *auditedServer) device() table.Device {
-	return table.Device{Path: "f/", Type: "file", Options: map[string]string{"file_path": r.file, "write_timeout": auditWriteTimeout}}
-}
-
-// lines returns the audit records, flattened to dotted names.
-func (r *auditedServer) lines() (out []map[string]any) {
-	r.Helper()
-	f, err := os.Open(r.file)
-	if err != nil {
-		r.Fatal(err)
-	}
-	defer f.Close()
-	for sc := bufio.NewScanner(f); sc.Scan(); {
-		var m map[string]any
-		if err := json.Unmarshal(sc.Bytes(), &m); err != nil {
-			r.Fatalf("line %q: %v", sc.Text(), err)
-		}
-		flat := map[string]any{}
-		flatten(flat, "", m)
-		out = append(out, flat)
-	}
-	return out
-}
-
-func flatten(into map[string]any, prefix string, m map[string]any) {
-	for k, v := range m {
-		if below, ok := v.(map[string]any); ok && len(below) > 0 {
-			flatten(into, prefix+k+".", below)
-			continue
-		}
-		into[prefix+k] = v
-	}
-}
-
-// last returns the last request and the last response, and checks that they are one pair.
-func (r *auditedServer) last() (request, response map[string]any) {
-	r.Helper()
-	ls := r.lines()
-	if len(ls) < 2 {
-		r.Fatalf("%d records", len(ls))
-	}
-	request, response = ls[len(ls)-2], ls[len(ls)-1]
-	if request["type"] != "request" || response["type"] != "response" || request["request.id"] != response["request.id"] {
-		r.Fatalf("no pair:\n%v\n%v", request, response)
-	}
-	return request, response
-}
 
 // TestAuditRecord checks the fields of one request and response pair.
 func TestAuditRecord(t *testing.T) {
 	t.Parallel()
-	r := newAuditedServer(t)
-	r.put(rootID, "sys/config/auditing/request-headers/x-trace", nil).want(204)
-	r.enable("f", r.file)
-	limited := r.token(obj{"policies": "default", "num_uses": 5, "ttl": "1h"})
+	r := apitest.NewAuditedServer(t)
+	r.Put(rootID, "sys/config/auditing/request-headers/x-trace", nil).Want(204)
+	r.Enable("f", r.File)
+	limited := r.Token(obj{"policies": "default", "num_uses": 5, "ttl": "1h"})
 	hash := func(s string) string {
-		return r.post(rootID, "sys/audit-hash/f", obj{"input": s}).want(200).text("data.hash")
+		return r.Post(rootID, "sys/audit-hash/f", obj{"input": s}).Want(200).Text("data.hash")
 	}
 	id, data := hash(limited), hash("soon")
-	refusal := r.call("POST", limited, "auth/token/renew-self", obj{"increment": "soon"}, "X-Trace", "abc").want(400).at("errors").(arr)[0].(string)
-	q, p := r.last()
+	refusal := r.Call("POST", limited, "auth/token/renew-self", obj{"increment": "soon"}, "X-Trace", "abc").Want(400).At("errors").(arr)[0].(string)
+	q, p := r.Last()
 	for name, want := range map[string]any{
 		"request.client_token": id, "auth.client_token": id, "request.operation": "update", "request.path": "auth/token/renew-self",
 		"request.data.increment": data, "request.remote_address": "192.0.2.1", "request.remote_port": 4711.0, "request.namespace.id": "root",
@@ -128,16 +49,16 @@ func TestAuditRecord(t *testing.T) {
 // TestAuditDenial: a denial is recorded with its reason, and before it is charged.
 func TestAuditDenial(t *testing.T) {
 	t.Parallel()
-	r := newAuditedServer(t)
-	r.enable("f", r.file)
-	limited := r.token(obj{"policies": "default", "num_uses": 5})
-	r.get(limited, "sys/mounts").want(403)
-	q, p := r.last()
+	r := apitest.NewAuditedServer(t)
+	r.Enable("f", r.File)
+	limited := r.Token(obj{"policies": "default", "num_uses": 5})
+	r.Get(limited, "sys/mounts").Want(403)
+	q, p := r.Last()
 	if q["auth.policy_results.allowed"] != false || q["error"] == nil || p["error"] != q["error"] || q["auth.remaining_uses"] != 5.0 {
 		t.Errorf("request %v\nresponse %v", q, p)
 	}
-	r.get("", "sys/mounts").want(403)
-	if q, _ := r.last(); q["error"] == nil || q["request.client_token"] != nil {
+	r.Get("", "sys/mounts").Want(403)
+	if q, _ := r.Last(); q["error"] == nil || q["request.client_token"] != nil {
 		t.Errorf("without a token: %v", q)
 	}
 }
@@ -145,13 +66,13 @@ func TestAuditDenial(t *testing.T) {
 // TestStatusRoutesAreNotAudited: status routes are not audited and need no working device.
 func TestStatusRoutesAreNotAudited(t *testing.T) {
 	t.Parallel()
-	r := newAuditedServer(t)
-	r.enable("f", r.file)
-	before := len(r.lines())
+	r := apitest.NewAuditedServer(t)
+	r.Enable("f", r.File)
+	before := len(r.Lines())
 	for _, path := range []string{"sys/health", "sys/init", "sys/seal-status", "sys/leader"} {
-		r.get("", path).want(200)
+		r.Get("", path).Want(200)
 	}
-	if n := len(r.lines()); n != before {
+	if n := len(r.Lines()); n != before {
 		t.Errorf("%d more records", n-before)
 	}
 }
@@ -162,38 +83,38 @@ func TestAuditFailureRefusesRequests(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("no /dev/full")
 	}
-	r := newAuditedServer(t)
-	limited := r.token(obj{"policies": "default", "num_uses": 5})
-	r.apply(&fsm.EnableAudit{Device: table.Device{Path: "full/", Type: "file", Options: map[string]string{"file_path": "/dev/full"}}})
-	commands := len(r.store.log)
+	r := apitest.NewAuditedServer(t)
+	limited := r.Token(obj{"policies": "default", "num_uses": 5})
+	r.Apply(&fsm.EnableAudit{Device: table.Device{Path: "full/", Type: "file", Options: map[string]string{"file_path": "/dev/full"}}})
+	commands := len(r.Store.Log)
 	for range 2 {
-		r.post(rootID, "auth/token/create", obj{}).refused(500, "1 error occurred:\n\t* internal error\n\n")
-		r.get(rootID, "auth/token/lookup-self").refused(500, "internal error")
-		r.get(limited, "auth/token/lookup-self").refused(500, "internal error")
-		r.get(limited, "sys/mounts").refused(500, "internal error")
-		r.delete(rootID, "sys/audit/full").refused(500, "internal error")
-		r.post("", "auth/userpass/login/alice", obj{"password": "x"}).want(500)
+		r.Post(rootID, "auth/token/create", obj{}).Refused(500, "1 error occurred:\n\t* internal error\n\n")
+		r.Get(rootID, "auth/token/lookup-self").Refused(500, "internal error")
+		r.Get(limited, "auth/token/lookup-self").Refused(500, "internal error")
+		r.Get(limited, "sys/mounts").Refused(500, "internal error")
+		r.Delete(rootID, "sys/audit/full").Refused(500, "internal error")
+		r.Post("", "auth/userpass/login/alice", obj{"password": "x"}).Want(500)
 	}
-	for _, c := range r.store.log[commands:] {
+	for _, c := range r.Store.Log[commands:] {
 		t.Errorf("%T was proposed by a request that nobody could record", c)
 	}
-	r.get("", "sys/health").want(200)
-	r.apply(&fsm.EnableAudit{Device: r.device()})
-	r.post(rootID, "auth/token/create", obj{}).want(200)
-	r.wantUses(limited, 5) // a request that is refused with 500 is not charged
-	r.delete(rootID, "sys/audit/full").want(204)
-	r.get(limited, "auth/token/lookup-self").want(200)
+	r.Get("", "sys/health").Want(200)
+	r.Apply(&fsm.EnableAudit{Device: r.Device()})
+	r.Post(rootID, "auth/token/create", obj{}).Want(200)
+	r.WantUses(limited, 5) // a request that is refused with 500 is not charged
+	r.Delete(rootID, "sys/audit/full").Want(204)
+	r.Get(limited, "auth/token/lookup-self").Want(200)
 }
 
 // TestAuditOnLaggingReplica: a node that has not seen a new device evaluates the request again
 // before it takes effect.
 func TestAuditOnLaggingReplica(t *testing.T) {
 	t.Parallel()
-	r := newAuditedServer(t)
-	r.store.lagging = true
-	r.apply(&fsm.EnableAudit{Device: r.device()})
-	r.post(rootID, "auth/token/create", obj{}).want(200)
-	q, _ := r.last()
+	r := apitest.NewAuditedServer(t)
+	r.Store.Lagging = true
+	r.Apply(&fsm.EnableAudit{Device: r.Device()})
+	r.Post(rootID, "auth/token/create", obj{}).Want(200)
+	q, _ := r.Last()
 	if q["request.path"] != "auth/token/create" {
 		t.Errorf("recorded %v", q)
 	}
@@ -202,59 +123,53 @@ func TestAuditOnLaggingReplica(t *testing.T) {
 // TestAuditLoginOnLaggingReplica: a login is audited even if the node has not seen the device yet.
 func TestAuditLoginOnLaggingReplica(t *testing.T) {
 	t.Parallel()
-	r := newAuditedServer(t)
-	r.createBob("userpass")
-	r.store.lagging = true
-	r.apply(&fsm.EnableAudit{Device: r.device()})
-	r.login("userpass", "pw").want(200)
-	if q, p := r.last(); q["request.path"] != "auth/userpass/login/bob" || p["response.auth.client_token"] == nil {
+	r := apitest.NewAuditedServer(t)
+	r.CreateBob("userpass")
+	r.Store.Lagging = true
+	r.Apply(&fsm.EnableAudit{Device: r.Device()})
+	r.Login("userpass", "pw").Want(200)
+	if q, p := r.Last(); q["request.path"] != "auth/userpass/login/bob" || p["response.auth.client_token"] == nil {
 		t.Errorf("recorded %v, %v", q, p)
 	}
 }
 
 func TestSysAudit(t *testing.T) {
 	t.Parallel()
-	r := newAuditedServer(t)
-	r.get(rootID, "sys/audit").want(200)
-	r.enable("a/b", "discard")
-	r.put(rootID, "sys/audit/a/b", obj{"type": "file", "options": obj{"file_path": "discard"}}).refused(400, "path already in use: invalid configuration")
-	r.put(rootID, "sys/audit/a", obj{"type": "file", "options": obj{"file_path": "discard"}}).refused(400, "path already in use")
-	r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": filepath.Dir(r.file)}}).refused(400, "sanity check failed; unable to open")
-	r.put(rootID, "sys/audit/c", obj{"type": "tape"}).refused(400, `unknown backend type: "tape"`)
-	r.put(rootID, "sys/audit/c", obj{"type": "socket", "options": obj{"address": enginetest.ClosedPort(t)}}).refused(400, "unable to reach")
-	r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", "format": "jsonx"}}).refused(400, "jsonx")
+	r := apitest.NewAuditedServer(t)
+	r.Get(rootID, "sys/audit").Want(200)
+	r.Enable("a/b", "discard")
+	r.Put(rootID, "sys/audit/a/b", obj{"type": "file", "options": obj{"file_path": "discard"}}).Refused(400, "path already in use: invalid configuration")
+	r.Put(rootID, "sys/audit/a", obj{"type": "file", "options": obj{"file_path": "discard"}}).Refused(400, "path already in use")
+	r.Put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": filepath.Dir(r.File)}}).Refused(400, "sanity check failed; unable to open")
+	r.Put(rootID, "sys/audit/c", obj{"type": "tape"}).Refused(400, `unknown backend type: "tape"`)
+	r.Put(rootID, "sys/audit/c", obj{"type": "socket", "options": obj{"address": enginetest.ClosedPort(t)}}).Refused(400, "unable to reach")
+	r.Put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", "format": "jsonx"}}).Refused(400, "jsonx")
 	for _, name := range []string{"filter", "exclude"} {
-		r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", name: "operation == read"}}).refused(400, `option "`+name+`" is not supported: every device gets every record`)
+		r.Put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", name: "operation == read"}}).Refused(400, `option "`+name+`" is not supported: every device gets every record`)
 	}
-	r.put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard"}, "description": strings.Repeat("x", 1<<16)}).refused(400, "bytes in all")
-	l := r.get(rootID, "sys/audit").want(200)
-	if got := fmt.Sprint(l.at("data")); got != `map[a/b/:map[description: local:false options:map[file_path:discard write_timeout:30s] path:a/b/ type:file]]` {
+	r.Put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard"}, "description": strings.Repeat("x", 1<<16)}).Refused(400, "bytes in all")
+	l := r.Get(rootID, "sys/audit").Want(200)
+	if got := fmt.Sprint(l.At("data")); got != `map[a/b/:map[description: local:false options:map[file_path:discard write_timeout:30s] path:a/b/ type:file]]` {
 		t.Errorf("got %s", got)
 	}
-	r.post(rootID, "sys/audit-hash/a/b", obj{}).refused(400, `the "input" parameter is empty`)
-	r.post(rootID, "sys/audit-hash/x", obj{"input": "x"}).refused(400, `unknown audit backend "x/"`)
-	r.delete(rootID, "sys/audit/a/b").want(204)
-	r.delete(rootID, "sys/audit/a/b").want(204)
+	r.Post(rootID, "sys/audit-hash/a/b", obj{}).Refused(400, `the "input" parameter is empty`)
+	r.Post(rootID, "sys/audit-hash/x", obj{"input": "x"}).Refused(400, `unknown audit backend "x/"`)
+	r.Delete(rootID, "sys/audit/a/b").Want(204)
+	r.Delete(rootID, "sys/audit/a/b").Want(204)
 	// no sudo
-	r.get(r.tokenWithPolicy(`path "sys/audit*" { capabilities = ["read", "update", "delete"] }`), "sys/audit").want(403)
-	newServer(t).put(rootID, "sys/audit/a", obj{"type": "file"}).refused(404, "unsupported path")
+	r.Get(r.TokenWithPolicy(`path "sys/audit*" { capabilities = ["read", "update", "delete"] }`), "sys/audit").Want(403)
+	apitest.NewServer(t).Put(rootID, "sys/audit/a", obj{"type": "file"}).Refused(404, "unsupported path")
 }
 
 func TestAuditedHeaders(t *testing.T) {
 	t.Parallel()
 	const path = "sys/config/auditing/request-headers"
-	r := newAuditedServer(t)
-	r.put(rootID, path+"/X-Forwarded-For", obj{"hmac": true}).want(204)
-	r.get(rootID, path+"/X-Forwarded-For").want(200).is("data.X-Forwarded-For.hmac", true)
-	r.get(rootID, path).want(200).is("data.headers.x-forwarded-for.hmac", true)
-	r.get(rootID, path+"/other").refused(400, "Could not find header in config")
-	r.put(rootID, path+"/a:b", nil).refused(400, "not a valid header name")
-	r.delete(rootID, path+"/x-forwarded-for").want(204)
-	r.get(rootID, path+"/X-Forwarded-For").refused(400, "Could not find")
-}
-
-// deaths returns the dead tokens that are not audited yet.
-func (r *auditedServer) deaths() (dead []fsm.TokenDeath) {
-	r.store.View(func(m *fsm.Machine) { dead = m.Tokens().PendingDeaths(1 << 20).Dead })
-	return dead
+	r := apitest.NewAuditedServer(t)
+	r.Put(rootID, path+"/X-Forwarded-For", obj{"hmac": true}).Want(204)
+	r.Get(rootID, path+"/X-Forwarded-For").Want(200).Is("data.X-Forwarded-For.hmac", true)
+	r.Get(rootID, path).Want(200).Is("data.headers.x-forwarded-for.hmac", true)
+	r.Get(rootID, path+"/other").Refused(400, "Could not find header in config")
+	r.Put(rootID, path+"/a:b", nil).Refused(400, "not a valid header name")
+	r.Delete(rootID, path+"/x-forwarded-for").Want(204)
+	r.Get(rootID, path+"/X-Forwarded-For").Refused(400, "Could not find")
 }

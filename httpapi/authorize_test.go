@@ -1,9 +1,10 @@
-package httpapi
+package httpapi_test
 
 import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
 // TestPolicyNameIsNoList: a policy name with zero bytes does not share a cache entry with a list of
@@ -13,16 +14,16 @@ func TestPolicyNameIsNoList(t *testing.T) {
 	for _, first := range []string{"forged", "admin"} {
 		t.Run(first, func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t)
-			s.put(rootID, "sys/policies/acl/admin", obj{"policy": `path "sys/policies/acl/*" { capabilities = ["read"] }`}).want(204)
-			s.post(rootID, "auth/token/roles/r", obj{"disallowed_policies": "admin"}).want(204)
-			forged := s.post(rootID, "auth/token/create/r", obj{"policies": arr{"admin\x00default"}, "no_default_policy": true}).want(200).text("auth.client_token")
-			admin := s.token(obj{"policies": arr{"admin"}})
+			s := apitest.NewServer(t)
+			s.Put(rootID, "sys/policies/acl/admin", obj{"policy": `path "sys/policies/acl/*" { capabilities = ["read"] }`}).Want(204)
+			s.Post(rootID, "auth/token/roles/r", obj{"disallowed_policies": "admin"}).Want(204)
+			forged := s.Post(rootID, "auth/token/create/r", obj{"policies": arr{"admin\x00default"}, "no_default_policy": true}).Want(200).Text("auth.client_token")
+			admin := s.Token(obj{"policies": arr{"admin"}})
 			if first == "admin" {
-				s.get(admin, "sys/policies/acl/admin").want(200)
+				s.Get(admin, "sys/policies/acl/admin").Want(200)
 			}
-			s.get(forged, "sys/policies/acl/admin").refused(403, "permission denied")
-			s.get(admin, "sys/policies/acl/admin").want(200)
+			s.Get(forged, "sys/policies/acl/admin").Refused(403, "permission denied")
+			s.Get(admin, "sys/policies/acl/admin").Want(200)
 		})
 	}
 }
@@ -30,12 +31,12 @@ func TestPolicyNameIsNoList(t *testing.T) {
 // TestSlashEvadesNoDeny: a trailing slash does not bypass a deny rule for a prefix.
 func TestSlashEvadesNoDeny(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := apitest.NewServer(t)
 	for _, path := range []string{"sys/leases/revoke-prefix/", "sys/revoke-force/"} {
-		id := s.tokenWithPolicy(`path "` + path + `*" { capabilities = ["update", "sudo"] } path "` + path + `auth/ldap" { capabilities = ["deny"] }`)
-		s.put(id, path+"auth/ldap", nil).refused(403, "permission denied")
-		s.put(id, path+"auth/ldap/", nil).refused(403, "permission denied")
-		s.put(id, path+"auth/other/", nil).want(200)
+		id := s.TokenWithPolicy(`path "` + path + `*" { capabilities = ["update", "sudo"] } path "` + path + `auth/ldap" { capabilities = ["deny"] }`)
+		s.Put(id, path+"auth/ldap", nil).Refused(403, "permission denied")
+		s.Put(id, path+"auth/ldap/", nil).Refused(403, "permission denied")
+		s.Put(id, path+"auth/other/", nil).Want(200)
 	}
 }
 
@@ -43,15 +44,15 @@ func TestSlashEvadesNoDeny(t *testing.T) {
 // tokens.
 func TestFirstRequestsAfterARestart(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	limited, other := s.token(obj{"num_uses": 9, "policies": arr{"default"}}), s.token(obj{"policies": arr{"default"}})
+	s := apitest.NewServer(t)
+	limited, other := s.Token(obj{"num_uses": 9, "policies": arr{"default"}}), s.Token(obj{"policies": arr{"default"}})
 	for _, id := range []string{limited, other} {
-		s.store.restart()
-		s.get(id, "auth/token/lookup-self").want(200)
-		s.store.restart()
-		s.post(id, "auth/token/renew-self", nil).want(200)
-		s.store.restart()
-		s.get("hvs.unknown", "auth/token/lookup-self").want(403)
+		s.Store.Restart()
+		s.Get(id, "auth/token/lookup-self").Want(200)
+		s.Store.Restart()
+		s.Post(id, "auth/token/renew-self", nil).Want(200)
+		s.Store.Restart()
+		s.Get("hvs.unknown", "auth/token/lookup-self").Want(403)
 	}
 }
 
@@ -60,18 +61,18 @@ func TestFirstRequestsAfterARestart(t *testing.T) {
 // token.
 func TestSelfLookupNeedsNoReplica(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	id := s.token(obj{"num_uses": 3, "policies": arr{"default"}})
-	s.store.lagging, s.store.barriers = true, 0
+	s := apitest.NewServer(t)
+	id := s.Token(obj{"num_uses": 3, "policies": arr{"default"}})
+	s.Store.Lagging, s.Store.Barriers = true, 0
 	for left := 2; left >= 0; left-- {
-		s.get(id, "auth/token/lookup-self").want(200).is("data.num_uses", left)
+		s.Get(id, "auth/token/lookup-self").Want(200).Is("data.num_uses", left)
 	}
-	if s.store.barriers != 0 {
-		t.Errorf("%d barriers for reads that are charged", s.store.barriers)
+	if s.Store.Barriers != 0 {
+		t.Errorf("%d barriers for reads that are charged", s.Store.Barriers)
 	}
-	s.get(id, "auth/token/lookup-self").want(403)
+	s.Get(id, "auth/token/lookup-self").Want(403)
 	uses := 0
-	for _, c := range s.store.log {
+	for _, c := range s.Store.Log {
 		if _, ok := c.(*fsm.UseToken); ok {
 			uses++
 		}

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bytes"
@@ -13,12 +13,14 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
 // frozenStore is a fakeStore that, once still is set, returns one fixed result for every proposal.
 // A benchmark then measures only the handler.
 type frozenStore struct {
-	*fakeStore
+	*apitest.Store
 	still bool
 	last  fsm.Result
 }
@@ -29,7 +31,7 @@ func (s *frozenStore) Propose(ctx context.Context, c fsm.Command) (fsm.Result, e
 		return s.last, nil
 	}
 	var err error
-	s.last, err = s.fakeStore.Propose(ctx, c)
+	s.last, err = s.Store.Propose(ctx, c)
 	return s.last, err
 }
 
@@ -71,41 +73,41 @@ func BenchmarkAudited(b *testing.B) {
 func benchmarkHandler(b *testing.B, file string) {
 	now := time.Unix(1_800_000_000, 0).UTC()
 	clock := func() time.Time { return now }
-	store := &frozenStore{fakeStore: &fakeStore{leader: fsm.New(), replica: fsm.New(), now: clock}}
-	cluster := &fakeCluster{store: store.fakeStore, status: fsm.ClusterStatus{NodeID: "n1"}}
+	store := &frozenStore{Store: &apitest.Store{Leader: fsm.New(), Replica: fsm.New(), Now: clock}}
+	cluster := &apitest.Cluster{Store: store.Store, State: fsm.ClusterStatus{NodeID: "n1"}}
 	trail := audit.New(audit.Config{})
 	b.Cleanup(trail.Close)
-	handler, err := New(Config{Operations: Operations{Audit: trail}, Store: store, Cluster: cluster, Now: clock, Version: "1.2.3", Genesis: Genesis{RootTokenID: rootID, ClusterName: "bench"}, Engines: Engines{Methods: registry.Methods()}})
+	handler, err := httpapi.New(httpapi.Config{Operations: httpapi.Operations{Audit: trail}, Store: store, Cluster: cluster, Now: clock, Version: "1.2.3", Genesis: httpapi.Genesis{RootTokenID: rootID, ClusterName: "bench"}, Engines: httpapi.Engines{Methods: registry.Methods()}})
 	if err != nil {
 		b.Fatal(err)
 	}
-	s := &server{T: new(testing.T), handler: handler, store: store.fakeStore, cluster: cluster, remote: "192.0.2.1:4711"}
-	if a := s.put("", "sys/init", obj{"secret_shares": 1, "secret_threshold": 1}); a.status != http.StatusOK {
-		b.Fatal(a.raw)
+	s := &apitest.Server{T: new(testing.T), Handler: handler, Store: store.Store, Cluster: cluster, Remote: "192.0.2.1:4711"}
+	if a := s.Put("", "sys/init", obj{"secret_shares": 1, "secret_threshold": 1}); a.Status != http.StatusOK {
+		b.Fatal(a.Raw)
 	}
-	cluster.status.Initialized = true
+	cluster.State.Initialized = true
 	if file != "" {
-		if a := s.put(rootID, "sys/audit/f", obj{"type": "file", "options": obj{"file_path": file}}); a.status != http.StatusNoContent {
-			b.Fatal(a.raw)
+		if a := s.Put(rootID, "sys/audit/f", obj{"type": "file", "options": obj{"file_path": file}}); a.Status != http.StatusNoContent {
+			b.Fatal(a.Raw)
 		}
 	}
 	const body = `{"policies":["default"],"ttl":"1h","meta":{"svc":"bench"}}`
 	issue := func(body string) string {
-		a := s.post(rootID, "auth/token/create", body)
-		if a.status != http.StatusOK {
-			b.Fatal(a.raw)
+		a := s.Post(rootID, "auth/token/create", body)
+		if a.Status != http.StatusOK {
+			b.Fatal(a.Raw)
 		}
-		return a.text("auth.client_token")
+		return a.Text("auth.client_token")
 	}
 	id, limited := issue(body), issue(`{"policies":["default"],"ttl":"1h","num_uses":100000000}`)
-	shopper := s.openShop().shopToken()
+	shopper := s.OpenShop().ShopToken()
 	for _, c := range []struct {
 		name, method, id, path, body string
 		status                       int
 	}{
 		{"lookup-self", "GET", id, "auth/token/lookup-self", "", 200},
-		{"authorize", "GET", shopper, readOrder, "", 200},
-		{"gateway", "GET", shopper, authorizePath + "/shop", "", 200},
+		{"authorize", "GET", shopper, apitest.ReadOrder, "", 200},
+		{"gateway", "GET", shopper, apitest.AuthorizePath + "/shop", "", 200},
 		{"use", "GET", limited, "auth/token/lookup-self", "", 200},
 		{"create", "POST", rootID, "auth/token/create", body, 200},
 		{"renew-self", "POST", id, "auth/token/renew-self", "{}", 200},

@@ -19,6 +19,7 @@
 //	tokencrypto  generation and hashing of token IDs, and per-token encryption
 //	acl, limit   policy evaluation and admission control
 //	metric       the metrics registry
+//	apitest      a server over a cluster in memory, for tests
 //
 // # Contract
 //

@@ -1,26 +1,28 @@
-package httpapi
+package httpapi_test
 
 import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/httpapi"
 )
 
 func TestForwardedClientAddress(t *testing.T) {
 	t.Parallel()
 	proxies := []string{"192.0.2.1", "2001:db8::/32"}
-	strict := Proxies{Addresses: proxies, RejectNotPresent: true, RejectNotAuthorized: true}
-	lenient := Proxies{Addresses: proxies}
-	skips := func(n int) Proxies { return Proxies{Addresses: proxies, HopSkips: n} }
+	strict := httpapi.Proxies{Addresses: proxies, RejectNotPresent: true, RejectNotAuthorized: true}
+	lenient := httpapi.Proxies{Addresses: proxies}
+	skips := func(n int) httpapi.Proxies { return httpapi.Proxies{Addresses: proxies, HopSkips: n} }
 	const proxy, other = "192.0.2.1:77", "198.51.100.1:77"
 	for name, c := range map[string]struct {
-		proxies Proxies
+		proxies httpapi.Proxies
 		remote  string
 		header  []string
 		want    string // the address that counts, or why the request is refused
 	}{
-		"no proxies":              {Proxies{RejectNotPresent: true}, proxy, []string{"203.0.113.7"}, proxy},
+		"no proxies":              {httpapi.Proxies{RejectNotPresent: true}, proxy, []string{"203.0.113.7"}, proxy},
 		"of a proxy":              {strict, proxy, []string{"203.0.113.7"}, "203.0.113.7:77"},
 		"of a prefix":             {strict, "[2001:db8::9]:77", []string{"2001:db9::1"}, "[2001:db9::1]:77"},
 		"the last one":            {strict, proxy, []string{"10.0.0.1, 203.0.113.7"}, "203.0.113.7:77"},

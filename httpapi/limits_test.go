@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
 // blockedBarrierStore blocks barriers until the test releases them.
 type blockedBarrierStore struct {
-	*fakeStore
+	*apitest.Store
 	asked, let chan struct{}
 }
 
@@ -25,30 +27,32 @@ func (s *blockedBarrierStore) Barrier(ctx context.Context) error {
 	default:
 	}
 	<-s.let
-	return s.fakeStore.Barrier(ctx)
+	return s.Store.Barrier(ctx)
 }
 
 // A server without free slots refuses requests, still reports its health, and recovers.
 func TestOverloadedServer(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	store := &blockedBarrierStore{fakeStore: s.store, asked: make(chan struct{}, 1), let: make(chan struct{})}
-	s.configure(func(c *Config) { c.Store, c.Limits = store, Limits{Requests: 1, Waiting: 1, Wait: time.Millisecond} })
-	served := make(chan *answer, 1)
-	go func() { served <- s.get(rootID, "auth/token/lookup-self") }()
+	s := apitest.NewServer(t)
+	store := &blockedBarrierStore{Store: s.Store, asked: make(chan struct{}, 1), let: make(chan struct{})}
+	s.Configure(func(c *httpapi.Config) {
+		c.Store, c.Limits = store, httpapi.Limits{Requests: 1, Waiting: 1, Wait: time.Millisecond}
+	})
+	served := make(chan *apitest.Response, 1)
+	go func() { served <- s.Get(rootID, "auth/token/lookup-self") }()
 	<-store.asked
-	if got := s.get(rootID, "auth/token/lookup-self").refused(503, "this node is overloaded: ").header.Get("Retry-After"); got != "1" {
+	if got := s.Get(rootID, "auth/token/lookup-self").Refused(503, "this node is overloaded: ").Header.Get("Retry-After"); got != "1" {
 		t.Errorf("Retry-After is %q, want 1", got)
 	}
-	s.get(rootID, "sys/leader").want(200)
+	s.Get(rootID, "sys/leader").Want(200)
 	close(store.let)
-	(<-served).want(200)
-	s.get(rootID, "auth/token/lookup-self").want(200)
+	(<-served).Want(200)
+	s.Get(rootID, "auth/token/lookup-self").Want(200)
 }
 
 // blockedIndexStore blocks WaitIndex until the test releases it.
 type blockedIndexStore struct {
-	*fakeStore
+	*apitest.Store
 	asked, let chan struct{}
 }
 
@@ -61,19 +65,19 @@ func (s *blockedIndexStore) WaitIndex(context.Context, uint64) error {
 // A request that waits for an index holds no list slot, and every list releases its slot.
 func TestListsHoldNoSlotTooEarly(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	store := &blockedIndexStore{fakeStore: s.store, asked: make(chan struct{}), let: make(chan struct{})}
-	s.configure(func(c *Config) { c.Store = store })
+	s := apitest.NewServer(t)
+	store := &blockedIndexStore{Store: s.Store, asked: make(chan struct{}), let: make(chan struct{})}
+	s.Configure(func(c *httpapi.Config) { c.Store = store })
 	var waiting sync.WaitGroup
-	for range maxConcurrentLists {
+	for range httpapi.MaxConcurrentLists {
 		waiting.Go(func() {
-			s.call("LIST", "", "auth/token/accessors", nil, "X-Vault-Index", "18446744073709551615").refused(403, "permission denied")
+			s.Call("LIST", "", "auth/token/accessors", nil, "X-Vault-Index", "18446744073709551615").Refused(403, "permission denied")
 		})
 		<-store.asked
 	}
-	for range maxConcurrentLists + 1 {
-		s.list("", "auth/token/accessors").want(403)
-		s.list(rootID, "auth/token/accessors").want(200)
+	for range httpapi.MaxConcurrentLists + 1 {
+		s.List("", "auth/token/accessors").Want(403)
+		s.List(rootID, "auth/token/accessors").Want(200)
 	}
 	close(store.let)
 	waiting.Wait()
@@ -107,20 +111,20 @@ func TestLoginsAreQueuedFairly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		clients, slots := make(chan string), runtime.GOMAXPROCS(0)
-		s := newServer(t, func(c *Config) { c.Engines.Methods["userpass"] = pausedLogins{sharedUserpass, clients} })
-		s.createBob("ci")
-		s.post(rootID, "sys/auth/ci/tune", obj{"user_lockout_config": obj{"lockout_disable": true}}).want(204)
+		s := apitest.NewServer(t, func(c *httpapi.Config) { c.Engines.Methods["userpass"] = pausedLogins{apitest.SharedUserpass, clients} })
+		s.CreateBob("ci")
+		s.Post(rootID, "sys/auth/ci/tune", obj{"user_lockout_config": obj{"lockout_disable": true}}).Want(204)
 		guesser, guesses := *s, slots+10
-		guesser.remote = "192.0.2.66:1"
+		guesser.Remote = "192.0.2.66:1"
 		for range guesses {
-			go func() { guesser.login("ci", "wrong").refused(400, "invalid username or password") }()
+			go func() { guesser.Login("ci", "wrong").Refused(400, "invalid username or password") }()
 		}
 		synctest.Wait()
-		go func() { s.login("ci", "pw").is("auth.metadata.username", "bob") }()
+		go func() { s.Login("ci", "pw").Is("auth.metadata.username", "bob") }()
 		synctest.Wait()
-		s.get(rootID, "auth/token/lookup-self").want(200)
+		s.Get(rootID, "auth/token/lookup-self").Want(200)
 		for turn := range guesses + 1 {
-			if <-clients == s.remote && turn > slots+1 {
+			if <-clients == s.Remote && turn > slots+1 {
 				t.Errorf("%d guesses came first, want the %d that were running and one more", turn, slots)
 			}
 			synctest.Wait()
@@ -132,48 +136,35 @@ func TestPasswordGuessesDoNotDelayAGeneratedSecret(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		clients := make(chan string)
-		s := newServer(t).addOAuthClient(nil, func(c *Config) {
-			c.Engines.Methods["userpass"], c.Limits.Requests = pausedLogins{sharedUserpass, clients}, 1
+		s := apitest.NewServer(t).AddOAuthClient(nil, func(c *httpapi.Config) {
+			c.Engines.Methods["userpass"], c.Limits.Requests = pausedLogins{apitest.SharedUserpass, clients}, 1
 		})
-		s.createBob("ci")
-		secret := s.post(rootID, "auth/approle/role/shop/secret-id", nil).text("data.secret_id")
-		go func() { s.login("ci", "wrong").want(400) }()
+		s.CreateBob("ci")
+		secret := s.Post(rootID, "auth/approle/role/shop/secret-id", nil).Text("data.secret_id")
+		go func() { s.Login("ci", "wrong").Want(400) }()
 		synctest.Wait()
 		defer func() { <-clients; synctest.Wait() }()
-		s.post("", "auth/approle/login", obj{"role_id": "shop", "secret_id": secret}).want(200)
-		s.oauth("introspect", "token=x", "Authorization", basicAuth("shop:"+secret)).want(200)
+		s.Post("", "auth/approle/login", obj{"role_id": "shop", "secret_id": secret}).Want(200)
+		s.OAuth("introspect", "token=x", "Authorization", apitest.BasicAuth("shop:"+secret)).Want(200)
 	})
 }
 
-func TestLimitsValidate(t *testing.T) {
-	t.Parallel()
-	for _, l := range []Limits{{Requests: -1}, {Waiting: -1}, {Wait: -1}, {BodyBytes: -1}, {BodyBytes: 1 << 20}} {
-		if err := l.validate(); err == nil {
-			t.Errorf("%+v: no error", l)
-		}
-	}
-	var l Limits
-	if err := l.validate(); err != nil || l != (Limits{defaultRequests, defaultWaiting, defaultWait, defaultBodyBytes, defaultMemory, defaultLoginRate, defaultStaleAge}) {
-		t.Errorf("zero values: %+v, %v", l, err)
-	}
-}
-
 // contextStore fails a barrier if its context has ended.
-type contextStore struct{ *fakeStore }
+type contextStore struct{ *apitest.Store }
 
 func (s contextStore) Barrier(ctx context.Context) error { return ctx.Err() }
 
 // TestRequestOutlivesItsClient: an admitted request finishes even if its connection's context ends.
 func TestRequestOutlivesItsClient(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	s.configure(func(c *Config) { c.Store = contextStore{s.store} })
+	s := apitest.NewServer(t)
+	s.Configure(func(c *httpapi.Config) { c.Store = contextStore{s.Store} })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	r := httptest.NewRequestWithContext(ctx, "GET", "/v1/auth/token/lookup-self", nil)
 	r.Header.Set("X-Vault-Token", rootID)
 	w := httptest.NewRecorder()
-	if s.handler.ServeHTTP(w, r); w.Code != 200 {
+	if s.Handler.ServeHTTP(w, r); w.Code != 200 {
 		t.Errorf("got %d %s, want 200", w.Code, w.Body)
 	}
 }

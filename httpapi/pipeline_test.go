@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -9,17 +9,18 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/searchapi"
 )
 
 func TestAuthentication(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	id := s.token(obj{"policies": arr{"default"}})
-	accessor := s.get(id, "auth/token/lookup-self").text("data.accessor")
+	s := apitest.NewServer(t)
+	id := s.Token(obj{"policies": arr{"default"}})
+	accessor := s.Get(id, "auth/token/lookup-self").Text("data.accessor")
 	for _, c := range []struct {
 		name    string
 		headers []string
@@ -38,25 +39,25 @@ func TestAuthentication(t *testing.T) {
 		{"X-Vault-Request", []string{"X-Vault-Token", id, "X-Vault-Request", "true"}, 200, ""},
 		{"namespaces do not matter", []string{"X-Vault-Token", id, "X-Vault-Namespace", "root"}, 200, ""},
 	} {
-		a := s.call("GET", "", "auth/token/lookup-self", nil, c.headers...).hasStandardHeaders()
-		if a.status == 200 && c.status == 200 {
-			a.is("data.id", id)
+		a := s.Call("GET", "", "auth/token/lookup-self", nil, c.headers...).HasStandardHeaders()
+		if a.Status == 200 && c.status == 200 {
+			a.Is("data.id", id)
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {
 			a.T = t
-			a.refused(c.status, c.part)
+			a.Refused(c.status, c.part)
 		})
 	}
-	if got := s.call("GET", "", "auth/token/lookup-self", nil).raw; got != `{"errors":["permission denied"]}`+"\n" {
+	if got := s.Call("GET", "", "auth/token/lookup-self", nil).Raw; got != `{"errors":["permission denied"]}`+"\n" {
 		t.Errorf("without a token: %q", got)
 	}
 }
 
 func TestRouting(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	weak := s.token(obj{"policies": arr{"default"}})
+	s := apitest.NewServer(t)
+	weak := s.Token(obj{"policies": arr{"default"}})
 	for _, c := range []struct {
 		method, id, path string
 		status           int
@@ -96,36 +97,25 @@ func TestRouting(t *testing.T) {
 		{"GET", rootID, "auth/token/lookup?token=%FF", 400, "UTF-8"},
 	} {
 		t.Run(c.method+" "+c.path, func(t *testing.T) {
-			a := s.call(c.method, c.id, c.path, nil)
+			a := s.Call(c.method, c.id, c.path, nil)
 			a.T = t
-			a.refused(c.status, c.part).hasStandardHeaders()
+			a.Refused(c.status, c.part).HasStandardHeaders()
 		})
 	}
-	s.call("HEAD", rootID, "auth/token/lookup-self", nil).want(405)
-	s.call("HEAD", weak, "auth/token/lookup-self", nil).want(403)
-	s.call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/json").refused(415, "PATCH requires Content-Type of application/merge-patch+json, provided application/json").hasStandardHeaders()
-	s.call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/merge-patch+json").refused(405, "unsupported operation")
-}
-
-// hasStandardHeaders checks the headers that every JSON response carries.
-func (a *answer) hasStandardHeaders() *answer {
-	a.Helper()
-	for h, want := range map[string]string{"Cache-Control": "no-store", "Content-Type": "application/json", "Strict-Transport-Security": "max-age=31536000; includeSubDomains"} {
-		if got := a.header.Get(h); got != want {
-			a.Errorf("%s: header %s is %q, want %q", a.what, h, got, want)
-		}
-	}
-	return a
+	s.Call("HEAD", rootID, "auth/token/lookup-self", nil).Want(405)
+	s.Call("HEAD", weak, "auth/token/lookup-self", nil).Want(403)
+	s.Call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/json").Refused(415, "PATCH requires Content-Type of application/merge-patch+json, provided application/json").HasStandardHeaders()
+	s.Call("PATCH", rootID, "auth/token/lookup-self", obj{}, "Content-Type", "application/merge-patch+json").Refused(405, "unsupported operation")
 }
 
 func TestHeaders(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	for _, a := range []*answer{s.get(rootID, "auth/token/lookup-self"), s.get("", "sys/health"), s.get("", "x"), s.post(rootID, "auth/token/tidy", nil)} {
-		a.hasStandardHeaders()
+	s := apitest.NewServer(t)
+	for _, a := range []*apitest.Response{s.Get(rootID, "auth/token/lookup-self"), s.Get("", "sys/health"), s.Get("", "x"), s.Post(rootID, "auth/token/tidy", nil)} {
+		a.HasStandardHeaders()
 	}
 	w := httptest.NewRecorder()
-	s.handler.ServeHTTP(w, httptest.NewRequest("GET", "/v2/x", nil))
+	s.Handler.ServeHTTP(w, httptest.NewRequest("GET", "/v2/x", nil))
 	if w.Code != 404 || !strings.HasPrefix(w.Result().Header.Get("Content-Type"), "text/plain") {
 		t.Errorf("outside /v1/: %d %v", w.Code, w.Result().Header)
 	}
@@ -159,13 +149,13 @@ func TestChargedOnce(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t)
-			id := s.tokenWithPolicy(text, obj{"num_uses": 5, "ttl": "1h"})
+			s := apitest.NewServer(t)
+			id := s.TokenWithPolicy(text, obj{"num_uses": 5, "ttl": "1h"})
 			for _, lag := range []bool{false, true} {
-				s.store.lagging = lag
-				before := s.usesLeft(id)
-				s.call(c.method, id, c.path, c.body).want(c.status)
-				if got := before - s.usesLeft(id); got != c.uses {
+				s.Store.Lagging = lag
+				before := s.UsesLeft(id)
+				s.Call(c.method, id, c.path, c.body).Want(c.status)
+				if got := before - s.UsesLeft(id); got != c.uses {
 					t.Errorf("lag %v: cost %d uses, want %d", lag, got, c.uses)
 				}
 			}
@@ -175,72 +165,66 @@ func TestChargedOnce(t *testing.T) {
 
 func TestLastUseIsServed(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := apitest.NewServer(t)
 	// A token with one use left may look itself up by its accessor.
-	id := s.tokenWithPolicy(`path "auth/token/lookup-accessor" { capabilities = ["update"] }`, obj{"num_uses": 1})
-	accessor := s.post(rootID, "auth/token/lookup", obj{"token": id}).want(200).text("data.accessor")
-	s.post(id, "auth/token/lookup-accessor", obj{"accessor": accessor}).want(200).is("data.id", "").is("data.num_uses", 0)
-	s.wantUses(id, -1)
+	id := s.TokenWithPolicy(`path "auth/token/lookup-accessor" { capabilities = ["update"] }`, obj{"num_uses": 1})
+	accessor := s.Post(rootID, "auth/token/lookup", obj{"token": id}).Want(200).Text("data.accessor")
+	s.Post(id, "auth/token/lookup-accessor", obj{"accessor": accessor}).Want(200).Is("data.id", "").Is("data.num_uses", 0)
+	s.WantUses(id, -1)
 }
 
 // Replica lag does not cause a refusal.
 func TestLaggingReplica(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	s.store.lagging = true
-	id := s.token(obj{"policies": arr{"default"}})
-	s.get(id, "auth/token/lookup-self").want(200)
-	weak := s.tokenWithPolicy(`path "auth/token/roles/r" { capabilities = ["create"] }`)
-	s.post(weak, "auth/token/roles/r", obj{}).want(204)
-	s.post(weak, "auth/token/roles/r", obj{}).refused(403, "permission denied")
-	s.post(rootID, "auth/token/create/r", obj{}).want(200)
+	s := apitest.NewServer(t)
+	s.Store.Lagging = true
+	id := s.Token(obj{"policies": arr{"default"}})
+	s.Get(id, "auth/token/lookup-self").Want(200)
+	weak := s.TokenWithPolicy(`path "auth/token/roles/r" { capabilities = ["create"] }`)
+	s.Post(weak, "auth/token/roles/r", obj{}).Want(204)
+	s.Post(weak, "auth/token/roles/r", obj{}).Refused(403, "permission denied")
+	s.Post(rootID, "auth/token/create/r", obj{}).Want(200)
 
-	parent := s.token(obj{"policies": arr{"default"}, "ttl": "1h"})
-	lease := "auth/token/create/h" + s.hash(parent)
-	s.put(rootID, "sys/leases/revoke", obj{"lease_id": lease}).want(204)
-	s.get(parent, "auth/token/lookup-self").refused(403, "invalid token")
+	parent := s.Token(obj{"policies": arr{"default"}, "ttl": "1h"})
+	lease := "auth/token/create/h" + s.Hash(parent)
+	s.Put(rootID, "sys/leases/revoke", obj{"lease_id": lease}).Want(204)
+	s.Get(parent, "auth/token/lookup-self").Refused(403, "invalid token")
 
-	s.put(rootID, "sys/policies/acl/new", obj{"policy": `path "x" { capabilities = ["read"] }`}).want(204)
-	s.post(rootID, "auth/token/create", obj{"policies": arr{"new"}}).want(200).warns()
-}
-
-// hash is the stored form of an ID.
-func (s *server) hash(id string) (h string) {
-	s.store.View(func(m *fsm.Machine) { h = m.Identity().Salt.Hash(token.ID(id)).String() })
-	return h
+	s.Put(rootID, "sys/policies/acl/new", obj{"policy": `path "x" { capabilities = ["read"] }`}).Want(204)
+	s.Post(rootID, "auth/token/create", obj{"policies": arr{"new"}}).Want(200).Warns()
 }
 
 // A policy change between authorization and apply takes effect.
 func TestPolicyChangesMeanwhile(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	s.put(rootID, "sys/policies/acl/p", obj{"policy": `path "auth/token/create" { capabilities = ["update"] }`}).want(204)
-	id := s.token(obj{"policies": arr{"p"}})
-	s.store.beforePropose = func() {
-		s.put(rootID, "sys/policies/acl/p", obj{"policy": `path "x" { capabilities = ["read"] }`}).want(204)
+	s := apitest.NewServer(t)
+	s.Put(rootID, "sys/policies/acl/p", obj{"policy": `path "auth/token/create" { capabilities = ["update"] }`}).Want(204)
+	id := s.Token(obj{"policies": arr{"p"}})
+	s.Store.BeforePropose = func() {
+		s.Put(rootID, "sys/policies/acl/p", obj{"policy": `path "x" { capabilities = ["read"] }`}).Want(204)
 	}
-	s.post(id, "auth/token/create", obj{}).refused(403, "permission denied")
+	s.Post(id, "auth/token/create", obj{}).Refused(403, "permission denied")
 
 	// If the new policy still allows the request, the retry does not duplicate warnings.
 	const allows = `path "auth/token/create" { capabilities = ["update"] }`
-	s.put(rootID, "sys/policies/acl/p", obj{"policy": allows}).want(204)
-	s.store.beforePropose = func() { s.put(rootID, "sys/policies/acl/p", obj{"policy": allows + " # again"}).want(204) }
-	s.post(id, "auth/token/create", obj{"ttl": "769h"}).want(200).warns(`TTL of "769h" exceeded the effective max_ttl of "768h"; TTL value is capped accordingly`)
+	s.Put(rootID, "sys/policies/acl/p", obj{"policy": allows}).Want(204)
+	s.Store.BeforePropose = func() { s.Put(rootID, "sys/policies/acl/p", obj{"policy": allows + " # again"}).Want(204) }
+	s.Post(id, "auth/token/create", obj{"ttl": "769h"}).Want(200).Warns(`TTL of "769h" exceeded the effective max_ttl of "768h"; TTL value is capped accordingly`)
 
 	// A policy that keeps changing leads to a refusal, not an endless loop.
-	s.put(rootID, "sys/policies/acl/p", obj{"policy": `path "auth/token/create" { capabilities = ["update"] }`}).want(204)
+	s.Put(rootID, "sys/policies/acl/p", obj{"policy": `path "auth/token/create" { capabilities = ["update"] }`}).Want(204)
 	n := 0
 	var change func()
 	change = func() {
 		n++
-		s.put(rootID, "sys/policies/acl/p", obj{"policy": fmt.Sprintf(`path "auth/token/create" { capabilities = ["update"] } # %d`, n)}).want(204)
-		s.store.beforePropose = change
+		s.Put(rootID, "sys/policies/acl/p", obj{"policy": fmt.Sprintf(`path "auth/token/create" { capabilities = ["update"] } # %d`, n)}).Want(204)
+		s.Store.BeforePropose = change
 	}
-	s.store.beforePropose = change
-	a := s.post(id, "auth/token/create", obj{})
-	s.store.beforePropose = nil
-	a.refused(503, "change faster")
-	if a.header.Get("Retry-After") != "1" {
+	s.Store.BeforePropose = change
+	a := s.Post(id, "auth/token/create", obj{})
+	s.Store.BeforePropose = nil
+	a.Refused(503, "change faster")
+	if a.Header.Get("Retry-After") != "1" {
 		t.Error("503 without Retry-After")
 	}
 }
@@ -271,58 +255,58 @@ func TestStoreErrors(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t)
-			s.store.barrier, s.store.propose = c.barrier, c.propose
-			a := s.call(c.method, rootID, c.path, nil)
+			s := apitest.NewServer(t)
+			s.Store.BarrierError, s.Store.ProposeError = c.barrier, c.propose
+			a := s.Call(c.method, rootID, c.path, nil)
 			if c.status == 200 {
-				if a.want(200); !strings.Contains(a.raw, c.part) {
-					t.Errorf("the answer does not say %q: %s", c.part, a.raw)
+				if a.Want(200); !strings.Contains(a.Raw, c.part) {
+					t.Errorf("the answer does not say %q: %s", c.part, a.Raw)
 				}
 				return
 			}
-			a.refused(c.status, c.part)
-			if strings.Contains(a.raw, "secret detail") {
-				t.Errorf("the answer shows an internal error: %s", a.raw)
+			a.Refused(c.status, c.part)
+			if strings.Contains(a.Raw, "secret detail") {
+				t.Errorf("the answer shows an internal error: %s", a.Raw)
 			}
-			if got := a.header.Get("Retry-After"); (got == "1") != (c.status == 503) {
+			if got := a.Header.Get("Retry-After"); (got == "1") != (c.status == 503) {
 				t.Errorf("Retry-After %q with %d", got, c.status)
 			}
 		})
 	}
 	t.Run("an unknown token is not believed without a quorum", func(t *testing.T) {
 		t.Parallel()
-		s := newServer(t)
-		s.store.barrier = gone
-		s.get("nobody", "sys/ha-status").refused(503, "no leader")
-		s.post("nobody", "auth/token/create", nil).refused(503, "no leader")
+		s := apitest.NewServer(t)
+		s.Store.BarrierError = gone
+		s.Get("nobody", "sys/ha-status").Refused(503, "no leader")
+		s.Post("nobody", "auth/token/create", nil).Refused(503, "no leader")
 	})
 	t.Run("nobody is charged for what did not happen", func(t *testing.T) {
 		t.Parallel()
-		s := newServer(t)
-		id := s.token(obj{"policies": arr{"default"}, "num_uses": 3})
-		s.store.propose = gone
-		s.get(id, "auth/token/lookup-self").refused(503, "no leader")
-		s.get(id, "sys/policies/acl/x").refused(503, "no leader")
-		s.store.propose = nil
-		s.wantUses(id, 3)
+		s := apitest.NewServer(t)
+		id := s.Token(obj{"policies": arr{"default"}, "num_uses": 3})
+		s.Store.ProposeError = gone
+		s.Get(id, "auth/token/lookup-self").Refused(503, "no leader")
+		s.Get(id, "sys/policies/acl/x").Refused(503, "no leader")
+		s.Store.ProposeError = nil
+		s.WantUses(id, 3)
 	})
 }
 
 func TestIndexHeaders(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	a := s.post(rootID, "auth/token/create", nil).want(200)
-	index := a.header.Get("X-Vault-Index")
-	if index == "" || index == "0" || index != a.header.Get("X-Grove-Index") {
-		t.Errorf("index headers %q and %q after a write", index, a.header.Get("X-Grove-Index"))
+	s := apitest.NewServer(t)
+	a := s.Post(rootID, "auth/token/create", nil).Want(200)
+	index := a.Header.Get("X-Vault-Index")
+	if index == "" || index == "0" || index != a.Header.Get("X-Grove-Index") {
+		t.Errorf("index headers %q and %q after a write", index, a.Header.Get("X-Grove-Index"))
 	}
-	if got := s.get(rootID, "auth/token/lookup-self").want(200).header.Get("X-Vault-Index"); got != "" {
+	if got := s.Get(rootID, "auth/token/lookup-self").Want(200).Header.Get("X-Vault-Index"); got != "" {
 		t.Errorf("a read of an unlimited token has index %q", got)
 	}
-	s.call("GET", rootID, "auth/token/lookup-self", nil, "X-Vault-Index", index).want(200)
-	s.call("GET", rootID, "auth/token/lookup-self", nil, "X-Grove-Index", "999999").refused(503, "999999")
-	s.call("GET", rootID, "auth/token/lookup-self", nil, "X-Vault-Index", "v1:x").refused(400, "X-Vault-Index")
-	if got := s.post(s.token(nil), "auth/token/renew-self", nil).header.Get("X-Vault-Index"); got == "" {
+	s.Call("GET", rootID, "auth/token/lookup-self", nil, "X-Vault-Index", index).Want(200)
+	s.Call("GET", rootID, "auth/token/lookup-self", nil, "X-Grove-Index", "999999").Refused(503, "999999")
+	s.Call("GET", rootID, "auth/token/lookup-self", nil, "X-Vault-Index", "v1:x").Refused(400, "X-Vault-Index")
+	if got := s.Post(s.Token(nil), "auth/token/renew-self", nil).Header.Get("X-Vault-Index"); got == "" {
 		t.Error("a refusal by apply carries no index")
 	}
 }
@@ -341,12 +325,12 @@ func TestStaleReadNeedsARecentState(t *testing.T) {
 		"a leader that is current":         {true, time.Second, 0},
 		"a leader at the end of its pause": {true, 15 * time.Second, 1},
 	} {
-		s := newServer(t)
-		st := &s.cluster.status
+		s := apitest.NewServer(t)
+		st := &s.Cluster.State
 		st.IsLeader, st.StateAge, st.LastContact = tc.leads, tc.age, time.Now()
-		before := s.store.barriers
-		s.call("GET", rootID, "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale", "X-Grove-Index", "1").want(200)
-		if got := s.store.barriers - before; got != tc.barriers {
+		before := s.Store.Barriers
+		s.Call("GET", rootID, "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale", "X-Grove-Index", "1").Want(200)
+		if got := s.Store.Barriers - before; got != tc.barriers {
 			t.Errorf("%s: got %d barriers, want %d", name, got, tc.barriers)
 		}
 	}
@@ -363,87 +347,87 @@ func TestRevokedTokenAtALaggingNode(t *testing.T) {
 	} {
 		t.Run(r[1], func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t)
-			id := s.token(obj{"policies": arr{"root"}})
-			s.store.lagging = true
-			s.post(rootID, "auth/token/revoke", obj{"token": id}).want(204)
-			s.call(r[0], id, r[1], nil, "X-Grove-Consistency", "stale").want(403)
+			s := apitest.NewServer(t)
+			id := s.Token(obj{"policies": arr{"root"}})
+			s.Store.Lagging = true
+			s.Post(rootID, "auth/token/revoke", obj{"token": id}).Want(204)
+			s.Call(r[0], id, r[1], nil, "X-Grove-Consistency", "stale").Want(403)
 		})
 	}
 }
 
 func TestEngineWaitsForANodeWithAnOldState(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	s.post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).want(204)
-	s.store.barrier = func() error { return fsm.Errorf(fsm.Unavailable, "still catching up") }
-	s.cluster.status.StateAge = fsm.UnknownAge
-	s.post(rootID, "auth/userpass/users/amy", obj{"password": "secret"}).refused(503, "still catching up")
+	s := apitest.NewServer(t)
+	s.Post(rootID, "sys/auth/userpass", obj{"type": "userpass"}).Want(204)
+	s.Store.BarrierError = func() error { return fsm.Errorf(fsm.Unavailable, "still catching up") }
+	s.Cluster.State.StateAge = fsm.UnknownAge
+	s.Post(rootID, "auth/userpass/users/amy", obj{"password": "secret"}).Refused(503, "still catching up")
 }
 
 func TestStaleReads(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	id := s.token(obj{"policies": arr{"default"}, "num_uses": 5})
-	s.clock = s.clock.Add(3 * time.Second)
-	barriers := s.store.barriers
-	a := s.call("GET", rootID, "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale").want(200)
-	if s.store.barriers != barriers || a.header.Get("X-Grove-Age-Ms") != "3000" {
-		t.Errorf("%d barriers, age %q; want none and 3000", s.store.barriers-barriers, a.header.Get("X-Grove-Age-Ms"))
+	s := apitest.NewServer(t)
+	id := s.Token(obj{"policies": arr{"default"}, "num_uses": 5})
+	s.Clock = s.Clock.Add(3 * time.Second)
+	barriers := s.Store.Barriers
+	a := s.Call("GET", rootID, "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale").Want(200)
+	if s.Store.Barriers != barriers || a.Header.Get("X-Grove-Age-Ms") != "3000" {
+		t.Errorf("%d barriers, age %q; want none and 3000", s.Store.Barriers-barriers, a.Header.Get("X-Grove-Age-Ms"))
 	}
 	// A refusal still needs a barrier, and a use is still charged on the leader.
-	s.call("GET", "nobody", "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale").refused(403, "invalid token")
-	if s.store.barriers == barriers {
+	s.Call("GET", "nobody", "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale").Refused(403, "invalid token")
+	if s.Store.Barriers == barriers {
 		t.Error("a refusal was believed without a barrier")
 	}
-	a = s.call("GET", id, "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale").want(200).is("data.num_uses", 4)
-	if got := a.header.Get("X-Grove-Age-Ms"); got != "" {
+	a = s.Call("GET", id, "auth/token/lookup-self", nil, "X-Grove-Consistency", "stale").Want(200).Is("data.num_uses", 4)
+	if got := a.Header.Get("X-Grove-Age-Ms"); got != "" {
 		t.Errorf("a read that charged says it is %q ms old", got)
 	}
 }
 
 func TestBoundCIDRs(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	s.post(rootID, "auth/token/roles/r", obj{"token_bound_cidrs": "192.0.2.0/24, 10.0.0.1/32", "allowed_policies": "default"}).want(204)
-	parent := s.post(rootID, "auth/token/create/r", nil).want(200).text("auth.client_token")
-	s.get(parent, "auth/token/lookup-self").want(200).is("data.bound_cidrs", arr{"192.0.2.0/24", "10.0.0.1"})
+	s := apitest.NewServer(t)
+	s.Post(rootID, "auth/token/roles/r", obj{"token_bound_cidrs": "192.0.2.0/24, 10.0.0.1/32", "allowed_policies": "default"}).Want(204)
+	parent := s.Post(rootID, "auth/token/create/r", nil).Want(200).Text("auth.client_token")
+	s.Get(parent, "auth/token/lookup-self").Want(200).Is("data.bound_cidrs", arr{"192.0.2.0/24", "10.0.0.1"})
 	for remote, status := range map[string]int{"192.0.2.200:1": 200, "10.0.0.1:1": 200, "10.0.0.2:1": 403, "[2001:db8::1]:1": 403, "[::ffff:10.0.0.1]:1": 200, "@": 403} {
-		s.remote = remote
-		s.get(parent, "auth/token/lookup-self").want(status)
-		s.post(rootID, "auth/token/lookup", obj{"token": parent}).want(200)
+		s.Remote = remote
+		s.Get(parent, "auth/token/lookup-self").Want(status)
+		s.Post(rootID, "auth/token/lookup", obj{"token": parent}).Want(200)
 	}
 }
 
 func TestChildInheritsBoundCIDRs(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	s.put(rootID, "sys/policies/acl/maker", obj{"policy": `path "auth/token/*" { capabilities = ["create","read","update","sudo"] }`}).want(204)
-	s.post(rootID, "auth/token/roles/r", obj{"bound_cidrs": arr{"192.0.2.1"}}).want(204)
-	parent := s.post(rootID, "auth/token/create/r", obj{"policies": arr{"maker"}}).want(200).text("auth.client_token")
-	child := s.post(parent, "auth/token/create", nil).want(200).text("auth.client_token")
-	s.get(child, "auth/token/lookup-self").want(200).is("data.bound_cidrs", arr{"192.0.2.1"})
-	orphan := s.post(parent, "auth/token/create", obj{"no_parent": true}).want(200).text("auth.client_token")
-	s.get(orphan, "auth/token/lookup-self").want(200).is("data.bound_cidrs", nil)
-	s.remote = "198.51.100.1:1"
-	s.get(child, "auth/token/lookup-self").refused(403, "permission denied")
-	s.get(orphan, "auth/token/lookup-self").want(200)
+	s := apitest.NewServer(t)
+	s.Put(rootID, "sys/policies/acl/maker", obj{"policy": `path "auth/token/*" { capabilities = ["create","read","update","sudo"] }`}).Want(204)
+	s.Post(rootID, "auth/token/roles/r", obj{"bound_cidrs": arr{"192.0.2.1"}}).Want(204)
+	parent := s.Post(rootID, "auth/token/create/r", obj{"policies": arr{"maker"}}).Want(200).Text("auth.client_token")
+	child := s.Post(parent, "auth/token/create", nil).Want(200).Text("auth.client_token")
+	s.Get(child, "auth/token/lookup-self").Want(200).Is("data.bound_cidrs", arr{"192.0.2.1"})
+	orphan := s.Post(parent, "auth/token/create", obj{"no_parent": true}).Want(200).Text("auth.client_token")
+	s.Get(orphan, "auth/token/lookup-self").Want(200).Is("data.bound_cidrs", nil)
+	s.Remote = "198.51.100.1:1"
+	s.Get(child, "auth/token/lookup-self").Refused(403, "permission denied")
+	s.Get(orphan, "auth/token/lookup-self").Want(200)
 }
 
 func TestConfig(t *testing.T) {
 	t.Parallel()
-	store := &fakeStore{}
-	for name, c := range map[string]Config{
-		"no store":          {Cluster: &fakeCluster{}},
+	store := &apitest.Store{}
+	for name, c := range map[string]httpapi.Config{
+		"no store":          {Cluster: &apitest.Cluster{}},
 		"no cluster":        {Store: store},
-		"negative":          {Store: store, Cluster: &fakeCluster{}, DefaultTTL: -1},
-		"default above max": {Store: store, Cluster: &fakeCluster{}, DefaultTTL: 2, MaxTTL: 1},
+		"negative":          {Store: store, Cluster: &apitest.Cluster{}, DefaultTTL: -1},
+		"default above max": {Store: store, Cluster: &apitest.Cluster{}, DefaultTTL: 2, MaxTTL: 1},
 	} {
-		if _, err := New(c); err == nil {
+		if _, err := httpapi.New(c); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}
-	c := Config{Store: store, Cluster: &fakeCluster{}, MaxTTL: time.Hour}
+	c := httpapi.Config{Store: store, Cluster: &apitest.Cluster{}, MaxTTL: time.Hour}
 	if err := c.Validate(); err != nil || c.DefaultTTL != time.Hour || c.Logger == nil || c.Now == nil || c.Rand == nil {
 		t.Errorf("zero values: %+v, %v", c, err)
 	}
@@ -452,7 +436,7 @@ func TestConfig(t *testing.T) {
 // Every route satisfies the assumptions of the pipeline.
 func TestRouteTable(t *testing.T) {
 	t.Parallel()
-	for _, rt := range routeTable(&clusterapi.API{}, &searchapi.API{}, nil) {
+	for _, rt := range httpapi.RouteTable(&clusterapi.API{}, &searchapi.API{}, nil) {
 		if len(rt.Ops) == 0 {
 			t.Errorf("%s serves nothing", rt.Path)
 		}
@@ -473,8 +457,8 @@ func TestRouteTable(t *testing.T) {
 // A request without a command also fails if its use cannot be charged.
 func TestTokenRevokedBeforeCharge(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	id := s.tokenWithPolicy(`path "sys/leases/revoke" { capabilities = ["update"] }`, obj{"num_uses": 1})
-	s.store.beforePropose = func() { s.post(rootID, "auth/token/revoke", obj{"token": id}).want(204) }
-	s.put(id, "sys/leases/revoke", obj{"lease_id": "none"}).refused(403, "invalid token")
+	s := apitest.NewServer(t)
+	id := s.TokenWithPolicy(`path "sys/leases/revoke" { capabilities = ["update"] }`, obj{"num_uses": 1})
+	s.Store.BeforePropose = func() { s.Post(rootID, "auth/token/revoke", obj{"token": id}).Want(204) }
+	s.Put(id, "sys/leases/revoke", obj{"lease_id": "none"}).Refused(403, "invalid token")
 }

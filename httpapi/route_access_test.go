@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"net/http"
@@ -11,7 +11,9 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/registry"
+	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/searchapi"
@@ -237,27 +239,24 @@ var accesses = []access{
 	{"DELETE sys/mounts/hook", ``, 403, 403, 204},
 }
 
-// everythingButSudo is the policy of the third caller.
-const everythingButSudo = `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list"] }`
-
 // accessServer creates the objects that accesses refers to, and returns a replacer for their
 // placeholders.
-func accessServer(t *testing.T) (*server, *strings.Replacer) {
+func accessServer(t *testing.T) (*apitest.Server, *strings.Replacer) {
 	t.Helper()
-	s := newServer(t, allEngines, func(c *Config) {
-		c.Autopilot, c.RootKeyFile = &fakeAutopilot{}, filepath.Join(t.TempDir(), "key")
+	s := apitest.NewServer(t, apitest.AllEngines, func(c *httpapi.Config) {
+		c.Autopilot, c.RootKeyFile = &apitest.Autopilot{}, filepath.Join(t.TempDir(), "key")
 	})
-	s.raiseClusterVersion()
-	s.post(rootID, "auth/token/roles/role", obj{}).want(204)
-	s.put(rootID, "sys/policies/acl/policy", obj{"policy": `path "x" { capabilities = ["read"] }`}).want(204)
-	s.put(rootID, "sys/policies/password/policy", obj{"policy": `length = 20 rule "charset" { charset = "ab" }`}).want(204)
-	s.post(rootID, "sys/auth/users", obj{"type": "userpass"}).want(204)
-	s.post(rootID, "sys/mounts/hook", obj{"type": "webhook"}).want(204)
-	s.post(rootID, "identity/oidc/config", obj{"issuer": "https://grove.example"}).want(200)
-	made := s.post(rootID, "auth/token/create", obj{"ttl": "1h"}).want(200)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "auth/token/roles/role", obj{}).Want(204)
+	s.Put(rootID, "sys/policies/acl/policy", obj{"policy": `path "x" { capabilities = ["read"] }`}).Want(204)
+	s.Put(rootID, "sys/policies/password/policy", obj{"policy": `length = 20 rule "charset" { charset = "ab" }`}).Want(204)
+	s.Post(rootID, "sys/auth/users", obj{"type": "userpass"}).Want(204)
+	s.Post(rootID, "sys/mounts/hook", obj{"type": "webhook"}).Want(204)
+	s.Post(rootID, "identity/oidc/config", obj{"issuer": "https://grove.example"}).Want(200)
+	made := s.Post(rootID, "auth/token/create", obj{"ttl": "1h"}).Want(200)
 	return s, strings.NewReplacer(
-		"TOKEN", made.text("auth.client_token"), "ACCESSOR", made.text("auth.accessor"), "MOUNT", s.get(rootID, "sys/auth/users").want(200).text("data.accessor"),
-		"WRAPPING", s.call("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}, wrapHeader, "60").want(200).text("wrap_info.token"),
+		"TOKEN", made.Text("auth.client_token"), "ACCESSOR", made.Text("auth.accessor"), "MOUNT", s.Get(rootID, "sys/auth/users").Want(200).Text("data.accessor"),
+		"WRAPPING", s.Call("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}, apitest.WrapHeader, "60").Want(200).Text("wrap_info.token"),
 	)
 }
 
@@ -267,21 +266,21 @@ func TestAccess(t *testing.T) {
 	s, names := accessServer(t)
 	callers := []struct{ name, id string }{
 		{"none", ""},
-		{"default", s.token(obj{"policies": arr{"default"}, "ttl": "1h"})},
-		{"everything but sudo", s.tokenWithPolicy(everythingButSudo, obj{"ttl": "1h"})},
+		{"default", s.Token(obj{"policies": arr{"default"}, "ttl": "1h"})},
+		{"everything but sudo", s.TokenWithPolicy(apitest.EverythingButSudo, obj{"ttl": "1h"})},
 	}
-	start := s.store.index
+	start := s.Store.Index
 	for _, tc := range accesses {
 		method, path, _ := strings.Cut(names.Replace(tc.request), " ")
 		for i, want := range []int{tc.none, tc.byDefault, tc.most} {
-			if got := s.call(method, callers[i].id, path, names.Replace(tc.body)); got.status != want {
-				t.Errorf("%s by %s: %d %s, want %d", tc.request, callers[i].name, got.status, strings.TrimSpace(got.raw), want)
+			if got := s.Call(method, callers[i].id, path, names.Replace(tc.body)); got.Status != want {
+				t.Errorf("%s by %s: %d %s, want %d", tc.request, callers[i].name, got.Status, strings.TrimSpace(got.Raw), want)
 			}
-			if s.store.index != start {
-				s.store.truncate(start)
+			if s.Store.Index != start {
+				s.Store.Truncate(start)
 			}
-			if path == rootAttemptPath { // the attempt is not part of the replicated state
-				s.delete("", path).want(204)
+			if path == apitest.RootAttemptPath { // the attempt is not part of the replicated state
+				s.Delete("", path).Want(204)
 			}
 		}
 	}
@@ -293,7 +292,7 @@ func TestAccessIsComplete(t *testing.T) {
 	methods := map[acl.Operation]string{acl.Read: "GET", acl.Update: "POST", acl.Delete: "DELETE", acl.List: "LIST", acl.Patch: "PATCH", request.Head: "HEAD"}
 	router := mux.NewRouter().SkipClean(true)
 	missing := map[string]bool{}
-	for _, rt := range routeTable(&clusterapi.API{}, &searchapi.API{}, nil) {
+	for _, rt := range httpapi.RouteTable(&clusterapi.API{}, &searchapi.API{}, nil) {
 		router.Handle("/"+rt.Path, http.NotFoundHandler())
 		for op := range rt.Ops {
 			missing[methods[op]+" /"+rt.Path] = true
@@ -324,8 +323,8 @@ func TestAccessIsComplete(t *testing.T) {
 // TestAccessBelowMounts: all engine paths except logins need a token and a granting policy.
 func TestAccessBelowMounts(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, allEngines)
-	weak := s.token(obj{"policies": arr{"default"}})
+	s := apitest.NewServer(t, apitest.AllEngines)
+	weak := s.Token(obj{"policies": arr{"default"}})
 	verbs := map[engine.Operation]string{engine.Read: "GET", engine.Write: "POST", engine.Delete: "DELETE", engine.List: "LIST"}
 	check := func(mount string, paths []engine.Path) {
 		for _, p := range paths {
@@ -334,17 +333,17 @@ func TestAccessBelowMounts(t *testing.T) {
 				if p.Login {
 					continue
 				}
-				s.call(verbs[op], "", path, obj{}).refused(403, "permission denied")
-				s.call(verbs[op], weak, path, obj{}).refused(403, "permission denied")
+				s.Call(verbs[op], "", path, obj{}).Refused(403, "permission denied")
+				s.Call(verbs[op], weak, path, obj{}).Refused(403, "permission denied")
 			}
 		}
 	}
 	for kind, m := range registry.Methods() {
-		s.post(rootID, "sys/auth/"+kind, obj{"type": kind}).want(204)
+		s.Post(rootID, "sys/auth/"+kind, obj{"type": kind}).Want(204)
 		check("auth/"+kind+"/", m.Paths())
 	}
 	for kind, e := range registry.LeaseEngines() {
-		s.post(rootID, "sys/mounts/"+kind, obj{"type": kind}).want(204)
+		s.Post(rootID, "sys/mounts/"+kind, obj{"type": kind}).Want(204)
 		check(kind+"/", e.Paths())
 	}
 }

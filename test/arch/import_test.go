@@ -147,6 +147,9 @@ var libraries = map[string][]string{
 
 // layer returns the layer that a folder of the module belongs to.
 func layer(dir string) string {
+	if dir == "httpapi/apitest" { // only tests import it
+		return "test"
+	}
 	top, below, _ := strings.Cut(dir, "/")
 	if top == "fsm" && below != "" {
 		return "fsm/*"

@@ -1,0 +1,145 @@
+package apitest
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Store is a cluster in memory: a leader's machine and the replica of the node under test.
+type Store struct {
+	t         *testing.T
+	Mu        sync.Mutex
+	Leader    *fsm.Machine
+	Replica   *fsm.Machine
+	entries   [][]byte // the whole log
+	unapplied [][]byte // entries that the replica has not applied
+	Index     uint64
+	Now       func() time.Time
+
+	// Lagging makes the replica apply entries only in Barrier and WaitIndex.
+	Lagging bool
+	// ProposeError and barrier, if set, inject errors into these calls.
+	ProposeError, BarrierError func() error
+	// BeforePropose runs once, before the next command is applied.
+	BeforePropose func()
+	// Log holds the applied commands.
+	Log      []fsm.Command
+	Barriers int
+	Events   *event.Buffer // receives the events of the replica; may be nil
+}
+
+// Propose applies a command to the leader, and to the replica unless that lags.
+func (s *Store) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
+	if f := s.BeforePropose; f != nil {
+		s.BeforePropose = nil
+		f()
+	}
+	if s.ProposeError != nil {
+		if err := s.ProposeError(); err != nil {
+			return fsm.Result{}, err
+		}
+	}
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	kind, body, err := fsm.EncodeCommand(c)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	s.Index++
+	entry := fsm.AppendEntry(nil, fsm.Entry{At: token.InstantOf(s.Now()), Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}}})
+	rs, err := s.Leader.Apply(s.Index, entry)
+	if err != nil {
+		s.t.Errorf("apply %T: %v", c, err)
+		return fsm.Result{}, err
+	}
+	s.Log = append(s.Log, c)
+	s.entries = append(s.entries, entry)
+	s.unapplied = append(s.unapplied, entry)
+	if !s.Lagging {
+		s.CatchUp()
+	}
+	return rs[0], nil
+}
+
+// FailNext makes the next proposal fail with err.
+func (s *Store) FailNext(err error) {
+	s.ProposeError = func() error {
+		s.ProposeError = nil
+		return err
+	}
+}
+
+// Restart empties the replica, as a restart of the node does, and makes it lag.
+func (s *Store) Restart() {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	s.Replica, s.unapplied, s.Lagging = fsm.New(), slices.Clone(s.entries), true
+}
+
+// Truncate returns the leader and the replica to their state at index.
+func (s *Store) Truncate(index uint64) {
+	s.Index, s.entries = index, s.entries[:index]
+	for range 2 { // the first rebuilt machine becomes the leader
+		s.Leader, s.Replica, s.unapplied = s.Replica, fsm.New(), s.entries
+		s.CatchUp()
+	}
+}
+
+// CatchUp applies the outstanding entries to the replica. The caller holds the lock.
+func (s *Store) CatchUp() {
+	for i, entry := range s.unapplied {
+		if _, err := s.Replica.Apply(s.Index-uint64(len(s.unapplied)-1-i), entry); err != nil {
+			s.t.Errorf("apply on the replica: %v", err)
+		}
+		if s.Events != nil {
+			s.Events.Append(s.Replica.Index(), s.Replica.Now(0), s.Replica.Events())
+		}
+	}
+	s.unapplied = nil
+}
+
+// Barrier brings the replica up to date.
+func (s *Store) Barrier(context.Context) error {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	s.Barriers++
+	if s.BarrierError != nil {
+		if err := s.BarrierError(); err != nil {
+			return err
+		}
+	}
+	s.CatchUp()
+	return nil
+}
+
+// WaitIndex brings the replica up to date if the leader has the index.
+func (s *Store) WaitIndex(ctx context.Context, index uint64) error {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if index > s.Index {
+		return fsm.Errorf(fsm.Unavailable, "index %d is not applied on this node yet", index)
+	}
+	s.CatchUp()
+	return ctx.Err()
+}
+
+// View calls f with the replica.
+func (s *Store) View(f func(m *fsm.Machine)) {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	f(s.Replica)
+}
+
+// Freeze returns a frozen copy of the replica.
+func (s *Store) Freeze() (*fsm.Frozen, error) {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	return s.Replica.Freeze(), nil
+}

@@ -1,0 +1,76 @@
+package clusterapi_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apitest"
+)
+
+func TestHealthOfANodeThatIsBehind(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		leader   string
+		age      time.Duration
+		catchUp  bool
+		wantCode int
+	}{
+		"current":                       {"n2", time.Second, false, 200},
+		"restarted, without a leader":   {"", fsm.UnknownAge, false, 474},
+		"restarted, with a heartbeat":   {"n2", fsm.UnknownAge, false, 474},
+		"restarted, catches up at once": {"n2", fsm.UnknownAge, true, 200},
+		"with heartbeats only":          {"n2", 6 * time.Second, false, 474},
+		"in an election":                {"", 6 * time.Second, false, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := apitest.NewServer(t)
+			st := &s.Cluster.State
+			st.IsLeader, st.Leader.ID, st.LeaderSince, st.StateAge = false, tc.leader, time.Now().Add(time.Hour), tc.age
+			s.Store.BarrierError = func() error {
+				if !tc.catchUp {
+					return fsm.Errorf(fsm.Unavailable, "behind")
+				}
+				st.StateAge = 0
+				return nil
+			}
+			s.Get("", "sys/health").Want(tc.wantCode)
+		})
+	}
+}
+
+func TestHealth(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	s.Get("", "sys/health").Want(200).Is("initialized", true).Is("sealed", false).Is("standby", false).Is("performance_standby", false).
+		Is("version", "1.2.3").Is("cluster_name", "test").Is("server_time_utc", 1_800_000_000).Is("removed_from_cluster", false)
+	s.Get("", "sys/health?activecode=299&standbycode=298").Want(299)
+	s.Call("HEAD", "", "sys/health?activecode=234", nil).Want(234)
+	for _, q := range []string{"activecode=x", "sealedcode=", "uninitcode=99", "standbycode=1000", "performancestandbycode=x", "standbyok=x", "perfstandbyok=x"} {
+		s.Get("", "sys/health?"+q).Refused(400, "")
+	}
+	s.Get("", "sys/health?standbyok=true&perfstandbyok=").Want(200)
+	for _, path := range []string{"sys/health", "sys/leader", "sys/seal-status", "sys/init"} {
+		s.Get("", path+"?list=true").Want(200)
+		s.List("", path).Refused(405, "")
+		if a := s.Call("HEAD", "", path, nil); (a.Status == 200) != (path == "sys/health") {
+			t.Errorf("HEAD %s: %d", path, a.Status)
+		}
+	}
+	// A follower is active, too; a node that was removed says so.
+	s.Cluster.State.IsLeader = false
+	s.Get("", "sys/health?standbycode=500").Want(200).Is("standby", false)
+	s.Cluster.State.Lagging = true
+	s.Get("", "sys/health").Want(474)
+	s.Cluster.State.Lagging = false
+	s.Cluster.State.Servers = []fsm.Server{{ID: "n2"}}
+	s.Get("", "sys/health").Want(530).Is("removed_from_cluster", true)
+	s.Get("", "sys/health?removedcode=299").Want(299)
+	s.Cluster.State.Servers, s.Cluster.State.Leader = nil, fsm.Member{}
+	s.Cluster.State.LeaderSince = time.Now()
+	s.Get("", "sys/health").Want(200)
+	s.Cluster.State.LeaderSince = time.Now().Add(-time.Minute)
+	s.Get("", "sys/health").Want(474)
+	s.Get("", "sys/health?haunhealthycode=298").Want(298)
+}

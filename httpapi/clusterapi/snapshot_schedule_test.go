@@ -1,0 +1,65 @@
+package clusterapi_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apitest"
+)
+
+func TestAutomaticSnapshots(t *testing.T) {
+	t.Parallel()
+	const config, status = "sys/storage/raft/snapshot-auto/config", "sys/storage/raft/snapshot-auto/status/"
+	s := apitest.NewServer(t)
+	s.List(rootID, config).Want(404)
+	s.Get(rootID, config+"/daily").Want(404)
+	s.Get(rootID, status+"daily").Want(404)
+	s.Post(rootID, config+"/daily", obj{"interval": "24h", "path_prefix": "/backup", "storage_type": "local"}).Want(204)
+	s.Get(rootID, config+"/daily").Want(200).Is("data.interval", 86400).Is("data.retain", 1).Is("data.path_prefix", "/backup").
+		Is("data.file_prefix", "vault-snapshot").Is("data.storage_type", "local").Is("data.local_max_space", 0)
+	s.Post(rootID, config+"/daily", obj{"interval": 60, "retain": "7", "path_prefix": "/b", "file_prefix": "g", "storage_type": "local", "local_max_space": 1000}).Want(204)
+	s.Get(rootID, config+"/daily").Want(200).Is("data.interval", 60).Is("data.retain", 7).Is("data.file_prefix", "g").Is("data.local_max_space", 1000)
+	s.List(rootID, config).Want(200).Is("data.keys", []string{"daily"})
+	now := s.Clock.UTC().Format(time.RFC3339Nano)
+	s.Get(rootID, status+"daily").Want(200).Is("data.next_snapshot_start", now).Is("data.last_snapshot_url", "").Is("data.consecutive_errors", 0)
+
+	at := token.InstantOf(s.Clock)
+	s.Apply(&fsm.RecordSnapshot{Name: "daily", Run: fsm.SnapshotRun{Start: at, End: at, Index: 7, File: "/b/g 1.snap", Node: "n1"}})
+	s.Get(rootID, status+"daily").Want(200).Is("data.last_snapshot_url", "file:///b/g%201.snap").Is("data.last_snapshot_start", now).
+		Is("data.last_snapshot_node", "n1").Is("data.next_snapshot_start", s.Clock.Add(time.Minute).UTC().Format(time.RFC3339Nano))
+	for i, wait := range []time.Duration{5, 10, 20, 40, 60, 60} {
+		s.Apply(&fsm.RecordSnapshot{Name: "daily", Run: fsm.SnapshotRun{Start: at, End: at, Node: "n2", Error: "no space left on device"}})
+		s.Get(rootID, status+"daily").Want(200).Is("data.consecutive_errors", i+1).Is("data.last_snapshot_error", "no space left on device").
+			Is("data.last_snapshot_node", "n1").Is("data.snapshot_node", "n2").Is("data.next_snapshot_start", s.Clock.Add(wait*time.Second).UTC().Format(time.RFC3339Nano))
+	}
+	s.Delete(rootID, config+"/daily").Want(204)
+	s.Delete(rootID, config+"/daily").Want(204)
+	s.Get(rootID, config+"/daily").Want(404)
+	s.Get("", config+"/daily").Refused(403, "permission denied")
+}
+
+func TestAutomaticSnapshotsRefused(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	for want, change := range map[string]obj{
+		`storage_type "aws-s3": only "local" is allowed`: {"storage_type": "aws-s3"},
+		`storage_type "": only "local" is allowed`:       {"storage_type": nil},
+		`path_prefix "backup": want the absolute path`:   {"path_prefix": "backup"},
+		`path_prefix "": want the absolute path`:         {"path_prefix": nil},
+		"interval 0s: 1s or more is allowed":             {"interval": nil},
+		"retain 0: 1 to 10000 is allowed":                {"retain": -3},
+		"retain 10001: 1 to 10000 is allowed":            {"retain": 1 << 40},
+		`file_prefix "a/b": a name without slashes`:      {"file_prefix": "a/b"},
+		`file_prefix "": a name without slashes`:         {"file_prefix": ""},
+		"file_prefix: at most 128 bytes are allowed":     {"file_prefix": strings.Repeat("a", 129)},
+		"local_max_space cannot be negative":             {"local_max_space": -1},
+		`error converting input for field "interval"`:    {"interval": "often"},
+	} {
+		body := apitest.Merged(obj{"interval": "1h", "retain": 3, "path_prefix": "/backup", "storage_type": "local"}, change)
+		s.Post(rootID, "sys/storage/raft/snapshot-auto/config/x", body).Refused(400, want)
+	}
+	s.Get(rootID, "sys/storage/raft/snapshot-auto/config/x").Want(404)
+}
