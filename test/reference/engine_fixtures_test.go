@@ -64,7 +64,7 @@ func prepareDatabase(l *lab) {
 	server := testservices.NewPostgreSQL(l.T)
 	server.Exec("CREATE ROLE app LOGIN")
 	server.Exec("CREATE ROLE grove_admin SUPERUSER LOGIN PASSWORD '" + l.values["<password>"]() + "'")
-	l.standIns["db.example.com:5432"] = server.Addr()
+	l.standIns["db.example.com:5432/postgres?sslmode=verify-full"] = server.Addr() + "/postgres?sslmode=disable"
 	l.values["<password of the account>"] = l.values["<password>"]
 	l.constant("<name of the account>", "grove_admin")
 	l.undo("POST sys/leases/revoke-force/database", nil)
@@ -74,7 +74,8 @@ func prepareJWT(l *lab) {
 	signer := testservices.NewKubernetes(l.T) // it signs any claims
 	l.constant("<public key>", signer.PublicKey())
 	l.constant("<JWT>", signer.Sign(object{
-		"iss": "https://gitlab.example.com", "aud": "grove", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(), "project_path": "acme/shop", "ref_protected": "true",
+		"iss": "https://gitlab.example.com", "aud": "grove", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(),
+		"project_id": "42", "project_path": "acme/shop", "ref_protected": "true",
 	}))
 
 	const callback = "http://localhost:8250/oidc/callback"

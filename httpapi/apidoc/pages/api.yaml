@@ -120,6 +120,10 @@ routes:
       method `HELP` gets the help for its path instead of being carried out. The exception is
       `sys/grove/authorize` with the paths below it, because a gateway passes on the queries of its
       clients.
+
+      Every value of `help` counts, including `0`. A request whose `help` has no value **is carried
+      out**, and so is one with `?help=1` at a node of a release before 0.3.0. This route and
+      `grove path-help` never carry out the operation, so prefer them for paths that change something.
     access: token
     permission: The request consumes no use of the token. A mount is described only if the token has
       some capability below it, or if the mount is listed publicly.

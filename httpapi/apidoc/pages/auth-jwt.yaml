@@ -36,7 +36,7 @@ routes:
       role_type: jwt
       user_claim: project_path
       bound_audiences: [grove]
-      bound_claims: {project_path: acme/shop, ref_protected: "true"}
+      bound_claims: {project_id: "42", project_path: acme/shop, ref_protected: "true"}
       token_policies: [web]
       token_ttl: 15m
 

@@ -19,7 +19,7 @@ routes:
       400: The database refuses the account, or a parameter belongs to another plugin.
     example:
       plugin_name: postgresql-database-plugin
-      connection_url: "postgresql://{{username}}:{{password}}@db.example.com:5432/postgres"
+      connection_url: "postgresql://{{username}}:{{password}}@db.example.com:5432/postgres?sslmode=verify-full"
       username: <name of the account>
       password: <password of the account>
       allowed_roles: [reader, app]
