@@ -1,0 +1,58 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/test/grovetest"
+)
+
+// measureIdle measures the processor time of three nodes without requests.
+func measureIdle(ctx context.Context, l *lab) (*table, error) {
+	c, err := l.startCluster(ctx, l.grove, 3)
+	if err != nil {
+		return nil, err
+	}
+	period := 10 * l.duration
+	if _, err := shareOfCore(ctx, c, period); err != nil { // the leader quiesces meanwhile
+		return nil, err
+	}
+	var shares samples
+	for range l.rounds {
+		share, err := shareOfCore(ctx, c, period)
+		if err != nil {
+			return nil, err
+		}
+		shares.add(share)
+	}
+	t := &table{header: []string{"three idle nodes together"}, caption: fmt.Sprintf("The figure is the median of %d periods of %v.", l.rounds, period)}
+	t.add(fmt.Sprintf("%.2f %% of a core", 100*shares.median()))
+	return t, nil
+}
+
+// shareOfCore returns the part of one core that the nodes use during the next period.
+func shareOfCore(ctx context.Context, c *grovetest.Cluster, period time.Duration) (float64, error) {
+	before, err := clusterCPUTime(c)
+	if err != nil {
+		return 0, err
+	}
+	select {
+	case <-time.After(period):
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+	after, err := clusterCPUTime(c)
+	return float64(after-before) / float64(period), err
+}
+
+func clusterCPUTime(c *grovetest.Cluster) (sum time.Duration, err error) {
+	for _, n := range c.Nodes {
+		used, err := cpuTime(n.PID())
+		if err != nil {
+			return 0, err
+		}
+		sum += used
+	}
+	return sum, nil
+}

@@ -1,0 +1,129 @@
+// Command measure runs the experiments behind the tables of docs/performance.md and README.md.
+// scripts/bench starts it from the top of the repository.
+//
+// Each experiment starts its own clusters of processes on loopback and returns one table. With
+// -write, the table replaces the text between the experiment's markers in its page.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/tokengrove/grove/test/grovetest"
+)
+
+// experiment measures one table.
+type experiment struct {
+	name string
+	page string // holds the table; "": the table is only printed
+	run  func(context.Context, *lab) (*table, error)
+}
+
+const performancePage = "docs/performance.md"
+
+var experiments = []experiment{
+	{"requests", performancePage, measureRequests},
+	{"revocation", performancePage, measureRevocation},
+	{"failover", performancePage, measureFailover},
+	{"many-tokens", performancePage, measureManyTokens},
+	{"locks", performancePage, measureLocks},
+	{"idle", performancePage, measureIdle},
+	{"peer", "README.md", measurePeer},
+	{"previous", "", measurePrevious},
+}
+
+// errNoBinary skips an experiment that compares Grove with a server that the caller has not named.
+var errNoBinary = errors.New("skipped: the flag of this name is not set")
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string) (err error) {
+	var l lab
+	flags := flag.NewFlagSet("scripts/bench", flag.ExitOnError)
+	flags.IntVar(&l.rounds, "n", 3, "rounds of each measurement; a table shows their median")
+	flags.DurationVar(&l.duration, "d", time.Second, "length of one load")
+	flags.IntVar(&l.size, "size", 1_000_000, "objects in a large state")
+	flags.StringVar(&l.grove, "grove", "", "binary to measure (default: a build of this checkout)")
+	flags.StringVar(&l.peer, "peer", "", "binary of Vault or OpenBao, for the table in README.md")
+	flags.StringVar(&l.previous, "previous", "", "binary of another build of Grove to compare with")
+	write := flags.Bool("write", false, "replace the tables in the manual")
+	flags.Parse(args)
+	if l.rounds < 1 || l.duration <= 0 || l.size < 1000 {
+		return errors.New("-n must be at least 1, -d positive, and -size at least 1000")
+	}
+	selected, err := selectExperiments(flags.Args())
+	if err != nil {
+		return err
+	}
+	if l.dir, err = os.MkdirTemp("", "grove-bench"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(l.dir)
+	if l.grove == "" {
+		if l.grove, err = grovetest.Build(l.dir); err != nil {
+			return err
+		}
+	}
+	for _, e := range selected {
+		if err := runExperiment(ctx, &l, e, *write); err != nil {
+			return fmt.Errorf("%s: %w", e.name, err)
+		}
+	}
+	return nil
+}
+
+// selectExperiments returns the named experiments, or all of them if there is no name.
+func selectExperiments(names []string) ([]experiment, error) {
+	if len(names) == 0 {
+		return experiments, nil
+	}
+	var known []string
+	for _, e := range experiments {
+		known = append(known, e.name)
+	}
+	var selected []experiment
+	for _, name := range names {
+		i := slices.Index(known, name)
+		if i < 0 {
+			return nil, fmt.Errorf("unknown experiment %q; choose from %s", name, strings.Join(known, ", "))
+		}
+		selected = append(selected, experiments[i])
+	}
+	return selected, nil
+}
+
+func runExperiment(ctx context.Context, l *lab, e experiment, write bool) error {
+	defer l.stopServers()
+	fmt.Printf("## %s\n\n", e.name)
+	t, err := e.run(ctx, l)
+	if errors.Is(err, errNoBinary) {
+		fmt.Printf("%v\n\n", err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	t.caption += fmt.Sprintf(" Machine: %d cores, %s/%s.", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH)
+	fmt.Println(t)
+	if !write || e.page == "" {
+		return nil
+	}
+	return writeTable(e.page, e.name, t)
+}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/test/freeport"
+	"github.com/tokengrove/grove/test/grovetest"
+)
+
+// measurePeer compares three nodes of Grove with three of Vault or OpenBao.
+func measurePeer(ctx context.Context, l *lab) (*table, error) {
+	if l.peer == "" {
+		return nil, errNoBinary
+	}
+	version, err := output(exec.CommandContext(ctx, l.peer, "version"))
+	if err != nil {
+		return nil, err
+	}
+	name, _, _ := strings.Cut(string(version), " (")
+	peer, leaderPID, err := l.startPeer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c, err := l.startCluster(ctx, l.grove, 3)
+	if err != nil {
+		return nil, err
+	}
+	targets := []target{targetOf(c), peer}
+	t := &table{header: []string{"", "Grove", strings.TrimSpace(name)}, caption: l.roundsCaption() + " The times are single measurements."}
+	for _, row := range []struct{ name, workload string }{{"lookups a second", "lookup"}, {"creates a second", "create"}} {
+		// With -keep, no revocation of the peer runs on into the next load.
+		r, err := l.alternate(ctx, load{row.workload, 32}, targets, "-tokens=100", "-keep")
+		if err != nil {
+			return nil, err
+		}
+		t.add(row.name, count(r[0].rate.median()), count(r[1].rate.median()))
+	}
+	row := []string{"revoke a parent of 500 tokens"}
+	for _, server := range targets {
+		r, err := l.bench(ctx, server, "tree", "-children=500", "-clients=4", "-tokens=10", "-keep")
+		if err != nil {
+			return nil, err
+		}
+		row = append(row, millis(r.Tree.RevokeMillis))
+	}
+	t.add(row...)
+	ours, err := l.killLeaderOf(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	theirs, err := l.killUnderLoad(ctx, peer, peer.addresses[0], leaderPID, 25*time.Second)
+	if err != nil {
+		return nil, err
+	}
+	t.add("leader killed: write gap", millis(ours.Failover.LongestGap), millis(theirs.Failover.LongestGap))
+	t.add("leader killed: failed requests", count(ours.Errors), count(theirs.Errors))
+	return t, nil
+}
+
+// startPeer starts three nodes of the peer. The first one leads.
+func (l *lab) startPeer(ctx context.Context) (t target, leaderPID int, err error) {
+	var nodes []*grovetest.Node
+	for i := range 3 {
+		n, pid, err := l.startPeerNode(ctx, nodes)
+		if err != nil {
+			return t, 0, err
+		}
+		if i == 0 {
+			leaderPID = pid
+		}
+		nodes, t.addresses = append(nodes, n), append(t.addresses, n.URL)
+	}
+	r, err := nodes[0].Call(ctx, "POST", "sys/init", "", map[string]int{"secret_shares": 1, "secret_threshold": 1})
+	keys, _ := r.Body["keys"].([]any)
+	if err != nil || len(keys) != 1 {
+		return t, 0, fmt.Errorf("initializing the peer: %s (%v)", r.Raw, err)
+	}
+	t.token = r.Text("root_token")
+	for _, n := range nodes {
+		if err := grovetest.Await(ctx, "the peer is unsealed", func() bool {
+			r, _ := n.Call(ctx, "POST", "sys/unseal", "", map[string]any{"key": keys[0]})
+			return r.Status == 200
+		}); err != nil {
+			return t, 0, err
+		}
+	}
+	return t, leaderPID, grovetest.Await(ctx, "all nodes of the peer vote", func() bool {
+		r, _ := nodes[0].Call(ctx, "GET", "sys/storage/raft/configuration", t.token, nil)
+		return strings.Count(r.Raw, `"voter":true`) == len(nodes)
+	})
+}
+
+// startPeerNode starts a node that joins the first of the earlier ones.
+func (l *lab) startPeerNode(ctx context.Context, earlier []*grovetest.Node) (*grovetest.Node, int, error) {
+	dir, err := os.MkdirTemp(l.dir, "peer")
+	if err != nil {
+		return nil, 0, err
+	}
+	port, err := freeport.Get(2)
+	if err != nil {
+		return nil, 0, err
+	}
+	join := ""
+	if len(earlier) > 0 {
+		join = fmt.Sprintf("retry_join { leader_api_addr = %q }", earlier[0].URL)
+	}
+	config := filepath.Join(dir, "server.hcl")
+	if err := os.WriteFile(config, fmt.Appendf(nil, peerConfig, port, port+1, dir, join), 0o600); err != nil {
+		return nil, 0, err
+	}
+	pid, err := l.startProcess(l.peer, "server", "-config="+config)
+	if err != nil {
+		return nil, 0, err
+	}
+	n := &grovetest.Node{URL: fmt.Sprintf("http://127.0.0.1:%d", port)}
+	return n, pid, awaitAnswer(ctx, n)
+}
+
+const peerConfig = `
+api_addr      = "http://127.0.0.1:%[1]d"
+cluster_addr  = "https://127.0.0.1:%[2]d"
+disable_mlock = true
+listener "tcp" {
+  address     = "127.0.0.1:%[1]d"
+  tls_disable = true
+}
+storage "raft" {
+  path    = %[3]q
+  node_id = "n%[1]d"
+  %[4]s
+}
+`
