@@ -31,6 +31,7 @@ type lab struct {
 type target struct {
 	addresses []string
 	token     string
+	baseline  bool
 }
 
 func targetOf(c *grovetest.Cluster) target {
@@ -87,7 +88,7 @@ func (l *lab) startBaseline(ctx context.Context) (target, error) {
 		return target{}, err
 	}
 	n := grovetest.Node{URL: "http://" + address}
-	return target{[]string{n.URL}, "none"}, awaitAnswer(ctx, &n)
+	return target{addresses: []string{n.URL}, token: "none", baseline: true}, awaitAnswer(ctx, &n)
 }
 
 func awaitAnswer(ctx context.Context, n *grovetest.Node) error {
@@ -156,7 +157,11 @@ func (l *lab) alternate(ctx context.Context, ld load, targets []target, flags ..
 	for round := range l.rounds {
 		for turn := range targets {
 			i := (round + turn) % len(targets) // no target is always the first
-			r, err := l.bench(ctx, targets[i], ld.workload, flags...)
+			workload := ld.workload
+			if workload == "gateway" && targets[i].baseline { // which has no gateways
+				workload = "lookup"
+			}
+			r, err := l.bench(ctx, targets[i], workload, flags...)
 			if err != nil {
 				return nil, err
 			}

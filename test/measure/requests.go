@@ -22,7 +22,7 @@ func measureRequests(ctx context.Context, l *lab) (*table, error) {
 	t := &table{header: []string{"workload", "clients", "baseline, requests a second", "1 node", "3 nodes"}, caption: l.roundsCaption()}
 	for _, ld := range []load{
 		{"lookup", 32}, {"gateway", 32}, {"create", 32}, {"use", 32}, {"renew", 32}, {"revoke", 32},
-		{"create", 1}, {"create", 256}, {"lookup", 4096},
+		{"create", 1}, {"create", 256},
 	} {
 		r, err := l.alternate(ctx, ld, targets)
 		if err != nil {
