@@ -138,10 +138,11 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
 		return nil, new(refuse(Forbidden, refusal.PermissionDenied))
 	}
-	if m.decisionStale(c, caller.Epoch, func(changed func(string) bool) bool { return m.tokens.forest.Token(ref).AnyPolicy(changed) }) && !traitsOf(c).anyEpoch {
+	login := m.tokens.forest.Token(ref).Login()
+	if m.decisionStale(c, caller.Epoch, login, func(changed func(string) bool) bool { return m.tokens.forest.Token(ref).AnyPolicy(changed) }) && !traitsOf(c).anyEpoch {
 		return nil, &Result{Stale: true}
 	}
-	if m.readsChanged(c) || isSuspended(c, m.tokens.locksOf(ref, m.meta.at)) {
+	if m.readsChanged(c) || isSuspended(c, m.tokens.locksOf(ref, m.meta.at), m.identities.standing(login)) {
 		return nil, &Result{Stale: true}
 	}
 	x.caller = ref

@@ -21,6 +21,7 @@ func (m *Machine) listAreas() []area {
 		&m.rules,
 		&m.settings,
 		&m.mounts,
+		&m.identities,
 		&m.lockouts,
 		&m.cubbyholes,
 		&m.leases,

@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // maxChanges is the number of policies, roles and mounts whose last change is remembered.
@@ -85,11 +87,11 @@ func (r *Rules) bumpEpoch(key string) Result {
 }
 
 // decisionStale reports whether the authorisation of c at epoch is outdated: one of the caller's
-// policies has changed since, or other state that the command relies on. Unrelated changes do not
+// policies or its entity has changed since, or other state that the command relies on. Unrelated changes do not
 // count, so writing many policies does not delay all other requests.
 //
 // policies calls changed for each of the caller's policies until one has changed.
-func (m *Machine) decisionStale(c Command, epoch uint64, policies func(changed func(string) bool) bool) bool {
+func (m *Machine) decisionStale(c Command, epoch uint64, login token.Login, policies func(changed func(string) bool) bool) bool {
 	if epoch == m.rules.epoch {
 		return false
 	}
@@ -100,6 +102,9 @@ func (m *Machine) decisionStale(c Command, epoch uint64, policies func(changed f
 		return true // the proposing node knew other audit devices
 	}
 	if policies(func(p string) bool { return m.rules.changes.changedSince(policyKey(p), epoch) }) {
+		return true
+	}
+	if m.identities.callerChanged(login, epoch, policies) {
 		return true
 	}
 	r, ok := c.(staleChecker)

@@ -112,11 +112,11 @@ func (c *ByBatch) apply(m *Machine, x *applyContext) Result {
 	if !m.BatchAlive(&c.Token, m.meta.at) {
 		return refuse(Forbidden, refusal.PermissionDenied)
 	}
-	epoch := callerOf(c.command).Epoch
-	if m.decisionStale(c.command, epoch, func(changed func(string) bool) bool { return slices.ContainsFunc(c.Token.Policies, changed) }) {
+	epoch, login := callerOf(c.command).Epoch, m.tokens.batchLogin(&c.Token)
+	if m.decisionStale(c.command, epoch, login, func(changed func(string) bool) bool { return slices.ContainsFunc(c.Token.Policies, changed) }) {
 		return Result{Stale: true}
 	}
-	if m.readsChanged(c.command) || isSuspended(c.command, m.tokens.BatchLocks(&c.Token, m.meta.at)) {
+	if m.readsChanged(c.command) || isSuspended(c.command, m.tokens.BatchLocks(&c.Token, m.meta.at), m.identities.standing(login)) {
 		return Result{Stale: true}
 	}
 	return m.applyEffect(c.command, &applyContext{index: x.index, at: x.at})

@@ -62,6 +62,8 @@ import (
 //     ingress-nginx and the options allow_preflight, allow_encoded_slash and extra_methods.
 //
 // Version 5 is that of release 0.4.0. Its changes have named constants, too:
+//   - IdentityVersion: the state has entities and groups, and logins create them. A child has the
+//     entity of its parent; raising the version gives it to the existing children.
 const ClusterVersion = 5
 
 // FilterVersion is the cluster version that commands with a token filter need.
@@ -89,6 +91,9 @@ func (*SetClusterVersion) Kind() Kind { return KindSetClusterVersion }
 func (c *SetClusterVersion) afterDecode() error { return checkClusterVersion(c.Version) }
 
 func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
+	if m.meta.version < IdentityVersion && c.Version >= IdentityVersion {
+		m.adoptEarlierTokens()
+	}
 	m.meta.version = max(m.meta.version, c.Version)
 	m.tokens.startTracking()
 	return Result{}

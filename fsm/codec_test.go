@@ -71,6 +71,8 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[token.Record](): {"Settled", "Inherited"},
 	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited"},
 
+	reflect.TypeFor[token.Login](): {"Creators"},
+
 	reflect.TypeFor[Lock]():           {"Dialect", "Descendants"},
 	reflect.TypeFor[Notice]():         {"Dialect"},
 	reflect.TypeFor[RevokeByFilter](): {"Dialect"},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -77,6 +78,16 @@ func newLargeState(t *testing.T) *largeState {
 	return c
 }
 
+// putManyEntities fills the state with entities, and returns the command that adds one more.
+func (c *largeState) putManyEntities() Command {
+	for _, id := range firstIDs(100_000) {
+		if err := c.m.identities.store.PutEntity(&identity.EntityChange{ID: id, Create: true}, identity.Stamp{}); err != nil {
+			c.Fatal(err)
+		}
+	}
+	return c.newEntity(100_000)
+}
+
 func nthHash(i int) (h token.Hash) {
 	binary.BigEndian.PutUint64(h[:], uint64(i)*0x9E3779B97F4A7C15)
 	binary.BigEndian.PutUint64(h[8:], uint64(i)+1)
@@ -97,6 +108,28 @@ var workCases = []workCase{
 	{KindAnnounceMember, func(*largeState) Command { return &AnnounceMember{Member: Member{ID: "n1"}} }},
 	{KindAdmitNode, func(*largeState) Command { return &AdmitNode{Incarnation{"n1", "b"}} }},
 	{KindCreateToken, func(c *largeState) Command { return c.createCommand(c.root, nil) }},
+	{KindPutEntity, func(c *largeState) Command { return c.putManyEntities() }},
+	{KindPutGroup, func(c *largeState) Command {
+		return &PutGroup{Caller: c.as(c.root), Change: identity.GroupChange{ID: nthID(-1), Create: true, Members: new(firstIDs(identity.MaxMembers))}}
+	}},
+	{KindPutGroupAlias, func(c *largeState) Command { return c.externalGroup(-2, c.auth, "ops") }},
+	{KindPutEntityAlias, func(c *largeState) Command { return c.newAlias(-3, nthID(0), c.auth, "amy") }},
+	{KindEntityLogin, func(c *largeState) Command {
+		return c.entityLogin(c.auth, "bob", numbered("g", identity.MaxClaimGroups)...)
+	}},
+	{KindEntityRenewal, func(c *largeState) Command { return c.entityRenewal(c.auth, nthHash(2), "bob", "ops") }},
+	{KindClaimEntity, func(c *largeState) Command {
+		return &ClaimEntity{Caller: c.as(c.root), Claim: c.claim(c.m.mounts.byPath.At(tokenMount), "svc")}
+	}},
+	{KindDeleteEntityAlias, func(c *largeState) Command { return &DeleteEntityAlias{Caller: c.as(c.root), ID: nthID(-3)} }},
+	{KindDeleteGroupAlias, func(c *largeState) Command { return &DeleteGroupAlias{Caller: c.as(c.root), ID: nthID(-2)} }},
+	{KindMergeEntities, func(c *largeState) Command {
+		return &MergeEntities{Caller: c.as(c.root), Merge: identity.Merge{To: nthID(identity.MaxBatch), From: firstIDs(identity.MaxMergeSources)}}
+	}},
+	{KindDeleteEntities, func(c *largeState) Command {
+		return &DeleteEntities{Caller: c.as(c.root), IDs: firstIDs(identity.MaxBatch)}
+	}},
+	{KindDeleteGroup, func(c *largeState) Command { return &DeleteGroup{Caller: c.as(c.root), ID: nthID(-1)} }},
 	{KindUseToken, func(c *largeState) Command { return &UseToken{Caller: c.as(nthHash(1))} }},
 	{KindChargeToken, func(c *largeState) Command { return &ChargeToken{Caller: c.as(nthHash(1))} }},
 	{KindRenewToken, func(c *largeState) Command {

@@ -92,6 +92,19 @@ const (
 	KindPutMemoryBudget    Kind = 171
 
 	KindSettleTokens Kind = 190
+
+	KindPutEntity         Kind = 230
+	KindDeleteEntities    Kind = 231
+	KindMergeEntities     Kind = 232
+	KindPutEntityAlias    Kind = 233
+	KindDeleteEntityAlias Kind = 234
+	KindPutGroup          Kind = 235
+	KindDeleteGroup       Kind = 236
+	KindPutGroupAlias     Kind = 237
+	KindDeleteGroupAlias  Kind = 238
+	KindEntityLogin       Kind = 239
+	KindClaimEntity       Kind = 240
+	KindEntityRenewal     Kind = 241
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -181,4 +194,17 @@ var commandTypes = map[Kind]func() Command{
 	KindPutMemoryBudget:    func() Command { return new(PutMemoryBudget) },
 
 	KindSettleTokens: func() Command { return new(SettleTokens) },
+
+	KindPutEntity:         func() Command { return new(PutEntity) },
+	KindDeleteEntities:    func() Command { return new(DeleteEntities) },
+	KindMergeEntities:     func() Command { return new(MergeEntities) },
+	KindPutEntityAlias:    func() Command { return new(PutEntityAlias) },
+	KindDeleteEntityAlias: func() Command { return new(DeleteEntityAlias) },
+	KindPutGroup:          func() Command { return new(PutGroup) },
+	KindDeleteGroup:       func() Command { return new(DeleteGroup) },
+	KindPutGroupAlias:     func() Command { return new(PutGroupAlias) },
+	KindDeleteGroupAlias:  func() Command { return new(DeleteGroupAlias) },
+	KindEntityLogin:       func() Command { return new(EntityLogin) },
+	KindClaimEntity:       func() Command { return new(ClaimEntity) },
+	KindEntityRenewal:     func() Command { return new(EntityRenewal) },
 }

@@ -51,7 +51,8 @@ func (f *Frozen) Header() HeaderRow { return f.header }
 
 // Portable returns the part of the state that MergeClusterState takes from a snapshot. Its hash is
 // the same before and after a restore, also in another cluster, unless the restore keeps locks,
-// signing keys, failed logins or leases. Its index is 0, so its storage entries have no versions.
+// signing keys, failed logins, leases or disabled entities, or the snapshot is from before
+// IdentityVersion. Its index is 0, so its storage entries have no versions.
 func (f *Frozen) Portable() *Frozen {
 	p := &Frozen{header: HeaderRow{Salt: f.header.Salt, Forest: f.header.Forest}}
 	for _, a := range f.areas {

@@ -28,6 +28,7 @@ type Machine struct {
 	rules        Rules
 	settings     settingTable
 	mounts       MountTable
+	identities   identityArea
 	lockouts     Lockouts
 	cubbyholes   CubbyholeStore
 	leases       Leases
@@ -66,8 +67,8 @@ func New() *Machine {
 // Index returns the last log index that was applied or passed.
 func (m *Machine) Index() uint64 { return m.meta.index }
 
-// Epoch returns the authorisation epoch. Every change of a policy, role, mount or audit device
-// increments it.
+// Epoch returns the authorisation epoch. Every change of a policy, role, mount, audit device,
+// entity or group increments it.
 func (m *Machine) Epoch() uint64 { return m.rules.epoch }
 
 // Initialized reports whether the cluster was initialized.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/receipt"
@@ -132,6 +133,13 @@ var growthKinds = []struct {
 	{"policies", "policies", func(b *budgetFixture) Command {
 		rule := policy.Rule{Path: b.name(), AllowedParameters: map[string][]string{"k": {`"v"`}}}
 		return &PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: b.name(), Text: b.name(), Rules: []policy.Rule{rule, {Path: b.name()}}}}
+	}},
+	{"entities", "entities", func(b *budgetFixture) Command {
+		name := b.name()
+		return &PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: idOf(name), Create: true, Metadata: &map[string]string{"team": name}}}
+	}},
+	{"groups", "groups", func(b *budgetFixture) Command {
+		return &PutGroup{Caller: b.as(b.root), Change: identity.GroupChange{ID: idOf(b.name()), Create: true, Policies: &[]string{"aa", "bb"}}}
 	}},
 	{"roles", "roles", func(b *budgetFixture) Command {
 		return &PutRole{Caller: b.as(b.root), Role: role.Role{Name: b.name(), AllowedPolicies: []string{"aa", "bb"}}}

@@ -121,6 +121,7 @@ func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
 	m.leases.revokeBelow(strings.TrimSuffix(c.Path, "/"), false)
 	m.mounts.remove(&mt, m.leases.table.OfMount(mt.UUID) > 0)
 	m.lockouts.failures.ClearMount(mt.UUID)
+	m.identities.store.RemoveMount(mt.Accessor, m.identities.nextStamp())
 	r := m.rules.bumpEpoch(mountKey(c.Path))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.Path, "/"))
 	return r

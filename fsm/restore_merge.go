@@ -79,7 +79,8 @@ func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
 // the present state now. DescribeRestore completes the report.
 //
 // The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt, without
-// which no token would be found. For locks, signing keys and failed logins see keepsProtections.
+// which no token would be found. For locks, signing keys and failed logins see keepsProtections,
+// and for entities identityArea.merge.
 //
 // The present state provides everything that identifies and operates the cluster:
 //   - the identity, members, trusted authorities and autopilot configuration;
@@ -106,9 +107,10 @@ type restoreMerge struct {
 	// preview is true in MergeConfiguration. Areas then skip the work that does not decide about access.
 	preview     bool
 	sameCluster bool // see OriginMismatch
-	// snapshotVersion and snapshotHasKeys describe the snapshot before the merge.
-	snapshotVersion revokedpath.Version
-	snapshotHasKeys bool
+	// These fields describe the snapshot before the merge.
+	snapshotVersion        revokedpath.Version
+	snapshotHasKeys        bool
+	snapshotClusterVersion uint32
 
 	report RestoreReport
 	kept   restoreChanges // the protections that differ from those of the snapshot
@@ -117,7 +119,7 @@ type restoreMerge struct {
 func (m *Machine) merge(now *Machine, preview bool) RestoreReport {
 	mg := &restoreMerge{
 		restored: m, present: now, preview: preview, sameCluster: OriginMismatch(m, now) == "",
-		snapshotVersion: m.StateVersion(), snapshotHasKeys: len(m.keys.ring.Keys) > 0,
+		snapshotVersion: m.StateVersion(), snapshotHasKeys: len(m.keys.ring.Keys) > 0, snapshotClusterVersion: m.meta.version,
 		report: RestoreReport{Cluster: m.meta.identity.ClusterID, Index: m.meta.index, At: m.meta.at},
 	}
 	m.meta.index, m.meta.at, m.meta.version = now.meta.index, max(m.meta.at, now.meta.at), now.meta.version

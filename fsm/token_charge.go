@@ -3,6 +3,7 @@ package fsm
 import (
 	"iter"
 
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -69,6 +70,9 @@ func (ts *Tokens) UsedUp(h token.Hash, now token.Instant) *token.Record {
 		return nil
 	}
 	if parent := ts.forest.FindAccessor(u.Parent); u.Parent != "" && (parent == 0 || !ts.forest.Alive(parent, now)) {
+		return nil
+	}
+	if ts.identities.standing(u.Record.Login) != identity.Active {
 		return nil
 	}
 	if t := ts.detach(&u.Record, u.Parent, now); len(ts.locks.matching(now, t.lockedBy)) > 0 || ts.recent.revokes(t, u.At()) {

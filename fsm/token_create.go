@@ -24,7 +24,7 @@ const (
 const tokenMount = "auth/token/"
 
 // CreateToken adds a token. The proposer has generated its hash and accessor. Parent is the caller
-// or zero. apply sets Created, Deadline, UsesLeft and LeaseTTL.
+// or zero. apply sets Created, Deadline, UsesLeft, LeaseTTL and the inherited entities.
 type CreateToken struct {
 	Caller Caller       `cbor:"1,keyasint,omitzero"`
 	Token  token.Record `cbor:"2,keyasint"`
@@ -55,10 +55,11 @@ func (c *CreateToken) growth(*Machine) growth {
 
 // apply repeats all checks of the proposer, whose replica may have been behind.
 func (c *CreateToken) apply(m *Machine, x *applyContext) Result {
-	if !c.Token.Login.IsZero() {
-		return refuse(Invalid, refusal.LoginTokenWithoutLogin)
+	create := *c
+	if r, ok := m.tokens.assignEntity(&create.Token, x); !ok {
+		return r
 	}
-	return c.insert(m, x)
+	return create.insert(m, x)
 }
 
 // insert adds the token. Unlike apply, it accepts the token of a login.

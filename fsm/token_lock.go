@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -182,12 +183,21 @@ func (l *Lock) eventDetail() *EventDetail {
 
 // TokenStatus is the state of a token that is not part of its record.
 type TokenStatus struct {
-	Locks    []Lock        // that suspend the token, sorted by name
-	LastUsed token.Instant // 0 if no use is recorded
+	Locks    []Lock            // that suspend the token, sorted by name
+	LastUsed token.Instant     // 0 if no use is recorded
+	Entity   identity.Standing // of the token's entity, or of that of an ancestor
 }
 
-// Locked reports whether the token's requests must be refused.
-func (s *TokenStatus) Locked() bool { return len(s.Locks) > 0 }
+// Locked reports whether the token's requests must be refused, because of a lock or its entity.
+func (s *TokenStatus) Locked() bool { return len(s.Locks) > 0 || s.Entity != identity.Active }
+
+// Explain returns the sentence that tells a client why a locked token is refused.
+func (s *TokenStatus) Explain() string {
+	if s.Entity != identity.Active {
+		return s.Entity.Explain()
+	}
+	return s.Locks[0].Explain()
+}
 
 // Status returns the status of a service token.
 func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
@@ -195,7 +205,8 @@ func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 	if ref == 0 {
 		return TokenStatus{}
 	}
-	return TokenStatus{Locks: ts.locksOf(ref, now), LastUsed: ts.forest.Token(ref).LastUsed()}
+	t := ts.forest.Token(ref)
+	return TokenStatus{Locks: ts.locksOf(ref, now), LastUsed: t.LastUsed(), Entity: ts.identities.standing(t.Login())}
 }
 
 func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {
@@ -217,14 +228,14 @@ func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
 		return nil
 	}
 	now = ts.meta.now(now)
-	return ts.locks.matching(now, ts.detach(new(b.Record(token.Hash{})), b.Parent, now).lockedBy)
+	return ts.locks.matching(now, ts.detach(new(ts.batchRecord(b, token.Hash{})), b.Parent, now).lockedBy)
 }
 
 // WouldLock reports whether the filter of a lock matches batch, or the service token h if batch is
 // nil.
 func (ts *Tokens) WouldLock(f *filter.Filter, h token.Hash, batch *BatchToken, now token.Instant) bool {
 	if batch != nil {
-		return ts.detach(new(batch.Record(token.Hash{})), batch.Parent, now).matches(f)
+		return ts.detach(new(ts.batchRecord(batch, token.Hash{})), batch.Parent, now).matches(f)
 	}
 	ref := ts.forest.Find(h)
 	return ref != 0 && new(ts.subject(ref, now)).Matches(f)
@@ -251,10 +262,12 @@ func (f *Frozen) CountLocked(now token.Instant) (int, error) {
 	return f.CountMatches(locked, now)
 }
 
-// isSuspended reports whether the locks of its caller prevent c. The proposer did not know them, so
-// the result must be Stale: nothing is charged or remembered, and the proposer refuses the request
-// after a read barrier.
-func isSuspended(c Command, locks []Lock) bool { return len(locks) > 0 && !traitsOf(c).allowsLocked }
+// isSuspended reports whether the locks or the entity of its caller prevent c. The proposer did not
+// know them, so the result must be Stale: nothing is charged or remembered, and the proposer refuses
+// the request after a read barrier.
+func isSuspended(c Command, locks []Lock, entity identity.Standing) bool {
+	return entity != identity.Active || len(locks) > 0 && !traitsOf(c).allowsLocked
+}
 
 // PutLock creates or replaces a lock.
 type PutLock struct {

@@ -23,12 +23,13 @@ type Tokens struct {
 	charges       uint64 // for monitoring only: a snapshot does not contain it
 	preselections preselections
 
-	meta  *metadata
-	audit *auditState // decides when dead tokens may be removed
+	meta       *metadata
+	audit      *auditState // decides when dead tokens may be removed
+	identities *identityArea
 }
 
 func (ts *Tokens) init(m *Machine) {
-	ts.meta, ts.audit = &m.meta, &m.audit
+	ts.meta, ts.audit, ts.identities = &m.meta, &m.audit, &m.identities
 	ts.setForest(m, forest.New())
 }
 

@@ -102,6 +102,7 @@ func (w *Writer) login(k byte, l *token.Login) {
 	w.Text(1, l.Mount)
 	w.Text(2, l.Entity)
 	w.Text(3, l.Data)
+	w.Text(4, l.Creators)
 	w.EndMap(outer)
 }
 
@@ -114,6 +115,8 @@ func (r *Reader) login(l *token.Login) {
 			l.Entity = r.Text()
 		case 3:
 			l.Data = r.Text()
+		case 4:
+			l.Creators = r.Text()
 		default:
 			r.ok = false
 		}

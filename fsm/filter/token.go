@@ -85,7 +85,7 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 }
 
 func (t *Token) matchName(c *Condition, name string) bool {
-	return c.MatchText(name) || !t.Record.Login.IsZero() && c.MatchesIfLogin(name)
+	return c.MatchText(name) || t.Record.FromLogin() && c.MatchesIfLogin(name)
 }
 
 func (t *Token) matchPolicies(c *Condition) bool {

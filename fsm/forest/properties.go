@@ -16,7 +16,7 @@ import (
 //	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | inherited | login
 //
 // inherited is present if its flag is set, and consists of a display name and meta. The login is
-// optional and consists of mount, entity and data. Texts and lists start with their length as a
+// optional and consists of mount, entity, data and any creators. Texts and lists start with their length as a
 // uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
 type properties struct {
 	text   string
@@ -123,7 +123,11 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	if rec.Login.IsZero() {
 		return b
 	}
-	return appendText(appendText(appendText(b, rec.Login.Mount), rec.Login.Entity), rec.Login.Data)
+	b = appendText(appendText(appendText(b, rec.Login.Mount), rec.Login.Entity), rec.Login.Data)
+	if rec.Login.Creators == "" {
+		return b
+	}
+	return appendText(b, rec.Login.Creators)
 }
 
 func appendText(b []byte, s string) []byte {
@@ -170,9 +174,7 @@ func (p *properties) copyTo(rec *token.Record) {
 	if flags&flagInherited != 0 {
 		rec.Inherited = &token.Inherited{DisplayName: d.text(), Meta: d.pairs()}
 	}
-	if !d.done() {
-		rec.Login = token.Login{Mount: d.text(), Entity: d.text(), Data: d.text()}
-	}
+	rec.Login = d.login()
 }
 
 // longAccessor returns the accessor if it does not fit into a node.
@@ -246,6 +248,17 @@ func (d *decoder) varint() int64 {
 func (d *decoder) text() (s string) {
 	s, d.offset = textAt(d.data, d.offset)
 	return s
+}
+
+// login reads the optional end of an encoding.
+func (d *decoder) login() (l token.Login) {
+	if !d.done() {
+		l.Mount, l.Entity, l.Data = d.text(), d.text(), d.text()
+	}
+	if !d.done() {
+		l.Creators = d.text()
+	}
+	return l
 }
 
 func (d *decoder) texts() []string {

@@ -130,4 +130,8 @@ func (p *properties) login() decoder {
 	return d
 }
 
-func (p *properties) hasLogin() bool { return p.login().offset < len(p.text) }
+// hasLogin is token.Record.FromLogin without decoding the record.
+func (p *properties) hasLogin() bool {
+	d := p.login()
+	return !d.done() && d.text() != ""
+}

@@ -119,7 +119,7 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 		case reflect.Uint8, reflect.Uint32:
 			f.SetUint(uint64(i + 1))
 		case reflect.Struct:
-			f.Set(reflect.ValueOf(token.Login{Mount: "m", Entity: "e", Data: "d"}))
+			f.Set(reflect.ValueOf(token.Login{Mount: "m", Entity: "e", Data: "d", Creators: "c"}))
 		case reflect.Pointer:
 			f.Set(reflect.ValueOf(&token.Inherited{DisplayName: "n", Meta: map[string]string{"c": "d"}}))
 		default:

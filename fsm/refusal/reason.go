@@ -207,3 +207,42 @@ const (
 	AutomaticBudgetRemedy       Reason = 936
 	ConfiguredBudgetRemedy      Reason = 937
 )
+
+// Entities and groups.
+const (
+	IdentityUnsupported      Reason = 1100
+	IdentityName             Reason = 1101
+	IdentityWithRoot         Reason = 1102
+	TooManyIdentityPolicies  Reason = 1103
+	IdentityMetadata         Reason = 1104
+	IdentityIDInUse          Reason = 1105
+	EntityNotFound           Reason = 1106
+	EntityNameInUse          Reason = 1107
+	EntityTooLarge           Reason = 1108
+	TooManyEntityDeletions   Reason = 1109
+	MergeSources             Reason = 1110
+	MergeTargetNotFound      Reason = 1111
+	MergeSourceNotFound      Reason = 1112
+	MergeIntoItself          Reason = 1113
+	MergeAliasClash          Reason = 1114
+	AliasNotFound            Reason = 1115
+	AliasNameInUse           Reason = 1116
+	SecondAliasForMount      Reason = 1117
+	UnknownMountAccessor     Reason = 1118
+	GroupNotFound            Reason = 1119
+	GroupNameInUse           Reason = 1120
+	GroupTypeChanged         Reason = 1121
+	TooManyGroups            Reason = 1122
+	TooManyGroupMembers      Reason = 1123
+	TooManyParentGroups      Reason = 1124
+	MembersOfExternalGroup   Reason = 1125
+	SubgroupsOfExternalGroup Reason = 1126
+	MemberEntityNotFound     Reason = 1127
+	MemberGroupNotFound      Reason = 1128
+	GroupCycle               Reason = 1129
+	GroupAliasNameInUse      Reason = 1130
+	AliasOfInternalGroup     Reason = 1131
+	InvalidClaim             Reason = 1132
+	ClaimOfOtherLogin        Reason = 1133
+	TooManyTokenEntities     Reason = 1134
+)

@@ -28,24 +28,11 @@ type Record struct {
 	Deadline    Instant           `cbor:"18,keyasint,omitempty"` // 0: never
 	Renewed     Instant           `cbor:"19,keyasint,omitempty"` // last renewal, 0: never
 	LeaseTTL    time.Duration     `cbor:"20,keyasint,omitempty"` // last granted; default increment
-	Login       Login             `cbor:"21,keyasint,omitzero"`  // zero unless created by a login
+	Login       Login             `cbor:"21,keyasint,omitzero"`  // zero without an entity
 	// Settled marks a child whose Inherited is complete, even if it is nil.
 	Settled   bool       `cbor:"22,keyasint,omitempty"`
 	Inherited *Inherited `cbor:"23,keyasint,omitempty"`
 }
-
-// Login describes the login that created a token.
-type Login struct {
-	// Mount is the UUID of the mount, which distinguishes it from later mounts at the same path.
-	Mount string `cbor:"1,keyasint,omitempty"`
-	// Entity identifies the user. It is derived from the mount and the alias.
-	Entity string `cbor:"2,keyasint,omitempty"`
-	// Data is passed back to the login method when the token is renewed.
-	Data string `cbor:"3,keyasint,omitempty"`
-}
-
-// IsZero reports whether no login made the token.
-func (l Login) IsZero() bool { return l == Login{} }
 
 // Orphan reports whether the token has no parent.
 func (r *Record) Orphan() bool { return r.Parent.IsZero() }
@@ -58,7 +45,7 @@ func (r *Record) Expired(now Instant) bool { return r.Deadline != 0 && r.Deadlin
 
 // Size returns the total length of the token's texts.
 func (r *Record) Size() int {
-	n := len(r.Accessor) + len(r.DisplayName) + len(r.Path) + len(r.Role) + len(r.Login.Mount) + len(r.Login.Entity) + len(r.Login.Data)
+	n := len(r.Accessor) + len(r.DisplayName) + len(r.Path) + len(r.Role) + len(r.Login.Mount) + len(r.Login.Entity) + len(r.Login.Data) + len(r.Login.Creators)
 	for _, p := range r.Policies {
 		n += len(p)
 	}

@@ -58,7 +58,7 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 		return nil, errNotFoundToRenew // this request consumes the token's last use
 	case rec.Path == wire.RootTokenPath:
 		return nil, apierror.BadRequest("invalid lease ID")
-	case !rec.Login.IsZero():
+	case rec.FromLogin():
 		return renewLogin(rq, id, rec)
 	}
 	c := &fsm.RenewToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}, Increment: rq.Fields.Seconds("increment")}

@@ -1,0 +1,44 @@
+package forest
+
+import "github.com/tokengrove/grove/fsm/token"
+
+// Login returns the login and the entities of the token.
+func (t Token) Login() token.Login {
+	d := t.forest.properties.at(t.forest.nodes.get(t.ref).properties).login()
+	return d.login()
+}
+
+// InheritEntities gives every descendant of a token with an entity that entity, unless it has one,
+// and returns their number. It reads all tokens. The result does not depend on their order.
+func (f *Forest) InheritEntities() (changed int) {
+	var pending []Ref
+	for root := range f.nodes.refs {
+		if f.nodes.detail(root).links.child == 0 || f.Parent(root) != 0 || f.nodes.get(root).state == Orphaning {
+			continue
+		}
+		inherited := f.Token(root).Login().ForChild("")
+		if inherited.IsZero() {
+			continue
+		}
+		for pending = append(pending, root); len(pending) > 0; {
+			r := pending[len(pending)-1]
+			pending = pending[:len(pending)-1]
+			if f.Token(r).Login().IsZero() {
+				f.setLogin(r, inherited)
+				changed++
+			}
+			for child := f.nodes.detail(r).links.child; child != 0 && f.Parent(child) != 0; child = f.nodes.detail(child).links.older {
+				pending = append(pending, child)
+			}
+		}
+	}
+	return changed
+}
+
+func (f *Forest) setLogin(r Ref, l token.Login) {
+	rec := f.Record(r)
+	rec.Login = l
+	former := f.nodes.get(r).properties
+	f.setProperties(r, &rec)
+	f.properties.release(former)
+}

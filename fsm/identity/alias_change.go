@@ -1,0 +1,107 @@
+package identity
+
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// AliasChange creates the alias of an entity, or changes or moves it. The CBOR keys are on disk:
+// never reuse one.
+type AliasChange struct {
+	ID     ID                 `cbor:"1,keyasint"`
+	Create bool               `cbor:"2,keyasint,omitempty"`
+	Mount  string             `cbor:"3,keyasint"`
+	Name   string             `cbor:"4,keyasint"`
+	Custom *map[string]string `cbor:"5,keyasint,omitzero"` // nil: unchanged
+	// Entity gets the alias. With CreateEntity, it is a new one.
+	Entity       ID   `cbor:"6,keyasint"`
+	CreateEntity bool `cbor:"7,keyasint,omitempty"`
+	// Derived is the derived ID of the user with that name, zero if the mount has none. If it is not
+	// used yet, the tokens with that ID belong to Entity from now on. Disabling the entity would
+	// otherwise miss them.
+	Derived ID `cbor:"8,keyasint,omitzero"`
+}
+
+// Check validates the fields, without regard to the state.
+func (c *AliasChange) Check() error {
+	return cmp.Or(checkName(c.Name), checkIfSet(c.Custom, checkMetadata))
+}
+
+// PutAlias applies a change. An alias with another name or mount stands for another user: it loses
+// its metadata, and the entity loses the groups that came with it.
+func (s *Store) PutAlias(c *AliasChange, stamp Stamp) error {
+	if err := c.Check(); err != nil {
+		return err
+	}
+	former, a, err := s.aliasForWrite(c, stamp)
+	if err != nil {
+		return err
+	}
+	e, err := s.entityForWrite(c.Entity, c.CreateEntity, stamp)
+	if err != nil {
+		return err
+	}
+	if other, taken := e.Aliases.On(c.Mount); taken && other.ID != a.ID {
+		return refusal.New(refusal.SecondAliasForMount, e.ID, c.Mount)
+	}
+	if a.Mount != c.Mount || aliasKey(c.Mount, a.Name) != aliasKey(c.Mount, c.Name) {
+		if a.Metadata = ""; former.ID == e.ID {
+			s.dropAlias(&e, a.Mount)
+		}
+	}
+	moved := !c.Create && former.ID != e.ID
+	if moved {
+		s.dropAlias(&former, a.Mount)
+	}
+	a.Mount, a.Name, a.Updated = c.Mount, c.Name, stamp.At
+	if c.Custom != nil {
+		a.Custom = PackPairs(*c.Custom)
+	}
+	e.Aliases = e.Aliases.with(a)
+	if !c.Derived.IsZero() && c.Derived != e.ID && !s.Used(c.Derived) {
+		e.Merged = e.Merged.with(c.Derived)
+	}
+	if err := e.checkSize(); err != nil {
+		return err
+	}
+	if moved {
+		s.write(&former, stamp)
+	}
+	s.write(&e, stamp)
+	return nil
+}
+
+// aliasForWrite returns the alias that c changes with its entity, or a new alias.
+func (s *Store) aliasForWrite(c *AliasChange, stamp Stamp) (Entity, Alias, error) {
+	owner, exists := s.EntityByAliasID(c.ID)
+	a, _ := owner.Aliases.WithID(c.ID)
+	switch {
+	case c.Create && exists:
+		return owner, a, refusal.New(refusal.IdentityIDInUse, c.ID)
+	case c.Create:
+		a = Alias{ID: c.ID, Created: stamp.At}
+	case !exists:
+		return owner, a, refusal.New(refusal.AliasNotFound, c.ID)
+	}
+	if named, taken := s.EntityByAlias(c.Mount, c.Name); taken && (named.ID != owner.ID || a.Mount != c.Mount) {
+		return owner, a, refusal.New(refusal.AliasNameInUse, c.Name, c.Mount)
+	}
+	return owner, a, nil
+}
+
+// DeleteAlias deletes the alias of an entity, if it exists.
+func (s *Store) DeleteAlias(id ID, stamp Stamp) {
+	if e, ok := s.EntityByAliasID(id); ok {
+		a, _ := e.Aliases.WithID(id)
+		s.dropAlias(&e, a.Mount)
+		s.write(&e, stamp)
+	}
+}
+
+// dropAlias takes the alias for a mount from e, together with the external groups of that mount: no
+// login could end those memberships any more. It does not change the store.
+func (s *Store) dropAlias(e *Entity, mount string) {
+	e.Aliases = packAliases(e.Aliases.except(mount))
+	e.groups = s.withExternalGroups(e.groups, mount, nil)
+}

@@ -1,0 +1,145 @@
+package identity
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// LoginResolution is the precision of Entity.LastLogin for logins that need no log entry otherwise.
+const LoginResolution = time.Hour
+
+// Bounds of a Claim.
+const (
+	MaxClaimName   = 4096
+	MaxClaimGroups = 16384
+)
+
+// Claim is a login method's description of a user, with the outcome that the proposer expects. The
+// proposer has already rendered that outcome in its response. The CBOR keys are on disk: never
+// reuse one.
+type Claim struct {
+	Mount    string            `cbor:"1,keyasint"` // its accessor
+	Name     string            `cbor:"2,keyasint"` // of the alias
+	Metadata map[string]string `cbor:"3,keyasint,omitempty"`
+	// Groups are the user's groups at the login method. Those without a group alias are ignored.
+	Groups []string `cbor:"4,keyasint,omitempty"`
+	// Custom is added to the custom metadata of the alias.
+	Custom map[string]string `cbor:"8,keyasint,omitempty"`
+
+	Entity ID `cbor:"5,keyasint"`
+	// NewAlias is the ID of the alias if the login creates it, together with Entity. If it is zero,
+	// the alias must exist.
+	NewAlias ID       `cbor:"6,keyasint,omitzero"`
+	Policies []string `cbor:"7,keyasint,omitempty"` // Store.Policies after the login
+}
+
+// Check validates the fields, without regard to the state.
+func (c *Claim) Check() error {
+	if c.Name == "" || len(c.Name) > MaxClaimName || len(c.Groups) > MaxClaimGroups {
+		return refusal.New(refusal.InvalidClaim, MaxClaimName, MaxClaimGroups)
+	}
+	return cmp.Or(checkMetadata(c.Metadata), checkMetadata(c.Custom))
+}
+
+// Outcome is the effect of a login on its entity.
+type Outcome struct {
+	Entity Entity // after the login, apart from the time of that login
+
+	created, groupsChanged, metadataChanged bool
+}
+
+// Changes reports whether the login changes more than the time of the last login.
+func (o *Outcome) Changes() bool { return o.created || o.groupsChanged || o.metadataChanged }
+
+// Preview returns the effect of a login, and changes nothing.
+func (s *Store) Preview(c *Claim, at token.Instant) Outcome {
+	e, exists := s.EntityByAlias(c.Mount, c.Name)
+	a, _ := e.Aliases.On(c.Mount)
+	if !exists {
+		e, a = s.newEntity(c.Entity, Stamp{At: at}), Alias{ID: c.NewAlias, Mount: c.Mount, Name: c.Name, Created: at}
+		e.Implicit = true
+	}
+	metadata, custom, groups := PackPairs(c.Metadata), withCustom(a.Custom, c.Custom), s.withExternalGroups(e.groups, c.Mount, c.Groups)
+	o := Outcome{Entity: e, created: !exists, groupsChanged: groups != e.groups, metadataChanged: metadata != a.Metadata || custom != a.Custom}
+	if o.created || o.metadataChanged {
+		a.Metadata, a.Custom, a.Updated = metadata, custom, at
+		o.Entity.Aliases = e.Aliases.with(a)
+	}
+	o.Entity.groups = groups
+	return o
+}
+
+// withCustom returns the stored pairs with the added ones, or only the latter if both are too many.
+func withCustom(stored Pairs, added map[string]string) Pairs {
+	if len(added) == 0 {
+		return stored
+	}
+	all := maps.Collect(stored.All)
+	if maps.Copy(all, added); len(all) > MaxMetadataPairs {
+		all = added
+	}
+	return PackPairs(all)
+}
+
+// Expects reports whether a login has the outcome that its proposer expects.
+func (s *Store) Expects(c *Claim, o *Outcome) bool {
+	if o.created {
+		if _, taken := s.EntityByAliasID(c.NewAlias); taken || c.NewAlias.IsZero() || c.Entity.IsZero() || s.Used(c.Entity) {
+			return false
+		}
+	}
+	return o.Entity.ID == c.Entity && slices.Equal(s.Policies(&o.Entity), c.Policies)
+}
+
+// RecordLogin stores an outcome of Preview that Expects has accepted. It reports whether the epoch
+// of the stamp begins, because living tokens are concerned.
+func (s *Store) RecordLogin(o *Outcome, stamp Stamp) (newEpoch bool) {
+	e := o.Entity
+	switch {
+	case !o.Changes():
+		_, at := s.findID(e.ID)
+		s.records.edit(at).lastLogin = stamp.At
+		return false
+	case o.created && e.ID.isRandom(): // it has no tokens yet
+	case o.created, o.groupsChanged:
+		e.epoch, newEpoch = stamp.Epoch, true
+	default:
+		e.loginEpoch, newEpoch = stamp.Epoch, true
+	}
+	e.LastLogin = stamp.At
+	s.put(&e)
+	return newEpoch
+}
+
+// RefreshGroups replaces the external groups that an entity has at the mount of c with c.Groups. It
+// does nothing unless the alias belongs to c.Entity, and reports whether the entity has changed.
+func (s *Store) RefreshGroups(c *Claim, stamp Stamp) bool {
+	e, ok := s.EntityByAlias(c.Mount, c.Name)
+	if !ok || e.ID != c.Entity && !e.Merged.Has(c.Entity) {
+		return false
+	}
+	groups := s.withExternalGroups(e.groups, c.Mount, c.Groups)
+	if groups == e.groups {
+		return false
+	}
+	e.groups, e.epoch = groups, stamp.Epoch
+	s.put(&e)
+	return true
+}
+
+// withExternalGroups returns the group keys with the named groups instead of all that follow the
+// mount.
+func (s *Store) withExternalGroups(keys IDs, mount string, names []string) IDs {
+	next := s.groups.keysWhere(keys, func(g *Group) bool { return !g.followsMount(mount) })
+	for _, name := range names {
+		if g := s.GroupByAlias(mount, name); g != nil {
+			next = append(next, g.key())
+		}
+	}
+	return packIDs(next)
+}

@@ -1,0 +1,70 @@
+package identity
+
+import "github.com/tokengrove/grove/fsm/refusal"
+
+// GroupAliasChange creates the alias of an external group, or changes or moves it. The CBOR keys
+// are on disk: never reuse one.
+type GroupAliasChange struct {
+	ID     ID     `cbor:"1,keyasint"`
+	Create bool   `cbor:"2,keyasint,omitempty"`
+	Mount  string `cbor:"3,keyasint"`
+	Name   string `cbor:"4,keyasint"`
+	// Group gets the alias, instead of any that it has. With CreateGroup, it is a new one.
+	Group       ID   `cbor:"5,keyasint"`
+	CreateGroup bool `cbor:"6,keyasint,omitempty"`
+	Key         ID   `cbor:"7,keyasint"` // random; see GroupAlias.Key
+}
+
+// Check validates the fields, without regard to the state.
+func (c *GroupAliasChange) Check() error { return checkName(c.Name) }
+
+// PutGroupAlias applies a change. The groups concerned lose their members, who joined under the
+// former alias.
+func (s *Store) PutGroupAlias(c *GroupAliasChange, stamp Stamp) error {
+	former := s.GroupByAliasID(c.ID)
+	switch named, err := s.GroupByAlias(c.Mount, c.Name), c.Check(); {
+	case err != nil:
+		return err
+	case c.Create && former != nil, c.Key == c.Group, s.groups.byKey[c.Key] != nil, s.Group(c.Key) != nil:
+		return refusal.New(refusal.IdentityIDInUse, c.ID)
+	case !c.Create && former == nil:
+		return refusal.New(refusal.AliasNotFound, c.ID)
+	case named != nil && named != former:
+		return refusal.New(refusal.GroupAliasNameInUse, c.Name, c.Mount)
+	}
+	g, err := s.groupForWrite(c.Group, c.CreateGroup, stamp)
+	switch {
+	case err != nil:
+		return err
+	case !g.External && !c.CreateGroup:
+		return refusal.New(refusal.AliasOfInternalGroup)
+	}
+	g.External, g.Epoch = true, stamp.Epoch
+	g.Alias = &GroupAlias{ID: c.ID, Mount: c.Mount, Name: c.Name, Created: stamp.At, Updated: stamp.At, Key: c.Key}
+	if former != nil {
+		g.Alias.Created = former.Alias.Created
+		s.DeleteGroupAlias(c.ID, stamp)
+	}
+	s.groups.put(g)
+	return nil
+}
+
+// DeleteGroupAlias deletes the alias of a group, if it exists. The group loses its members.
+func (s *Store) DeleteGroupAlias(id ID, stamp Stamp) {
+	if old := s.GroupByAliasID(id); old != nil {
+		g := old.next(stamp)
+		g.Alias, g.Epoch = nil, stamp.Epoch
+		s.groups.put(g)
+	}
+}
+
+// RemoveMount deletes the group aliases of a mount that no longer exists, because no login could
+// end their memberships. The aliases of entities grant nothing, and stay.
+func (s *Store) RemoveMount(mount string, stamp Stamp) {
+	s.deriving = s.deriving.Delete(mount)
+	for _, g := range s.groups.sorted.All {
+		if g.followsMount(mount) {
+			s.DeleteGroupAlias(g.Alias.ID, stamp)
+		}
+	}
+}

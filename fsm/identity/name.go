@@ -1,0 +1,101 @@
+package identity
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// Bounds of the texts that an operator writes. Those of metadata are Vault's.
+const (
+	MaxName          = 512
+	MaxPolicies      = 1024
+	MaxMetadataPairs = 64
+	MaxMetadataKey   = 128
+	MaxMetadataValue = 512
+)
+
+// fold returns name with its ASCII letters in lower case. The case of other letters depends on the
+// release of Go, and could differ between replicas.
+func fold(name string) string {
+	isUpper := func(r rune) bool { return 'A' <= r && r <= 'Z' }
+	if !strings.ContainsFunc(name, isUpper) {
+		return name
+	}
+	b := []byte(name)
+	for i, c := range b {
+		if isUpper(rune(c)) {
+			b[i] = c - 'A' + 'a'
+		}
+	}
+	return string(b)
+}
+
+// aliasKey returns the spelling by which aliases of entities are compared. The case of a name
+// matters unless the login method ignores it: the JWT subjects "Bob" and "bob" are two users. An
+// accessor contains the type of its mount.
+func aliasKey(mount, name string) string {
+	for _, prefix := range [...]string{"auth_userpass_", "auth_ldap_", "auth_github_", "auth_token_"} {
+		if strings.HasPrefix(mount, prefix) {
+			return fold(name)
+		}
+	}
+	return name
+}
+
+func checkName(name string) error {
+	if name == "" || len(name) > MaxName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return refusal.New(refusal.IdentityName, MaxName)
+	}
+	return nil
+}
+
+func checkPolicies(names []string) error {
+	if len(names) > MaxPolicies {
+		return refusal.New(refusal.TooManyIdentityPolicies, MaxPolicies)
+	}
+	for _, name := range names {
+		if name == "root" {
+			return refusal.New(refusal.IdentityWithRoot)
+		}
+	}
+	return nil
+}
+
+// ValidPair reports whether a key and a value are within the bounds of metadata.
+func ValidPair(key, value string) bool {
+	return key != "" && len(key) <= MaxMetadataKey && len(value) <= MaxMetadataValue
+}
+
+func checkMetadata(pairs map[string]string) error {
+	valid := len(pairs) <= MaxMetadataPairs
+	for key, value := range pairs { // order: all must be valid
+		valid = valid && ValidPair(key, value)
+	}
+	if !valid {
+		return refusal.New(refusal.IdentityMetadata, MaxMetadataPairs, MaxMetadataKey, MaxMetadataValue)
+	}
+	return nil
+}
+
+// checkIfSet validates an optional field of a change.
+func checkIfSet[T any](field *T, check func(T) error) error {
+	if field == nil {
+		return nil
+	}
+	return check(*field)
+}
+
+// generatedName returns prefix with the start of id, and with more of it if that name is taken.
+func generatedName(prefix string, id ID, taken func(name string) bool) string {
+	text := id.String()
+	name := prefix + text[:8]
+	if taken(name) {
+		for name = prefix + text; taken(name); {
+			name += "_"
+		}
+	}
+	return name
+}

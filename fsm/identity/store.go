@@ -1,0 +1,182 @@
+package identity
+
+import (
+	"hash/maphash"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Store holds all entities and groups. NewStore makes an empty one.
+type Store struct {
+	records recordTable
+	index   index
+	// seed is random, like that of a Go map, so that nobody can choose names that collide. It affects
+	// only positions in the index, which are not observable.
+	seed        maphash.Seed
+	entityBytes int // see Footprint
+	scratch     []byte
+
+	groups groupTable
+
+	deriving ordered.Map[struct{}] // the accessors of the mounts whose users have derived IDs
+	retired  ordered.Map[struct{}] // the derived IDs of deleted entities
+}
+
+// NewStore returns an empty Store.
+func NewStore() *Store { return &Store{seed: maphash.MakeSeed(), groups: newGroupTable()} }
+
+// Stamp is the time of a write, and the authorisation epoch that begins with it.
+type Stamp struct {
+	At    token.Instant
+	Epoch uint64
+}
+
+// Len returns the number of entities.
+func (s *Store) Len() int { return s.records.len() }
+
+func (s *Store) hashID(id ID) uint64         { return maphash.Bytes(s.seed, id[:]) }
+func (s *Store) hashName(name string) uint64 { return maphash.String(s.seed, fold(name)) }
+
+func (s *Store) hashAlias(mount, name string) uint64 {
+	return maphash.Comparable(s.seed, [2]string{mount, aliasKey(mount, name)})
+}
+
+// appendHashes appends the hashes of all keys of an entity.
+func (s *Store) appendHashes(hashes []uint64, e *Entity) []uint64 {
+	hashes = append(hashes, s.hashID(e.ID), s.hashName(e.Name))
+	for id := range e.Merged.All {
+		hashes = append(hashes, s.hashID(id))
+	}
+	for a := range e.Aliases.All {
+		hashes = append(hashes, s.hashID(a.ID), s.hashAlias(a.Mount, a.Name))
+	}
+	return hashes
+}
+
+// findID returns the entity that has id, or into which id was merged. The slot is 0 if there is none.
+func (s *Store) findID(id ID) (e Entity, at slot) {
+	at = s.index.find(s.hashID(id), func(i slot) bool {
+		e = s.records.at(i).entity()
+		return e.ID == id || e.Merged.Has(id)
+	})
+	if at == 0 {
+		return Entity{}, 0
+	}
+	return e, at
+}
+
+// findKey returns the entity with a key of that hash which match accepts.
+func (s *Store) findKey(hash uint64, match func(Entity) bool) (Entity, bool) {
+	var e Entity
+	if s.index.find(hash, func(i slot) bool { e = s.records.at(i).entity(); return match(e) }) == 0 {
+		return Entity{}, false
+	}
+	return e, true
+}
+
+// Entity returns the entity with that ID.
+func (s *Store) Entity(id ID) (Entity, bool) {
+	if e, at := s.findID(id); at != 0 && e.ID == id {
+		return e, true
+	}
+	return Entity{}, false
+}
+
+// OfToken returns the entity that a token with that entity ID belongs to, also after a merge.
+func (s *Store) OfToken(entityID string) (Entity, bool) {
+	id, ok := ParseID(entityID)
+	if !ok {
+		return Entity{}, false
+	}
+	e, at := s.findID(id)
+	return e, at != 0
+}
+
+// EntityByName returns the entity with that name, in any case.
+func (s *Store) EntityByName(name string) (Entity, bool) {
+	name = fold(name)
+	return s.findKey(s.hashName(name), func(e Entity) bool { return fold(e.Name) == name })
+}
+
+// EntityByAlias returns the entity that has that name at the mount with that accessor.
+func (s *Store) EntityByAlias(mount, name string) (Entity, bool) {
+	name = aliasKey(mount, name)
+	return s.findKey(s.hashAlias(mount, name), func(e Entity) bool {
+		a, ok := e.Aliases.On(mount)
+		return ok && aliasKey(mount, a.Name) == name
+	})
+}
+
+// EntityByAliasID returns the entity that has the alias with that ID.
+func (s *Store) EntityByAliasID(id ID) (Entity, bool) {
+	return s.findKey(s.hashID(id), func(e Entity) bool {
+		_, ok := e.Aliases.WithID(id)
+		return ok
+	})
+}
+
+// NewEntityName returns a free name for a new entity.
+func (s *Store) NewEntityName(id ID) string {
+	return generatedName("entity_", id, func(name string) bool {
+		_, taken := s.EntityByName(name)
+		return taken
+	})
+}
+
+// put adds an entity, or replaces the one with its ID.
+func (s *Store) put(e *Entity) {
+	old, at := s.findID(e.ID)
+	var buffers [2][8]uint64
+	before, after := buffers[0][:0], s.appendHashes(buffers[1][:0], e)
+	if at == 0 {
+		at = s.records.allocate()
+	} else {
+		before = s.appendHashes(before, &old)
+		s.entityBytes -= entityFootprint(s.records.at(at), len(before), &old)
+	}
+	if !slices.Equal(before, after) {
+		s.reindex(at, before, after)
+	}
+	s.groups.moveMember(at, old.groups, e.groups)
+	s.scratch = e.encode(s.scratch[:0])
+	*s.records.edit(at) = record{string(s.scratch), e.LastLogin}
+	s.entityBytes += entityFootprint(s.records.at(at), len(after), e)
+}
+
+// remove takes a stored entity out of the table and the indexes.
+func (s *Store) remove(id ID) {
+	e, at := s.findID(id)
+	hashes := s.appendHashes(nil, &e)
+	s.entityBytes -= entityFootprint(s.records.at(at), len(hashes), &e)
+	s.reindex(at, hashes, nil)
+	s.groups.moveMember(at, e.groups, "")
+	s.records.release(at)
+}
+
+func (s *Store) reindex(at slot, before, after []uint64) {
+	for _, hash := range before {
+		s.index.remove(hash, at)
+	}
+	for _, hash := range after {
+		s.index.add(hash, at)
+	}
+}
+
+// Estimated memory of a slot, an entry of the index, and an entry in the members of a group.
+const (
+	slotBytes   = 24
+	keyBytes    = 20
+	memberBytes = 20
+)
+
+func entityFootprint(r *record, keys int, e *Entity) int {
+	return slotBytes + footprint.Text(len(r.encoded)) + keys*keyBytes + e.groups.Len()*memberBytes
+}
+
+// Footprint returns the estimated memory of the entities and of the groups.
+func (s *Store) Footprint() (entities, groups int) {
+	return s.entityBytes + (s.retired.Len()+s.deriving.Len())*footprint.TreeEntry, s.groups.sorted.Weight()
+}

@@ -1,0 +1,53 @@
+package token
+
+import (
+	"slices"
+	"strings"
+)
+
+// MaxEntities is the number of different entities that a token and its ancestors may have.
+const MaxEntities = 8
+
+// Login describes the user of a token. A token that no login has created has only entities.
+type Login struct {
+	// Mount is the UUID of the mount, which distinguishes it from later mounts at the same path.
+	Mount string `cbor:"1,keyasint,omitempty"`
+	// Entity is the ID of the entity that owns the token.
+	Entity string `cbor:"2,keyasint,omitempty"`
+	// Data is passed back to the login method when the token is renewed.
+	Data string `cbor:"3,keyasint,omitempty"`
+	// Creators lists the other entities of the token's ancestors, separated by spaces. Disabling one
+	// of them refuses the token, too.
+	Creators string `cbor:"4,keyasint,omitempty"`
+}
+
+// IsZero reports whether the token has neither a login nor an entity.
+func (l Login) IsZero() bool { return l == Login{} }
+
+// FromLogin reports whether a login has created the token.
+func (r *Record) FromLogin() bool { return r.Login.Mount != "" }
+
+// Entities yields Entity and Creators.
+func (l Login) Entities(yield func(id string) bool) {
+	if l.Entity != "" && yield(l.Entity) && l.Creators != "" {
+		strings.SplitSeq(l.Creators, " ")(yield)
+	}
+}
+
+// CountEntities returns the number of Entities.
+func (l Login) CountEntities() (n int) {
+	for range l.Entities {
+		n++
+	}
+	return n
+}
+
+// ForChild returns the Login of a child with the given entity, or with the inherited one if entity
+// is empty.
+func (l Login) ForChild(entity string) Login {
+	if entity == "" || entity == l.Entity {
+		return Login{Entity: l.Entity, Creators: l.Creators}
+	}
+	others := slices.DeleteFunc(slices.Collect(l.Entities), func(id string) bool { return id == entity })
+	return Login{Entity: entity, Creators: strings.Join(others, " ")}
+}
