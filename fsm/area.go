@@ -23,6 +23,7 @@ func (m *Machine) listAreas() []area {
 		&m.mounts,
 		&m.identities,
 		&m.lockouts,
+		&m.mfa,
 		&m.cubbyholes,
 		&m.leases,
 		&m.sessions,

@@ -64,6 +64,7 @@ import (
 // Version 5 is that of release 0.4.0. Its changes have named constants, too:
 //   - IdentityVersion: the state has entities and groups, and logins create them. A child has the
 //     entity of its parent; raising the version gives it to the existing children.
+//   - MFAVersion: TOTP methods, login enforcements and the secrets of entities exist.
 const ClusterVersion = 5
 
 // FilterVersion is the cluster version that commands with a token filter need.

@@ -100,7 +100,7 @@ type workCase struct {
 }
 
 // workCases has a worst-case command of each kind. Destructive commands come last.
-var workCases = []workCase{
+var workCases = append(mfaWorkCases(), []workCase{
 	{KindInitialize, func(*largeState) Command { return &Initialize{ClusterID: "again"} }},
 	{KindOpenSession, func(*largeState) Command { return &OpenSession{Session: SessionID{0xff}, Node: "n1"} }},
 	{KindTick, func(*largeState) Command { return &Tick{} }},
@@ -275,7 +275,7 @@ var workCases = []workCase{
 		c.at = c.at.Add(2 * time.Hour)
 		return &ExpireTokens{Limit: 1 << 31}
 	}},
-}
+}...)
 
 // TestEveryCommandHasABound applies a command of each kind to a state of a million items. Work
 // beyond the bound must continue in later entries, because an entry blocks all requests.

@@ -105,6 +105,15 @@ const (
 	KindEntityLogin       Kind = 239
 	KindClaimEntity       Kind = 240
 	KindEntityRenewal     Kind = 241
+
+	KindPutMFAMethod         Kind = 270
+	KindDeleteMFAMethod      Kind = 271
+	KindPutMFAEnforcement    Kind = 272
+	KindDeleteMFAEnforcement Kind = 273
+	KindAddMFASecret         Kind = 274
+	KindDestroyMFASecret     Kind = 275
+	KindUnlockMFASecret      Kind = 276
+	KindVerifyMFA            Kind = 277
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -207,4 +216,13 @@ var commandTypes = map[Kind]func() Command{
 	KindEntityLogin:       func() Command { return new(EntityLogin) },
 	KindClaimEntity:       func() Command { return new(ClaimEntity) },
 	KindEntityRenewal:     func() Command { return new(EntityRenewal) },
+
+	KindPutMFAMethod:         func() Command { return new(PutMFAMethod) },
+	KindDeleteMFAMethod:      func() Command { return new(DeleteMFAMethod) },
+	KindPutMFAEnforcement:    func() Command { return new(PutMFAEnforcement) },
+	KindDeleteMFAEnforcement: func() Command { return new(DeleteMFAEnforcement) },
+	KindAddMFASecret:         func() Command { return new(AddMFASecret) },
+	KindDestroyMFASecret:     func() Command { return new(DestroyMFASecret) },
+	KindUnlockMFASecret:      func() Command { return new(UnlockMFASecret) },
+	KindVerifyMFA:            func() Command { return new(VerifyMFA) },
 }

@@ -18,10 +18,11 @@ type identityArea struct {
 
 	meta  *metadata
 	rules *Rules
+	mfa   *MFA
 }
 
 func (a *identityArea) init(m *Machine) {
-	*a = identityArea{store: identity.NewStore(), meta: &m.meta, rules: &m.rules}
+	*a = identityArea{store: identity.NewStore(), meta: &m.meta, rules: &m.rules, mfa: &m.mfa}
 }
 
 // Identities returns the entities and groups. Callers must only read them.
@@ -50,7 +51,10 @@ func (a *identityArea) write(change func(identity.Stamp) error) Result {
 
 // deleteEntity deletes an entity with all that belongs to it, and reports whether it existed. Its
 // tokens stay stored, and are refused.
-func (a *identityArea) deleteEntity(id identity.ID) bool { return a.store.DeleteEntity(id) }
+func (a *identityArea) deleteEntity(id identity.ID) bool {
+	a.mfa.deleteSecretsOf(id)
+	return a.store.DeleteEntity(id)
+}
 
 // adoptEarlierTokens prepares a state from before IdentityVersion. Its users keep their derived
 // IDs, and its children get the entity of their tree. It reads every token, once in the life of a

@@ -68,13 +68,24 @@ func (c *DeleteEntities) apply(m *Machine, _ *applyContext) Result {
 type MergeEntities struct {
 	Caller Caller         `cbor:"1,keyasint"`
 	Merge  identity.Merge `cbor:"2,keyasint"`
+	// Force allows that several of the entities have a secret for one MFA method.
+	Force bool `cbor:"3,keyasint,omitempty"`
 }
 
 func (*MergeEntities) Kind() Kind       { return KindMergeEntities }
 func (c *MergeEntities) caller() Caller { return c.Caller }
 
 func (c *MergeEntities) apply(m *Machine, _ *applyContext) Result {
-	return m.identities.write(func(stamp identity.Stamp) error { return m.identities.store.Merge(&c.Merge, stamp) })
+	return m.identities.write(func(stamp identity.Stamp) error {
+		merged, err := m.mfa.afterMerge(&c.Merge, c.Force)
+		if err == nil {
+			err = m.identities.store.Merge(&c.Merge, stamp)
+		}
+		if err == nil {
+			m.mfa = merged
+		}
+		return err
+	})
 }
 
 // PutEntityAlias creates, changes or moves the alias of an entity.

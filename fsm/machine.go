@@ -30,6 +30,7 @@ type Machine struct {
 	mounts       MountTable
 	identities   identityArea
 	lockouts     Lockouts
+	mfa          MFA
 	cubbyholes   CubbyholeStore
 	leases       Leases
 	sessions     sessionTable

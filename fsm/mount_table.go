@@ -125,11 +125,19 @@ func (t *MountTable) mountAt(path, uuid string) (mount.Mount, bool) {
 	return mt, ok && mt.UUID == uuid
 }
 
-// Unchanged reports whether the mount with that UUID is still at path, and neither it nor the
-// audit devices have changed after epoch.
+// Unchanged reports whether SameMount holds, and neither the audit devices nor, for a login method,
+// the MFA enforcements have changed after epoch.
 func (t *MountTable) Unchanged(path, uuid string, epoch uint64) bool {
+	changes := &t.rules.changes
+	return t.SameMount(path, uuid, epoch) && !changes.changedSince(auditKey, epoch) &&
+		!(strings.HasPrefix(path, "auth/") && changes.changedSince(enforcementsKey, epoch))
+}
+
+// SameMount reports whether the mount with that UUID is still at path, and has not changed after
+// epoch.
+func (t *MountTable) SameMount(path, uuid string, epoch uint64) bool {
 	_, ok := t.mountAt(path, uuid)
-	return ok && epoch >= t.rules.changes.floor && epoch <= t.rules.epoch && !t.rules.changes.changedSince(mountKey(path), epoch) && !t.rules.changes.changedSince(auditKey, epoch)
+	return ok && epoch >= t.rules.changes.floor && epoch <= t.rules.epoch && !t.rules.changes.changedSince(mountKey(path), epoch)
 }
 
 // Storage returns the storage of a mount. It may be read without the machine's lock.

@@ -246,3 +246,26 @@ const (
 	ClaimOfOtherLogin        Reason = 1133
 	TooManyTokenEntities     Reason = 1134
 )
+
+// Multi-factor authentication.
+const (
+	MFAUnsupported              Reason = 1200
+	MFAChoice                   Reason = 1201
+	MFARange                    Reason = 1202
+	MFAName                     Reason = 1203
+	MFAIssuer                   Reason = 1204
+	MFAEnforcementWithoutMethod Reason = 1205
+	MFAEnforcementWithoutTarget Reason = 1206
+	MFAEnforcementList          Reason = 1207
+	MFAInvalidSecret            Reason = 1208
+	TooManyMFAMethods           Reason = 1209
+	TooManyMFAEnforcements      Reason = 1210
+	MFAMethodInUse              Reason = 1211
+	MFAMethodNotFound           Reason = 1212
+	MFAInvalidAttempts          Reason = 1213
+	MFARequestEnded             Reason = 1214
+	MFAWrongPasscode            Reason = 1215
+	MFAUsedPasscode             Reason = 1216
+	MFALockedOut                Reason = 1217
+	MFAMergeConflict            Reason = 1218
+)

@@ -105,6 +105,10 @@ var libraries = map[string][]string{
 	"github.com/getkin/kin-openapi": {"tests"},
 	// Bcrypt, OCSP; XChaCha20-Poly1305 for random nonces.
 	"golang.org/x/crypto": {"engine", "cluster/seal"},
+	// TOTP passcodes and otpauth URLs, as Vault computes them.
+	"github.com/pquerna/otp": {"engine/totp"},
+	// QR codes; otp depends on it.
+	"github.com/boombuler/barcode": {"engine/totp"},
 	// Discovery and userinfo.
 	"github.com/coreos/go-oidc": {"engine/jwt"},
 	// Exchange of codes.

@@ -1,0 +1,114 @@
+package fsm
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mfa"
+)
+
+var testTOTP = mfa.Parameters{Algorithm: "SHA1", Digits: 6, Period: 30 * time.Second, Skew: 1}
+
+func (b *fixture) putMFAMethod(id string) *PutMFAMethod {
+	return &PutMFAMethod{Caller: b.as(b.root), Method: mfa.Method{ID: id, Issuer: "test", Parameters: testTOTP, KeySize: 20, MaxAttempts: 2}}
+}
+
+// addMFAEntity creates an entity, and returns its ID.
+func (b *fixture) addMFAEntity(n byte) string {
+	id := identity.ID{0xfa, n}
+	b.applyEntry(&PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: id, Create: true}})
+	return id.String()
+}
+
+func (b *fixture) addMFASecret(entity, id string) *AddMFASecret {
+	return &AddMFASecret{Caller: b.as(b.root), Secret: mfa.Secret{Method: "m", Entity: entity, ID: id, SealedKey: []byte("sealed"), Parameters: testTOTP}}
+}
+
+// verifyMFA returns the command for a new login with a passcode of the method "m".
+func (b *fixture) verifyMFA(entity, secret string, step mfa.Step) *VerifyMFA {
+	b.next++
+	return &VerifyMFA{
+		Request: MFARequest{Nonce: [16]byte{b.next}, Deadline: b.at.Add(time.Minute)}, Entity: entity,
+		Attempts: []MFAAttempt{{Method: "m", SecretID: secret, Step: step}}, Constraints: [][]string{{"m"}},
+	}
+}
+
+func TestMFANeedsItsClusterVersion(t *testing.T) {
+	b := newFixture(t)
+	b.wantRefused(Invalid, "cluster version 5", b.putMFAMethod("m"))
+}
+
+func TestCompletedMFARequestsAreForgottenAtTheirDeadline(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	b.mustApply(b.putMFAMethod("m"))
+	amy := b.addMFAEntity(1)
+	b.mustApply(b.addMFASecret(amy, "s"))
+	before, c := b.m.MemoryByArea()["mfa"], b.verifyMFA(amy, "s", 100)
+	b.mustApply(c)
+	b.snapshotAndRestore()
+	c.Attempts[0].Step++
+	b.wantRefused(Invalid, "completed already", c)
+	b.at = c.Request.Deadline
+	b.wantRefused(Invalid, "expired", c)
+	if after := b.m.MemoryByArea()["mfa"]; after != before {
+		t.Errorf("the area has %d bytes, want %d as before the login", after, before)
+	}
+}
+
+func TestRestoreKeepsPresentMFASecrets(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	b.mustApply(b.putMFAMethod("m"))
+	used, locked, destroyed, late, deleted := b.addMFAEntity(1), b.addMFAEntity(2), b.addMFAEntity(3), b.addMFAEntity(4), b.addMFAEntity(5)
+	for _, entity := range []string{used, locked, destroyed, deleted} {
+		b.mustApply(b.addMFASecret(entity, "s"))
+	}
+	past := b.clone()
+
+	b.mustApply(b.verifyMFA(used, "s", 100))
+	for range 2 {
+		b.wantRefused(Forbidden, "is wrong", b.verifyMFA(locked, "s", 0))
+	}
+	b.mustApply(&DestroyMFASecret{Caller: b.as(b.root), Method: "m", Entity: destroyed})
+	b.mustApply(b.addMFASecret(late, "s"))
+	b.mustApply(&DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{{0xfa, 5}}})
+	report := b.restore(past, 10)
+
+	b.wantRefused(Forbidden, "already used", b.verifyMFA(used, "s", 100))
+	b.wantRefused(Forbidden, "attempts were exceeded", b.verifyMFA(locked, "s", 100))
+	b.wantStale(b.verifyMFA(destroyed, "s", 100))
+	b.mustApply(b.verifyMFA(late, "s", 100))
+	b.mustApply(b.verifyMFA(deleted, "s", 100))
+	report.Effects.Changes = slices.DeleteFunc(report.Effects.Changes, func(c RestoreChange) bool { return c.Kind != changeOfMFASecret })
+	wantChanges(t, report, "mfa_secret kept m/"+late, "mfa_secret omitted m/"+destroyed, "mfa_secret returns m/"+deleted)
+}
+
+// mfaWorkCases returns the cases of TestEveryCommandHasABound.
+func mfaWorkCases() []workCase {
+	entity := identity.ID{0xfa, 1}.String()
+	return []workCase{
+		{KindPutMFAMethod, func(c *largeState) Command { return c.putMFAMethod("m") }},
+		{KindPutMFAEnforcement, func(c *largeState) Command {
+			e := mfa.Enforcement{ID: "e", Name: "e", Methods: []string{"m"}, Groups: mfa.SortedSet(numbered("group", mfa.MaxTargets))}
+			return &PutMFAEnforcement{Caller: c.as(c.root), Enforcement: e}
+		}},
+		{KindAddMFASecret, func(c *largeState) Command { return c.addMFASecret(c.addMFAEntity(1), "s") }},
+		{KindVerifyMFA, func(c *largeState) Command { return c.verifyMFA(entity, "s", 100) }},
+		{KindUnlockMFASecret, func(c *largeState) Command {
+			return &UnlockMFASecret{Caller: c.as(c.root), Method: "m", Entity: entity}
+		}},
+		{KindDestroyMFASecret, func(c *largeState) Command {
+			return &DestroyMFASecret{Caller: c.as(c.root), Method: "m", Entity: entity}
+		}},
+		{KindDeleteMFAEnforcement, func(c *largeState) Command { return &DeleteMFAEnforcement{Caller: c.as(c.root), Name: "e"} }},
+		{KindDeleteMFAMethod, func(c *largeState) Command {
+			for _, id := range numbered("entity", maxWorkAllocations/2) {
+				c.m.mfa.putSecret(c.addMFASecret(id, "s").Secret)
+			}
+			return &DeleteMFAMethod{Caller: c.as(c.root), ID: "m"}
+		}},
+	}
+}
