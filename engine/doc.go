@@ -78,7 +78,7 @@
 //
 // # Shared decisions
 //
-//   - There are no stored identities: an entity ID is an HMAC of mount accessor and alias.
+//   - A method does not see entities. It reports an alias and groups, and Apply finds the entity.
 //   - Each processor hashes at most one password at a time, so that logins delay each
 //     other and not the node.
 //   - Each node limits its own rate of logins. The lockout, which guessing must not

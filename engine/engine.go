@@ -165,6 +165,10 @@ type Login struct {
 	TokenParams
 	// Alias identifies the user and is stable across logins.
 	Alias string
+	// AliasData replaces the metadata of the alias, which templates can read.
+	AliasData map[string]string
+	// Groups are the user's groups at the method. They decide about the external groups of the entity.
+	Groups []string
 	// CountedAs is the lockout key, as in Denied.Alias. It defaults to Alias.
 	CountedAs string
 	// Unguessable exempts the login from the lockout. Its secret was generated, so a lockout would
@@ -184,6 +188,15 @@ type Login struct {
 // select the mount's settings.
 type RenewalTTLs struct {
 	TTL, MaxTTL, Period, ExplicitMax time.Duration
+	// User is set by a method that has just asked its directory. Otherwise the groups of the entity
+	// stay as the last login has left them.
+	User *DirectoryUser
+}
+
+// DirectoryUser is the Login.Alias of a user with the current Login.Groups.
+type DirectoryUser struct {
+	Alias  string
+	Groups []string
 }
 
 // Sealer encrypts secrets that an engine needs to read again. context is authenticated data, such

@@ -20,7 +20,7 @@ type TokenParams struct {
 	BoundCIDRs  []string      `json:"token_bound_cidrs,omitempty"`
 	NoDefault   bool          `json:"token_no_default_policy,omitempty"`
 	Type        string        `json:"token_type,omitempty"` // "": default
-	// AliasMetadata is stored and returned on reads, but has no effect.
+	// AliasMetadata is added to the custom metadata of the alias by each login.
 	AliasMetadata map[string]string `json:"alias_metadata,omitempty"`
 }
 

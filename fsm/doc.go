@@ -42,9 +42,9 @@
 // # Authorization
 //
 // The node that receives a request decides at an epoch, and Apply asks whether a policy of the
-// caller, or the role or mount that shaped the command, has changed since. Changes of anything else
-// do not matter: otherwise an administrator's changes would delay all other writes. The
-// memory of changes is bounded; a decision older than it is stale.
+// caller, its entity or one of its groups, or the role or mount that shaped the command, has changed
+// since. Changes of anything else do not matter: otherwise an administrator's changes would delay
+// all other writes. The memory of changes is bounded; a decision older than it is stale.
 //
 // # Log entries
 //
@@ -63,7 +63,8 @@
 // while an entry is applied. Larger work continues in later entries, and the leader creates entries
 // while any is pending; to readers it is complete from the first entry on. The exception is
 // RevokeByFilter, and PutLock for descendants: without a usable Preselection, they read every token
-// once. Their writes are bounded like all others.
+// once. Their writes are bounded like all others. Raising the cluster version to IdentityVersion
+// reads every token, too, and rewrites the children of logins.
 //
 // # Memory budget
 //

@@ -19,6 +19,11 @@ func (a *identityArea) standing(l token.Login) identity.Standing {
 	return identity.Active
 }
 
+// Standing returns TokenStatus.Entity for a token that need not be stored.
+func (ts *Tokens) Standing(rec *token.Record) identity.Standing {
+	return ts.identities.standing(rec.Login)
+}
+
 // callerChanged reports whether the entity of a caller makes an authorisation at epoch outdated.
 // anyPolicy tests the caller's own policies.
 func (a *identityArea) callerChanged(l token.Login, epoch uint64, anyPolicy func(match func(string) bool) bool) bool {

@@ -172,6 +172,9 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 		Metadata: c.Meta, Policies: c.Policies, Locks: fsm.LockNames(rq.Auth.Status.Locks),
 		TokenPolicies: c.Policies, RemainingUses: t.usesLeft, PolicyResults: &audit.PolicyResults{Allowed: allowed},
 	}
+	if out.EntityID, out.IdentityPolicies = c.Login.Entity, rq.Node.IdentityPolicies(c); len(out.IdentityPolicies) > 0 {
+		out.Policies = wire.Union(c.Policies, out.IdentityPolicies)
+	}
 	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL), c.Type.String()
 	if allowed {
 		out.PolicyResults.GrantingPolicies = t.grantingPolicies()
@@ -275,7 +278,7 @@ func auditIssuedToken(au *wire.Auth) *audit.Auth {
 	out := &audit.Auth{
 		Accessor: string(au.Accessor), ClientToken: string(au.ClientToken), DisplayName: au.DisplayName,
 		EntityID: au.EntityID, Metadata: au.Metadata,
-		NumUses: au.NumUses, Policies: au.Policies, TokenPolicies: au.TokenPolicies,
+		NumUses: au.NumUses, Policies: au.Policies, TokenPolicies: au.TokenPolicies, IdentityPolicies: au.IdentityPolicies,
 	}
 	out.TokenTTL, out.TokenType = au.LeaseDuration, au.TokenType
 	if au.Created != 0 {

@@ -47,8 +47,10 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	}
 	caller := rq.Hash(rq.Input.Token)
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		if old, known = m.Deduplication().Answer(caller, k.Key, rq.State.Now); known && !rt.IgnoresLocks(rq.Op) {
-			known = len(m.Tokens().Status(old.Caller.Hash, rq.State.Now).Locks) == 0
+		if old, known = m.Deduplication().Answer(caller, k.Key, rq.State.Now); known {
+			status := m.Tokens().Status(old.Caller.Hash, rq.State.Now)
+			status.Entity = m.Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
+			known = !status.Locked() || rt.Exempts(rq.Op, &status)
 		}
 	})
 	switch {

@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/explainapi"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/helpapi"
+	"github.com/tokengrove/grove/httpapi/identityapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
@@ -76,7 +77,7 @@ func New(cfg Config) (http.Handler, error) {
 
 // routeTable returns all routes except those of mounted engines, in matching order.
 func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
-	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes())
+	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
 	routes = append(routes, helpapi.Routes(describe, cluster.Version, slots)...)
 	routes = append(routes, explainapi.Route(routes))
@@ -88,8 +89,10 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 	for i := range routes {
 		rt := &routes[i]
 		path, h := "/v1/"+rt.Path, ro.routeHandler(rt, metrics)
-		if strings.ContainsRune(path, '{') {
-			ro.patterns.Handle(path, h)
+		if literal, _, hasVariable := strings.Cut(path, "{"); hasVariable {
+			// A request to a mount passes all patterns, and a prefix refuses it faster than their regexps.
+			hasPrefix := func(r *http.Request, _ *mux.RouteMatch) bool { return strings.HasPrefix(r.URL.Path, literal) }
+			ro.patterns.MatcherFunc(hasPrefix).Path(path).Handler(h)
 		} else {
 			ro.static[path] = staticRoute{h, rt.Unauthenticated, rt.Streamed}
 		}

@@ -77,7 +77,7 @@ func (r *role) loginResponse(s *secretEntry, generated bool) (*engine.Response, 
 		meta = map[string]string{}
 	}
 	meta["role_name"] = r.name
-	return &engine.Response{Login: &engine.Login{TokenParams: params, Alias: r.ID, Unguessable: generated, Metadata: meta, Data: r.name}}, nil
+	return &engine.Response{Login: &engine.Login{TokenParams: params, Alias: r.ID, Unguessable: generated, Metadata: meta, AliasData: meta, Data: r.name}}, nil
 }
 
 // findByRoleID loads the role with the given role ID. It returns dummyRole if there is none.

@@ -13,17 +13,18 @@ type Entry struct {
 
 // Auth describes the token of a request or, in a response, the token that was issued.
 type Auth struct {
-	Accessor      string            `json:"accessor,omitempty"`
-	ClientToken   string            `json:"client_token,omitempty"`
-	DisplayName   string            `json:"display_name,omitempty"`
-	EntityID      string            `json:"entity_id,omitempty"`
-	Locks         []string          `json:"locks,omitempty"`
-	Metadata      map[string]string `json:"metadata,omitempty"`
-	NumUses       uint32            `json:"num_uses,omitempty"`
-	Policies      []string          `json:"policies,omitempty"`
-	PolicyResults *PolicyResults    `json:"policy_results,omitempty"`
-	RemainingUses uint32            `json:"remaining_uses,omitempty"`
-	TokenPolicies []string          `json:"token_policies,omitempty"`
+	Accessor         string            `json:"accessor,omitempty"`
+	ClientToken      string            `json:"client_token,omitempty"`
+	DisplayName      string            `json:"display_name,omitempty"`
+	EntityID         string            `json:"entity_id,omitempty"`
+	IdentityPolicies []string          `json:"identity_policies,omitempty"`
+	Locks            []string          `json:"locks,omitempty"`
+	Metadata         map[string]string `json:"metadata,omitempty"`
+	NumUses          uint32            `json:"num_uses,omitempty"`
+	Policies         []string          `json:"policies,omitempty"`
+	PolicyResults    *PolicyResults    `json:"policy_results,omitempty"`
+	RemainingUses    uint32            `json:"remaining_uses,omitempty"`
+	TokenPolicies    []string          `json:"token_policies,omitempty"`
 	Issue
 }
 

@@ -10,7 +10,7 @@ import (
 type config struct {
 	// DisableBinding allows the renewal of a token without the certificate of its login.
 	DisableBinding bool `json:"disable_binding,omitempty"`
-	// AliasMetadata is stored but has no effect, because Grove has no identity store.
+	// AliasMetadata copies the metadata of the token to the alias.
 	AliasMetadata bool `json:"enable_identity_alias_metadata,omitempty"`
 	// OCSPCacheSize is stored but has no effect, because OCSP responses are not cached.
 	OCSPCacheSize int64 `json:"ocsp_cache_size,omitempty"`
@@ -41,9 +41,6 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 	engine.Set(rq.Values, "enable_identity_alias_metadata", &c.AliasMetadata)
 	engine.Set(rq.Values, "ocsp_cache_size", &c.OCSPCacheSize)
 	rs := &engine.Response{}
-	if c.AliasMetadata {
-		rs.Warnings = append(rs.Warnings, "enable_identity_alias_metadata has no effect: Grove has no identity store")
-	}
 	if c.OCSPCacheSize != 0 {
 		rs.Warnings = append(rs.Warnings, "ocsp_cache_size has no effect: OCSP responders are asked at every login")
 	}

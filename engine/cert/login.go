@@ -35,6 +35,13 @@ func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response
 	rs := &engine.Response{Login: &engine.Login{
 		TokenParams: e.TokenParams, Alias: aliasOf(c), DisplayName: e.DisplayName, Metadata: e.metadata(c), Data: e.name + " " + fingerprint(c),
 	}}
+	settings, err := loadConfig(rq.Storage)
+	if err != nil {
+		return nil, err
+	}
+	if settings.AliasMetadata {
+		rs.Login.AliasData = rs.Login.Metadata
+	}
 	if a.ocspErr != nil {
 		rs.Warnings = []string{"the revocation status of the certificate is unknown: " + a.ocspErr.Error()}
 	}

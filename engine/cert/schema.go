@@ -16,8 +16,11 @@ var configSchema = &engine.Schema{
 	Groups: []engine.Group{{Title: "Renewal", Fields: []engine.Field{
 		{Name: "disable_binding", Kind: engine.Boolean,
 			Help: "A token can be renewed without the certificate of its login."},
+	}}, {Title: "Identity", Fields: []engine.Field{
+		{Name: "enable_identity_alias_metadata", Kind: engine.Boolean,
+			Help: "A login copies the metadata of its certificate to the alias, where templates can read it."},
 	}}},
-	Compat: engine.Fields{"enable_identity_alias_metadata": engine.Boolean, "ocsp_cache_size": engine.Integer},
+	Compat: engine.Fields{"ocsp_cache_size": engine.Integer},
 }
 
 var entrySchema = &engine.Schema{

@@ -20,6 +20,7 @@ const (
 // member is an authenticated member of the organization.
 type member struct {
 	user, organization string
+	teams              []string // their names and slugs
 	policies           []string
 	warnings           []string
 	config             *config
@@ -46,7 +47,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	params := caller.config.TokenParams
 	params.Policies = caller.policies
 	return &engine.Response{Warnings: caller.warnings, Login: &engine.Login{
-		TokenParams: params, Alias: caller.user, DisplayName: caller.user, Data: base64.RawStdEncoding.EncodeToString(sealed),
+		TokenParams: params, Alias: caller.user, Groups: caller.teams, DisplayName: caller.user, Data: base64.RawStdEncoding.EncodeToString(sealed),
 		Metadata: map[string]string{"username": caller.user, "org": caller.organization},
 	}}, nil
 }
@@ -113,13 +114,12 @@ func (gh *client) resolvePolicies(ctx context.Context, tx *engine.Tx, caller *me
 	if !found {
 		return engine.ErrForbidden
 	}
-	var names []string
 	for _, t := range all {
 		if t.Organization.ID == caller.config.OrganizationID {
-			names = append(names, t.Name, t.Slug)
+			caller.teams = append(caller.teams, t.Name, t.Slug)
 		}
 	}
-	teamPolicies, err := teams.policies(tx, names...)
+	teamPolicies, err := teams.policies(tx, caller.teams...)
 	if err != nil {
 		return err
 	}
@@ -148,5 +148,7 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 	case !engine.SamePolicies(caller.policies, rec.Policies):
 		return engine.RenewalTTLs{}, engine.Invalid("policies do not match, not renewing")
 	}
-	return caller.config.RenewalTTLs(), nil
+	ttls := caller.config.RenewalTTLs()
+	ttls.User = &engine.DirectoryUser{Alias: caller.user, Groups: caller.teams}
+	return ttls, nil
 }

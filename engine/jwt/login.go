@@ -105,13 +105,16 @@ func (r *role) loginResponse(name string, c claims) (*engine.Response, error) {
 		return nil, engine.Invalid("%v", err)
 	}
 	meta[roleMetadata] = name
-	if err := r.Identity.checkGroups(c); err != nil {
+	groups, err := r.Identity.groups(c)
+	if err != nil {
 		return nil, engine.Invalid("%v", err)
 	}
 	if err := c.checkBound(r.Bounds.Claims, r.Bounds.Type == boundGlob); err != nil {
 		return nil, engine.Invalid("error validating claims: %v", err)
 	}
-	return &engine.Response{Login: &engine.Login{TokenParams: r.TokenParams, Alias: user, DisplayName: user, Metadata: meta, Data: name}}, nil
+	return &engine.Response{Login: &engine.Login{
+		TokenParams: r.TokenParams, Alias: user, AliasData: meta, Groups: groups, DisplayName: user, Metadata: meta, Data: name,
+	}}, nil
 }
 
 // user returns the user name from the claim that user_claim selects.
@@ -133,19 +136,20 @@ func (i *identity) user(c claims) (string, error) {
 	return name, nil
 }
 
-// checkGroups verifies that the role's groups_claim, if set, is present and holds only strings.
-func (i *identity) checkGroups(c claims) error {
+// groups returns the names in the role's groups_claim. If the role has one, it must be present.
+func (i *identity) groups(c claims) ([]string, error) {
 	if i.Groups == "" {
-		return nil
+		return nil, nil
 	}
 	v := c.lookup(i.Groups)
 	if v == nil {
-		return fmt.Errorf("failed to fetch groups: %q claim not found in token", i.Groups)
+		return nil, fmt.Errorf("failed to fetch groups: %q claim not found in token", i.Groups)
 	}
-	if _, ok := asStrings(v); !ok {
-		return fmt.Errorf("%q claim could not be converted to string list", i.Groups)
+	names, ok := asStrings(v)
+	if !ok {
+		return nil, fmt.Errorf("%q claim could not be converted to string list", i.Groups)
 	}
-	return nil
+	return names, nil
 }
 
 // Renew implements engine.Method. The role must still exist, and its current TTLs apply.

@@ -70,7 +70,7 @@ func (m *method) writeConfig(_ context.Context, rq *engine.Request) (*engine.Res
 		return nil, err
 	}
 	if rq.Boolean("use_annotations_as_alias_metadata") {
-		return nil, engine.Invalid("use_annotations_as_alias_metadata must be false: Grove has no identity store")
+		return nil, engine.Invalid("use_annotations_as_alias_metadata must be false: Grove does not read the annotations of service accounts")
 	}
 	if reviewer := strings.TrimSpace(rq.Text("token_reviewer_jwt")); reviewer != "" {
 		if len(reviewer) > maxToken || !isHeaderSafe(reviewer) {

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"maps"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
@@ -91,12 +92,12 @@ func (r *role) newLogin(a *account, name string) *engine.Login {
 	if r.AliasName == aliasName {
 		alias = a.Namespace + "/" + a.Name
 	}
-	return &engine.Login{
-		TokenParams: r.TokenParams, Alias: alias, DisplayName: a.Namespace + "-" + a.Name, Data: name,
-		Metadata: map[string]string{
-			"role": name, "service_account_uid": a.UID, "service_account_name": a.Name, "service_account_namespace": a.Namespace, "service_account_secret_name": a.Secret,
-		},
+	ofAccount := map[string]string{
+		"service_account_uid": a.UID, "service_account_name": a.Name, "service_account_namespace": a.Namespace, "service_account_secret_name": a.Secret,
 	}
+	meta := maps.Clone(ofAccount)
+	meta["role"] = name
+	return &engine.Login{TokenParams: r.TokenParams, Alias: alias, AliasData: ofAccount, DisplayName: a.Namespace + "-" + a.Name, Metadata: meta, Data: name}
 }
 
 // Renew implements engine.Method. The role must still exist, and its current TTLs apply.

@@ -37,6 +37,19 @@ func foldName(name string) string {
 	return strings.ToValidUTF8(name[:min(len(name), lockout.MaxAlias)], "")
 }
 
+// prepareName removes the differences other than case that a directory ignores in a name (RFC 4518).
+// Otherwise another spelling would give a disabled user a new entity. Unlike foldName it keeps
+// accents, which tell two users apart.
+func prepareName(name string) string {
+	name = strings.Map(func(r rune) rune {
+		if !unicode.IsSpace(r) && unicode.In(r, unicode.Cf, unicode.Cc, unicode.Variation_Selector) {
+			return -1
+		}
+		return r
+	}, name)
+	return strings.Join(strings.Fields(norm.NFKC.String(name)), " ")
+}
+
 var placeholder = regexp.MustCompile(`\{\{.*?\}\}`)
 
 // renderFilter replaces the {{.Name}} placeholders of a template and checks the resulting filter.

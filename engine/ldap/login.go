@@ -69,15 +69,14 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 // loginResponse builds the login of an authenticated user.
 func (d *directory) loginResponse(rq *engine.Request, name string, user *member) (*engine.Response, error) {
 	params := d.TokenParams
+	var groups []string
 	var err error
-	if params.Policies, err = d.resolvePolicies(rq.Storage, name, user.groups); err != nil {
+	if params.Policies, groups, err = d.resolvePolicies(rq.Storage, name, user.groups); err != nil {
 		return nil, err
 	}
 	l := &engine.Login{
-		TokenParams: params, Alias: user.alias, CountedAs: foldName(name), DisplayName: name, Metadata: map[string]string{"username": name}, Data: name, NotRenewable: !d.canRenew(),
-	}
-	if d.Users.NameIsAlias {
-		l.Alias = d.normalize(name)
+		TokenParams: params, Alias: d.aliasOf(name, user), AliasData: map[string]string{"name": name}, Groups: groups,
+		CountedAs: foldName(name), DisplayName: name, Metadata: map[string]string{"username": name}, Data: name, NotRenewable: !d.canRenew(),
 	}
 	rs := &engine.Response{Login: l}
 	if len(user.groups) == 0 {
@@ -87,6 +86,14 @@ func (d *directory) loginResponse(rq *engine.Request, name string, user *member)
 		rs.Warnings = append(rs.Warnings, "this token cannot be renewed: "+notRenewableReason)
 	}
 	return rs, nil
+}
+
+// aliasOf returns the alias of the user who has logged in with name.
+func (d *directory) aliasOf(name string, user *member) string {
+	if d.Users.NameIsAlias {
+		return d.normalize(prepareName(name))
+	}
+	return user.alias
 }
 
 // searchesBeforeBind reports whether a login searches for the user's DN before it checks the
@@ -152,7 +159,7 @@ func (s *session) findUser(name string) (*member, error) {
 // boundUser returns the user that the session is bound as. After a bind with a UPN it searches for
 // the DN, because groups list their members by DN.
 func (s *session) boundUser(name, boundAs string) (*member, error) {
-	user := &member{dn: boundAs, alias: s.normalize(boundAs)}
+	user := &member{dn: boundAs, alias: s.normalize(s.bindName(prepareName(name)))}
 	if s.Users.UPNDomain == "" {
 		return user, nil
 	}
@@ -219,12 +226,14 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 	case user == nil:
 		return engine.RenewalTTLs{}, engine.Invalid("user %q is no longer in the directory, not renewing", name)
 	}
-	policies, err := c.resolvePolicies(rq.Storage, name, user.groups)
+	policies, groups, err := c.resolvePolicies(rq.Storage, name, user.groups)
 	switch {
 	case err != nil:
 		return engine.RenewalTTLs{}, err
 	case !engine.SamePolicies(policies, rec.Policies):
 		return engine.RenewalTTLs{}, engine.Invalid("policies have changed, not renewing")
 	}
-	return c.RenewalTTLs(), nil
+	ttls := c.RenewalTTLs()
+	ttls.User = &engine.DirectoryUser{Alias: d.aliasOf(name, user), Groups: groups}
+	return ttls, nil
 }

@@ -124,14 +124,15 @@ func (m mapping) delete(_ context.Context, rq *engine.Request) (*engine.Response
 }
 
 // resolvePolicies collects the policies of the configuration, the user and the user's groups. It
-// reads only the groups that have an entry, because a user can be in thousands of groups.
-func (c *config) resolvePolicies(tx *engine.Tx, name string, ldapGroups []string) ([]string, error) {
+// also returns those groups: the directory's, and the ones of the user's entry. It reads only the
+// groups that have an entry, because a user can be in thousands of groups.
+func (c *config) resolvePolicies(tx *engine.Tx, name string, ldapGroups []string) (policies, userGroups []string, err error) {
 	var u entry
 	if _, err := tx.Load(string(users)+toKey.Replace(c.normalize(name)), &u); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	member := map[string]bool{}
-	for _, g := range slices.Concat(ldapGroups, u.Groups) {
+	member, userGroups := map[string]bool{}, slices.Concat(ldapGroups, u.Groups)
+	for _, g := range userGroups {
 		member[toKey.Replace(c.normalize(g))] = true
 	}
 	all := slices.Concat(c.Policies, u.Policies)
@@ -141,9 +142,9 @@ func (c *config) resolvePolicies(tx *engine.Tx, name string, ldapGroups []string
 		}
 		var g entry
 		if _, err := tx.Load(string(groups)+key, &g); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		all = append(all, g.Policies...)
 	}
-	return engine.ParsePolicies(all), nil
+	return engine.ParsePolicies(all), userGroups, nil
 }

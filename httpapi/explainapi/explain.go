@@ -98,7 +98,7 @@ func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
 	switch {
 	case rt != nil && (rt.Unauthenticated || rt.Login && asked.Mount != nil || rt.Path == oauthapi.TokenPath):
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
-	case s.Status.Locked() && !rt.IgnoresLocks(asked.Op):
+	case s.Status.Locked() && !rt.Exempts(asked.Op, &s.Status):
 		a.Allowed, a.Reason = false, Locked
 	case rt != nil && rt.Sudo && a.Allowed && !x.Sudo:
 		a.Allowed, a.Reason = false, MissingSudo

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
@@ -15,6 +16,9 @@ type lockedError struct{ reason string }
 
 // lockError returns the refusal of a locked token, with the first reason that its locks have.
 func lockError(status *fsm.TokenStatus) error {
+	if status.Entity != identity.Active {
+		return &lockedError{status.Explain()}
+	}
 	for _, lock := range status.Locks {
 		if lock.Reason != "" {
 			return &lockedError{lock.Reason}

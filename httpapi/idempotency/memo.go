@@ -28,6 +28,8 @@ type Memo struct {
 	Refused   bool          `json:"n,omitempty"` // the API layer refused with Status and Messages
 	Messages  []string      `json:"f,omitempty"`
 	Status    int           `json:"s,omitempty"` // of a refusal or a rendered response
+	// IdentityPolicies are those of the token that the response describes.
+	IdentityPolicies []string `json:"e,omitempty"`
 	renderedResponse
 }
 

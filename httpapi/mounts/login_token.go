@@ -1,8 +1,6 @@
 package mounts
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
@@ -21,26 +19,29 @@ import (
 // ephemeralTTL outlasts the one request that the token of an ephemeral login serves.
 const ephemeralTTL = time.Minute
 
-// finishLogin issues the token for a login that the auth method has accepted.
-func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
+// issueLoginToken issues the token of a login. claim is nil below fsm.IdentityVersion.
+func issueLoginToken(rq *request.Context, l *engine.Login, claim *request.EntityClaim) (*wire.Response, error) {
 	rec, err := loginTokenRecord(rq, l)
 	if err != nil {
 		return nil, err
 	}
-	if l.CountedAs == "" && !l.Unguessable {
-		l.CountedAs = l.Alias
-	}
+	rec.Login.Entity = entityID(rq, l, claim)
 	if rq.Input.EphemeralLogin {
 		rec.Type, rec.NumUses, rec.TTL = token.Batch, 0, ephemeralTTL
 	}
 	if rec.Type == token.Batch {
-		return finishBatchLogin(rq, l, &rec)
+		return finishBatchLogin(rq, l, claim, &rec)
 	}
-	return finishServiceLogin(rq, l, rec)
+	return finishServiceLogin(rq, l, claim, rec)
+}
+
+// isBatchLogin reports whether a login issues a batch token.
+func isBatchLogin(rq *request.Context, l *engine.Login) bool {
+	return rq.Input.EphemeralLogin || tokenType(rq.Mount.Entry.TokenType, l.Type) == "batch"
 }
 
 // finishServiceLogin stores a service token together with the writes of the auth method.
-func finishServiceLogin(rq *request.Context, l *engine.Login, rec token.Record) (*wire.Response, error) {
+func finishServiceLogin(rq *request.Context, l *engine.Login, claim *request.EntityClaim, rec token.Record) (*wire.Response, error) {
 	m := tokencrypto.Random{Source: rq.Node.Rand}
 	id := m.TokenID()
 	rec.Accessor = m.Accessor()
@@ -50,20 +51,20 @@ func finishServiceLogin(rq *request.Context, l *engine.Login, rec token.Record) 
 	if len(rec.Meta) == 0 {
 		rec.Meta = nil
 	}
-	rs, err := rq.Prerender(&wire.Response{Auth: wire.NewAuth(id, &rec, rec.TTL)})
+	rs, err := rq.Prerender(&wire.Response{Auth: wire.NewAuth(id, &rec, rec.TTL).WithIdentityPolicies(identityPolicies(claim))})
 	if err != nil {
 		return nil, err
 	}
 	c := transaction(rq)
 	c.Caller.Token = token.Hash{}
 	c.Login = &fsm.Login{Token: rec, Alias: l.CountedAs}
-	if _, err := proposeLogin(rq, c); err != nil {
+	if _, err := proposeLogin(rq, loginCommand(claim, c, l.CountedAs)); err != nil {
 		return nil, err
 	}
 	return rs, nil
 }
 
-// loginTokenRecord builds the token record for a login, without hash and accessor.
+// loginTokenRecord builds the token record for a login, without hash, accessor and entity.
 func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, err error) {
 	mt := &rq.Mount.Entry
 	rec = token.Record{
@@ -71,7 +72,7 @@ func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, e
 		ExplicitMax: l.ExplicitMax, Renewable: !l.NotRenewable,
 		Policies:    request.SanitizePolicies(l.Policies, !l.NoDefault),
 		DisplayName: displayName(mt.Path, l.DisplayName),
-		Login:       token.Login{Mount: mt.UUID, Entity: entityID(rq, mt.Accessor, l.Alias), Data: l.Data},
+		Login:       token.Login{Mount: mt.UUID, Data: l.Data},
 	}
 	if tokenType(mt.TokenType, l.Type) == "batch" {
 		rec.Type = token.Batch
@@ -126,23 +127,12 @@ func displayName(path, name string) string {
 	return strings.TrimSuffix(strings.ReplaceAll(strings.TrimPrefix(path, "auth/"), "/", "-")+name, "-")
 }
 
-// entityID derives a stable entity ID from mount and alias. Entities are not stored.
-func entityID(rq *request.Context, accessor, alias string) string {
-	m := hmac.New(sha256.New, rq.State.Identity.Salt[:])
-	m.Write([]byte("entity\x00" + accessor + "\x00" + alias))
-	return tokencrypto.FormatUUID([16]byte(m.Sum(nil)))
-}
-
 // finishBatchLogin issues a batch token after a read barrier. It needs no log entry if the auth
-// method wrote nothing and the user has no failed logins to reset; the method's reads must then
-// still be valid. The token is sealed first, so a sealing error leaves no effect behind.
-func finishBatchLogin(rq *request.Context, l *engine.Login, rec *token.Record) (*wire.Response, error) {
+// method wrote nothing, the user has no failed logins to reset, and the entity stays as it is; the
+// method's reads must then still be valid. The token is sealed first, so a sealing error leaves no
+// effect behind.
+func finishBatchLogin(rq *request.Context, l *engine.Login, claim *request.EntityClaim, rec *token.Record) (*wire.Response, error) {
 	s := rq.Mount
-	if !rq.State.BarrierPassed {
-		if err := rq.Barrier(); err != nil {
-			return nil, err
-		}
-	}
 	var failed bool
 	var at revokedpath.Version
 	rq.Node.Store.View(func(m *fsm.Machine) {
@@ -155,15 +145,15 @@ func finishBatchLogin(rq *request.Context, l *engine.Login, rec *token.Record) (
 	if err != nil {
 		return nil, err
 	}
-	rs, err := rq.Prerender(&wire.Response{Auth: wire.NewAuth(id, rec, rec.TTL)})
+	rs, err := rq.Prerender(&wire.Response{Auth: wire.NewAuth(id, rec, rec.TTL).WithIdentityPolicies(identityPolicies(claim))})
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case failed || s.Request.Storage.Written():
+	case failed || s.Request.Storage.Written() || claim != nil && claim.Changes:
 		t := transaction(rq)
 		t.Caller.Token = token.Hash{}
-		if _, err := proposeLogin(rq, &fsm.BatchLogin{Transact: *t, Alias: l.CountedAs}); err != nil {
+		if _, err := proposeLogin(rq, loginCommand(claim, t, l.CountedAs)); err != nil {
 			return nil, err
 		}
 	case !readsStillValid(rq):

@@ -30,11 +30,11 @@ func issuingMount(rq *request.Context, path, uuid string) *request.Mount {
 }
 
 // LoginRenewal asks the auth method that issued a token for its current TTLs, and returns the
-// command that renews the token.
-func LoginRenewal(rq *request.Context, rec *token.Record) (*fsm.Transact, error) {
+// command that renews the token, with those TTLs.
+func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Renewal, error) {
 	s := issuingMount(rq, rec.Path, rec.Login.Mount)
 	if s == nil || s.Engine.Method == nil {
-		return nil, apierror.BadRequest("the mount that issued this token no longer exists")
+		return nil, nil, apierror.BadRequest("the mount that issued this token no longer exists")
 	}
 	path, fields := rq.Path, rq.Fields
 	rq.Mount, rq.Path, rq.Fields = s, rec.Path, engine.Values{}
@@ -44,7 +44,7 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (*fsm.Transact, error)
 	call := engineRequest(rq)
 	terms, err := s.Engine.Method.Renew(ctx, call, rec)
 	if err != nil {
-		return nil, engineError(err)
+		return nil, nil, engineError(err)
 	}
 	c := transaction(rq)
 	c.Renew = &fsm.Renewal{
@@ -52,7 +52,7 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (*fsm.Transact, error)
 		Period: terms.Period, ExplicitMax: terms.ExplicitMax,
 		DefaultTTL: call.Mount.DefaultTTL, MaxTTL: request.MinNonZero(call.Mount.MaxTTL, terms.MaxTTL),
 	}
-	return c, nil
+	return withCurrentGroups(rq, c, rec.Login.Entity, terms.User), c.Renew, nil
 }
 
 // LeaseRenewal asks the engine of a lease for its current TTLs, extends the external resource, and

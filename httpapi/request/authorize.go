@@ -34,7 +34,7 @@ func (rq *Context) Authorize(rt *Route) error {
 		return apierror.ErrPermissionDenied
 	}
 	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
-	if err := rq.Admit(&rq.Caller, &rq.Auth.Status); err != nil && !(rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed) {
+	if err := rq.Admit(&rq.Caller, &rq.Auth.Status); err != nil && !(rt.Exempts(rq.Op, &rq.Auth.Status) && rq.State.BarrierPassed) {
 		return err
 	}
 	rq.Auth.Decision = rq.Node.compileACL(&rules).Allowed(rq.ACLRequest())
@@ -99,7 +99,7 @@ func (rq *Context) findCaller(m *fsm.Machine) (token.Record, bool) {
 	if !m.BatchAlive(rq.Auth.batch, rq.State.Now) {
 		return token.Record{}, false
 	}
-	return rq.Auth.batch.Record(rq.CallerHash()), true
+	return m.BatchRecord(rq.Auth.batch, rq.CallerHash()), true
 }
 
 // CallerHash returns the hash of the token that the client sent.

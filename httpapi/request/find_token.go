@@ -38,8 +38,9 @@ func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err er
 	if b == nil || err != nil {
 		return rec, false, err
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { ok = m.BatchAlive(b, rq.State.Now) })
-	return b.Record(rq.Hash(id)), ok, nil
+	hash := rq.Hash(id)
+	rq.Node.Store.View(func(m *fsm.Machine) { rec, ok = m.BatchRecord(b, hash), m.BatchAlive(b, rq.State.Now) })
+	return rec, ok, nil
 }
 
 // FindAccessor looks up the token named by the field "accessor".

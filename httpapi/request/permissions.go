@@ -15,7 +15,13 @@ import (
 //
 // The function runs under the state machine's lock for every request. Callers must not modify the
 // result.
-func effectivePolicies(_ *fsm.Machine, rec *token.Record) []string { return rec.Policies }
+func effectivePolicies(m *fsm.Machine, rec *token.Record) []string {
+	e, ok := m.Identities().OfToken(rec.Login.Entity)
+	if !ok || rec.HasPolicy(policy.Root) { // root is never combined with another policy
+		return rec.Policies
+	}
+	return m.Identities().AddPolicies(rec.Policies, &e)
+}
 
 // pendingACL is the ACL of a token, or the input for compiling it if it is not cached.
 type pendingACL struct {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -36,7 +37,7 @@ func (rq *Context) InspectToken(id token.ID, accessor token.Accessor) (*Inspecte
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		switch {
 		case batch != nil:
-			t.Record, t.alive = batch.Record(t.Record.Hash), m.BatchAlive(batch, now)
+			t.Record, t.alive = m.BatchRecord(batch, t.Record.Hash), m.BatchAlive(batch, now)
 		case id != "":
 			t.Record, t.alive = m.Lookup(t.Record.Hash, now)
 		default:
@@ -50,11 +51,11 @@ func (rq *Context) InspectToken(id token.ID, accessor token.Accessor) (*Inspecte
 	return t, nil
 }
 
-// Admit refuses a locked token, and records the use of any other. Authorize calls it for the
-// caller. A handler calls it if it authenticates a token itself.
+// Admit refuses a token that is locked or whose entity is not active, and records the use of any
+// other. Authorize calls it for the caller. A handler calls it if it authenticates a token itself.
 func (rq *Context) Admit(rec *token.Record, status *fsm.TokenStatus) error {
 	if status.Locked() {
-		return apierror.New(http.StatusForbidden, "permission denied: "+status.Locks[0].Explain())
+		return apierror.New(http.StatusForbidden, "permission denied: "+status.Explain())
 	}
 	if rec.Type != token.Batch && rq.State.Now.Sub(status.LastUsed) >= fsm.UseResolution {
 		if uses, ok := rq.Node.Store.(UseRecorder); ok {
@@ -67,9 +68,15 @@ func (rq *Context) Admit(rec *token.Record, status *fsm.TokenStatus) error {
 // statusOf returns the status of batch, or of the service token h if batch is nil.
 func statusOf(m *fsm.Machine, h token.Hash, batch *fsm.BatchToken, now token.Instant) fsm.TokenStatus {
 	if batch != nil {
-		return fsm.TokenStatus{Locks: m.Tokens().BatchLocks(batch, now)}
+		return m.Tokens().BatchStatus(batch, now)
 	}
 	return m.Tokens().Status(h, now)
+}
+
+// Exempts reports whether a token may request op in spite of its status. Only locks have
+// exemptions. rt may be nil.
+func (rt *Route) Exempts(op acl.Operation, status *fsm.TokenStatus) bool {
+	return rt.IgnoresLocks(op) && status.Entity == identity.Active
 }
 
 // IgnoresLocks reports whether a locked token may request op. rt may be nil.

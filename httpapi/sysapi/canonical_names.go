@@ -46,7 +46,7 @@ func canonicalPrefix(rq *request.Context, text string) (string, int) {
 func requestForPath(rq *request.Context, path string) *request.Context {
 	path = strings.TrimLeft(path, "/") // the ACL also ignores leading slashes
 	other := &request.Context{Ctx: rq.Ctx, Node: rq.Node, Input: request.Input{HTTP: rq.Input.HTTP, Path: path}, Path: path}
-	if strings.HasPrefix(path, "sys/") {
+	if strings.HasPrefix(path, "sys/") || strings.HasPrefix(path, "identity/") {
 		other.CanonicalizeSystemPath()
 	} else {
 		mounts.FindRoute(other)

@@ -77,7 +77,7 @@ func (d *tokenDraft) issueBatch() (*wire.Response, error) {
 		return nil, err
 	}
 	d.addPolicyWarnings(d.missingPolicies())
-	rs := &wire.Response{Auth: wire.NewAuth(id, rec, rec.TTL), MountType: "token"}
+	rs := &wire.Response{Auth: rq.NewAuth(id, rec, rec.TTL), MountType: "token"}
 	if rq.Idempotency == nil {
 		return rs, nil
 	}

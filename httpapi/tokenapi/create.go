@@ -54,7 +54,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	}}
 	for _, step := range []func() error{
 		d.checkKind, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.parseTTLs, d.chooseTTL,
-		d.checkDepth, d.inherit,
+		d.checkDepth, d.inherit, d.chooseEntity,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -79,7 +79,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	if err := d.warnMissingPolicies(r.Index); err != nil {
 		return nil, err
 	}
-	return showToken(d.id, &r), nil
+	return showToken(rq, d.id, &r), nil
 }
 
 func (d *tokenDraft) command() fsm.Command {
@@ -90,7 +90,7 @@ func (d *tokenDraft) command() fsm.Command {
 // the rendered fields, and rejects the command as stale if a missing policy has been created.
 func (d *tokenDraft) createWrapped() (*wire.Response, error) {
 	d.addPolicyWarnings(d.missingPolicies())
-	rs, err := d.rq.Prerender(&wire.Response{Auth: wire.NewAuth(d.id, &d.rec, d.rec.TTL), MountType: "token"})
+	rs, err := d.rq.Prerender(&wire.Response{Auth: d.rq.NewAuth(d.id, &d.rec, d.rec.TTL), MountType: "token"})
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +104,7 @@ func (d *tokenDraft) createWrapped() (*wire.Response, error) {
 // Apply rejects the command as stale if those policies have changed.
 func (d *tokenDraft) createIdempotently() (*wire.Response, error) {
 	d.addPolicyWarnings(d.missingPolicies())
+	d.rq.RememberIdentityPolicies(&d.rec)
 	d.rq.Idempotency.Memo.ID = token.ID(d.rq.Fields.Text("id"))
 	r, err := d.rq.Propose(d.command())
 	return showCreated(d.rq, &r, err)
@@ -120,11 +121,11 @@ func showCreated(rq *request.Context, r *fsm.Result, err error) (*wire.Response,
 			return nil, err
 		}
 	}
-	return showToken(id, r), nil
+	return showToken(rq, id, r), nil
 }
 
-func showToken(id token.ID, r *fsm.Result) *wire.Response {
-	return &wire.Response{Auth: wire.NewAuth(id, r.Token, r.Token.TTL), MountType: "token"}
+func showToken(rq *request.Context, id token.ID, r *fsm.Result) *wire.Response {
+	return &wire.Response{Auth: rq.NewAuth(id, r.Token, r.Token.TTL), MountType: "token"}
 }
 
 // checkKind checks that the caller may create tokens, and validates type, uses and alias.
@@ -147,7 +148,7 @@ func (d *tokenDraft) checkKind() error {
 	default:
 		return apierror.BadRequest("invalid 'token_type' value")
 	}
-	alias := strings.ToLower(rq.Fields.Text("entity_alias"))
+	alias := d.entityAlias()
 	switch {
 	case rq.Fields.Integer("num_uses") < 0:
 		return apierror.BadRequest("number of uses cannot be negative")
@@ -158,7 +159,7 @@ func (d *tokenDraft) checkKind() error {
 	case !matchesAny(alias, d.role.AllowedEntityAliases, d.role.AllowedEntityAliases):
 		return apierror.BadRequest("invalid 'entity_alias' value")
 	}
-	return apierror.BadRequest("'entity_alias' is not supported yet: there are no entities")
+	return nil
 }
 
 // kind returns the requested token type, unless the role overrides it.

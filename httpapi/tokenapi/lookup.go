@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -77,6 +78,10 @@ func showCaller(rq *request.Context, id token.ID) *wire.Response {
 
 func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
 	d := wire.NewTokenData(rec, id, rq.State.Now)
+	d.IdentityPolicies = rq.ShownIdentityPolicies(rec)
+	if status.Entity != identity.Active {
+		rq.Warn("%s", status.Explain())
+	}
 	if status.LastUsed != 0 {
 		d.LastUsed = status.LastUsed.Time()
 	}

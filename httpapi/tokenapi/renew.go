@@ -51,6 +51,7 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 	if err := rq.CheckWrapAfterEffect(); err != nil {
 		return nil, err
 	}
+	rq.RememberIdentityPolicies(rec)
 	switch {
 	case rec.Type == token.Batch:
 		return nil, errBatchRenewed
@@ -76,12 +77,12 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 
 // renewLogin renews a token that an auth method has issued.
 func renewLogin(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response, error) {
-	c, err := mounts.LoginRenewal(rq, rec)
+	c, terms, err := mounts.LoginRenewal(rq, rec)
 	if err != nil {
 		return nil, err
 	}
-	warnOfIgnoredIncrement(rq, c.Renew.Period, c.Renew.MaxTTL, c.Renew.ExplicitMax, rec.ExplicitMax)
-	return proposeRenewal(rq, c, id, periodAboveMax(c.Renew.Period, c.Renew.MaxTTL, c.Renew.ExplicitMax, rec.ExplicitMax))
+	warnOfIgnoredIncrement(rq, terms.Period, terms.MaxTTL, terms.ExplicitMax, rec.ExplicitMax)
+	return proposeRenewal(rq, c, id, periodAboveMax(terms.Period, terms.MaxTTL, terms.ExplicitMax, rec.ExplicitMax))
 }
 
 // warnOfIgnoredIncrement warns if a renewal is meant to shorten the life of a periodic token, which
@@ -99,6 +100,10 @@ func proposeRenewal(rq *request.Context, c fsm.Command, id token.ID, cappedPerio
 		rq.Idempotency.Memo.ID, rq.Idempotency.Memo.Period = id, cappedPeriod
 	}
 	r, err := rq.Propose(c)
+	if err == nil && c.Kind() == fsm.KindEntityRenewal {
+		// The renewal counts even if the response shows the policies of the former groups.
+		_ = rq.Node.Store.WaitIndex(rq.Ctx, r.Index)
+	}
 	return showRenewal(rq, id, cappedPeriod, &r, err)
 }
 
@@ -122,7 +127,7 @@ func showRenewal(rq *request.Context, id token.ID, period time.Duration, r *fsm.
 		period = 0
 	}
 	rq.WarnCapped(r.Asked, r.Max, period > 0)
-	return &wire.Response{Auth: wire.NewAuth(id, r.Token, r.Granted), MountType: "token"}, nil
+	return &wire.Response{Auth: rq.NewAuth(id, r.Token, r.Granted), MountType: "token"}, nil
 }
 
 func showRenewed(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {

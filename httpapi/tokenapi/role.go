@@ -46,7 +46,7 @@ var RoleSchema = &engine.Schema{
 		engine.TokenGroup.Only("token_period", "token_explicit_max_ttl", "token_num_uses", "token_bound_cidrs", "token_no_default_policy"),
 		{Title: "Compatibility", Advanced: true, Fields: []engine.Field{
 			{Name: "allowed_entity_aliases", Kind: engine.Strings,
-				Help: "Stored for Vault's clients. Grove has no entities, and creates no token with an alias."},
+				Help: "The names that entity_alias may have, with * as a wildcard. The token then belongs to the entity of that alias."},
 		}},
 	},
 	Compat: engine.Fields{

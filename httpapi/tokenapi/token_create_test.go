@@ -207,7 +207,7 @@ func TestCreateWithRole(t *testing.T) {
 	create("batch", obj{"type": "service"}).Want(200)
 	create("service", obj{"type": "batch"}).Want(200).Is("auth.token_type", "service")
 	create("alias", obj{"entity_alias": "x"}).Refused(400, "invalid 'entity_alias' value")
-	create("alias", obj{"entity_alias": "WEB-1"}).Refused(400, "not supported yet")
+	create("alias", obj{"entity_alias": "WEB-1"}).Refused(400, "finish the upgrade")
 
 	a := create("limits", obj{"ttl": "1h", "no_parent": false, "num_uses": 9}).Want(200).Is("auth.num_uses", 5).Is("auth.renewable", false).Is("auth.orphan", true)
 	s.Post(rootID, "auth/token/lookup", obj{"token": a.Text("auth.client_token")}).Want(200).

@@ -193,6 +193,10 @@ func (w *jsonWriter) auth(a *Auth) {
 		w.name("token_policies")
 		w.texts(a.TokenPolicies)
 	}
+	if len(a.IdentityPolicies) > 0 {
+		w.name("identity_policies")
+		w.texts(a.IdentityPolicies)
+	}
 	w.name("metadata")
 	w.pairs(a.Metadata)
 	w.name("lease_duration")
@@ -239,6 +243,10 @@ func (w *jsonWriter) token(d *TokenData) {
 	w.int(d.ExplicitMaxTTL)
 	w.name("id")
 	w.text(string(d.ID))
+	if len(d.IdentityPolicies) > 0 {
+		w.name("identity_policies")
+		w.texts(d.IdentityPolicies)
+	}
 	if d.IssueTime != nil {
 		w.name("issue_time")
 		w.time(d.IssueTime)

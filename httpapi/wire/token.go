@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
@@ -8,18 +9,19 @@ import (
 
 // Auth is the part of a response that describes an issued or renewed token.
 type Auth struct {
-	ClientToken    token.ID          `json:"client_token"`
-	Accessor       token.Accessor    `json:"accessor"`
-	Policies       []string          `json:"policies"`
-	TokenPolicies  []string          `json:"token_policies,omitempty"`
-	Metadata       map[string]string `json:"metadata"`
-	LeaseDuration  int64             `json:"lease_duration"`
-	Renewable      bool              `json:"renewable"`
-	EntityID       string            `json:"entity_id"`
-	TokenType      string            `json:"token_type"`
-	Orphan         bool              `json:"orphan"`
-	MFARequirement any               `json:"mfa_requirement"`
-	NumUses        uint32            `json:"num_uses"`
+	ClientToken      token.ID          `json:"client_token"`
+	Accessor         token.Accessor    `json:"accessor"`
+	Policies         []string          `json:"policies"`
+	TokenPolicies    []string          `json:"token_policies,omitempty"`
+	IdentityPolicies []string          `json:"identity_policies,omitempty"`
+	Metadata         map[string]string `json:"metadata"`
+	LeaseDuration    int64             `json:"lease_duration"`
+	Renewable        bool              `json:"renewable"`
+	EntityID         string            `json:"entity_id"`
+	TokenType        string            `json:"token_type"`
+	Orphan           bool              `json:"orphan"`
+	MFARequirement   any               `json:"mfa_requirement"`
+	NumUses          uint32            `json:"num_uses"`
 	// These fields appear only in audit records.
 	DisplayName string        `json:"-"`
 	Created     token.Instant `json:"-"` // 0 if the response was rendered before apply
@@ -36,32 +38,48 @@ func NewAuth(id token.ID, rec *token.Record, ttl time.Duration) *Auth {
 	}
 }
 
+// WithIdentityPolicies adds the policies that the token has through its entity, and returns a.
+func (a *Auth) WithIdentityPolicies(names []string) *Auth {
+	if len(names) > 0 {
+		a.IdentityPolicies, a.Policies = names, Union(a.TokenPolicies, names)
+	}
+	return a
+}
+
+// Union returns the names that are in either list, sorted.
+func Union(a, b []string) []string {
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 // TokenData is the data of a token lookup. The fields are in alphabetical order, as in Vault.
 type TokenData struct {
-	Accessor        token.Accessor    `json:"accessor"`
-	BoundCIDRs      []string          `json:"bound_cidrs,omitempty"`
-	CreationTime    int64             `json:"creation_time"`
-	CreationTTL     int64             `json:"creation_ttl"`
-	DisplayName     string            `json:"display_name"`
-	EntityID        string            `json:"entity_id"`
-	ExpireTime      *time.Time        `json:"expire_time"`
-	ExplicitMaxTTL  int64             `json:"explicit_max_ttl"`
-	ID              token.ID          `json:"id"`
-	IssueTime       *time.Time        `json:"issue_time,omitempty"`
-	LastRenewal     *time.Time        `json:"last_renewal,omitempty"`
-	LastRenewalTime int64             `json:"last_renewal_time,omitempty"`
-	LastUsed        time.Time         `json:"last_used,omitzero"`
-	Locks           []string          `json:"locks,omitempty"`
-	Meta            map[string]string `json:"meta"`
-	NumUses         uint32            `json:"num_uses"`
-	Orphan          bool              `json:"orphan"`
-	Path            string            `json:"path"`
-	Period          int64             `json:"period,omitempty"`
-	Policies        []string          `json:"policies"`
-	Renewable       *bool             `json:"renewable,omitempty"`
-	Role            string            `json:"role,omitempty"`
-	TTL             int64             `json:"ttl"`
-	Type            string            `json:"type"`
+	Accessor         token.Accessor    `json:"accessor"`
+	BoundCIDRs       []string          `json:"bound_cidrs,omitempty"`
+	CreationTime     int64             `json:"creation_time"`
+	CreationTTL      int64             `json:"creation_ttl"`
+	DisplayName      string            `json:"display_name"`
+	EntityID         string            `json:"entity_id"`
+	ExpireTime       *time.Time        `json:"expire_time"`
+	ExplicitMaxTTL   int64             `json:"explicit_max_ttl"`
+	ID               token.ID          `json:"id"`
+	IdentityPolicies []string          `json:"identity_policies,omitempty"`
+	IssueTime        *time.Time        `json:"issue_time,omitempty"`
+	LastRenewal      *time.Time        `json:"last_renewal,omitempty"`
+	LastRenewalTime  int64             `json:"last_renewal_time,omitempty"`
+	LastUsed         time.Time         `json:"last_used,omitzero"`
+	Locks            []string          `json:"locks,omitempty"`
+	Meta             map[string]string `json:"meta"`
+	NumUses          uint32            `json:"num_uses"`
+	Orphan           bool              `json:"orphan"`
+	Path             string            `json:"path"`
+	Period           int64             `json:"period,omitempty"`
+	Policies         []string          `json:"policies"`
+	Renewable        *bool             `json:"renewable,omitempty"`
+	Role             string            `json:"role,omitempty"`
+	TTL              int64             `json:"ttl"`
+	Type             string            `json:"type"`
 }
 
 // RootTokenPath is the creation path of the initial root token, which has no lease.

@@ -16,7 +16,7 @@ import (
 // fixtures prepares what the examples of a page need, by the name of the page.
 var fixtures = map[string]func(*lab){
 	"tokens": prepareTokens, "wrapping": prepareWrapping, "leases": prepareLeases, "mounts": prepareMounts, "audit": prepareAudit,
-	"search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
+	"identity": prepareIdentity, "search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
 	"engine-webhook": func(l *lab) { l.standIns["https://ci.example.com"] = l.receiver(http.StatusOK) },

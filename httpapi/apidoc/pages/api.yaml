@@ -216,16 +216,17 @@ objects:
         It is empty after a renewal by accessor.
       accessor: (string) A public name of the token, with which it can be looked up, renewed and
         revoked, but not used. A batch token has none.
-      policies: (list of string) The policies of the token.
-      token_policies: (list of string; optional) The same policies.
+      policies: (list of string) The `token_policies` and the `identity_policies` together.
+      token_policies: (list of string; optional) The token's own policies.
       metadata: (map of string or null) The metadata of the token.
       lease_duration: (seconds) The time until the token expires, or 0 if it never does.
       renewable: (boolean) Whether the token can be renewed.
       token_type: (string) Either `service` or `batch`.
       orphan: (boolean) Whether the token has no parent.
       num_uses: (integer) The number of requests that the token can make, or 0 for no limit.
-      entity_id: (string) An ID that is equal for all logins of one user at one mount. It is empty
-        for other tokens.
+      entity_id: (string) The [entity](identity.md) that owns the token, or an empty text.
+      identity_policies: (list of string; optional) The policies that the token has now through its
+        entity and the entity's groups.
       mfa_requirement: (any) It is always null.
   - name: wrap_info
     summary: A wrapping token, which stands for a stored response.

@@ -68,7 +68,6 @@ routes:
     summary: Changes the settings for all entries of the mount.
     parameters:
       disable_binding: Lets a token be renewed without the certificate of its login.
-      enable_identity_alias_metadata: It is stored, and has no effect.
       ocsp_cache_size: It is stored, and has no effect.
     example: {disable_binding: false}
 

@@ -4,6 +4,7 @@ pages:
   - tokens
   - wrapping
   - policies
+  - identity
   - leases
   - mounts
   - audit
@@ -51,4 +52,4 @@ parameters:
   period: The deprecated name of `token_period`.
   num_uses: The deprecated name of `token_num_uses`.
   bound_cidrs: The deprecated name of `token_bound_cidrs`.
-  alias_metadata: It is stored, and has no effect.
+  alias_metadata: Each login adds these pairs to the `custom_metadata` of its alias.

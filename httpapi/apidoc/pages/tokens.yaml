@@ -45,7 +45,8 @@ routes:
       no_parent: Makes the token an orphan.
       id: The token itself, instead of a random one. It must not contain a dot.
       lease: (type duration; compat) The deprecated name of `ttl`.
-      entity_alias: (compat) It is refused, because Grove has no entities.
+      entity_alias: Gives the token the entity of this alias of `auth/token`, instead of its parent's.
+        The entity is created if necessary. It needs a role whose `allowed_entity_aliases` match.
     issues: auth
     errors:
       400: The request names policies that the caller lacks, or a parameter that needs `sudo`. Batch
@@ -216,7 +217,7 @@ objects:
         `auth/userpass/login/amy`.
       role: (string; optional) The token role that created it.
       type: (string) Either `service` or `batch`.
-      policies: (list of string) The policies.
+      policies: (list of string) The token's own policies.
       meta: (map of string or null) The metadata.
       orphan: (boolean) Whether the token has no parent.
       num_uses: (integer) The number of uses that remain. It is 0 for a token without a limit, and
@@ -235,5 +236,6 @@ objects:
       last_used: (time; optional) The time of the last use, accurate to five minutes.
       locks: (list of string; optional) The [locks](search.md#post-sysgrovelocksname) that suspend
         the token.
-      entity_id: (string) An ID that is equal for all logins of one user at one mount. It is empty
-        for other tokens.
+      entity_id: (string) The [entity](identity.md) that owns the token, or an empty text.
+      identity_policies: (list of string; optional) The policies that the token has now through its
+        entity and the entity's groups.

@@ -1,0 +1,119 @@
+package identityapi
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var aliasFields = groupAliasFields.With(engine.Fields{"entity_id": engine.Text, "custom_metadata": engine.Pairs})
+
+func aliasRoutes(path string) []request.Route {
+	return []request.Route{
+		{Path: path, Ops: request.Ops{acl.Update: write(aliasFields.With(idOnly), putAlias)}},
+		listRoute(path+"/id/", listAliases),
+		{Path: path + "/id/{id}", Ops: request.Ops{
+			acl.Read: request.Read(readAlias), acl.Update: write(aliasFields, putAlias), acl.Delete: write(nil, deleteAlias),
+		}},
+	}
+}
+
+func putAlias(rq *request.Context) (*wire.Response, error) {
+	var c *identity.AliasChange
+	var err error
+	rq.Node.Store.View(func(m *fsm.Machine) { c, err = aliasChange(rq, m) })
+	if err == nil && (c == nil || !c.Create) {
+		err = requireBarrier(rq)
+	}
+	if err != nil || c == nil {
+		return nil, err
+	}
+	return propose(rq, &fsm.PutEntityAlias{Caller: rq.CommandCaller(), Change: *c}, map[string]any{"id": c.ID.String(), "canonical_id": c.Entity.String()})
+}
+
+// aliasChange returns the change of the alias with the field "id", or else with the mount and the
+// name, or of a new one. It returns nil if nothing changes.
+func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, error) {
+	s := m.Identities()
+	owner, old, err := findAliasForWrite(rq, s)
+	if err != nil {
+		return nil, err
+	}
+	c := &identity.AliasChange{
+		ID: old.ID, Create: old.ID.IsZero(), Entity: owner, Custom: pairsField(rq, "custom_metadata"),
+		Mount: cmp.Or(rq.Fields.Text("mount_accessor"), old.Mount), Name: cmp.Or(rq.Fields.Text("name"), old.Name),
+	}
+	if text := cmp.Or(rq.Fields.Text("canonical_id"), rq.Fields.Text("entity_id")); text != "" {
+		c.Entity, _ = identity.ParseID(text)
+		if _, ok := s.Entity(c.Entity); !ok {
+			return nil, apierror.BadRequest("invalid canonical ID %.64q: it is not associated with an entity", text)
+		}
+	}
+	if c.Entity == owner && c.Mount == old.Mount && c.Name == old.Name && (c.Custom == nil || identity.PackPairs(*c.Custom) == old.Custom) {
+		return nil, nil
+	}
+	kind, err := mountTypeOf(m, c.Mount)
+	if err := cmp.Or(err, invalid(c.Check())); err != nil {
+		return nil, err
+	}
+	loginName := c.Name
+	if kind == "userpass" {
+		loginName = strings.ToLower(loginName)
+	}
+	c.Derived = rq.UnusedDerivedID(s, c.Mount, loginName)
+	if c.CreateEntity = c.Entity.IsZero(); c.CreateEntity {
+		c.Entity = c.Derived
+	}
+	return c, fillIDs(rq, &c.ID, &c.Entity)
+}
+
+// findAliasForWrite returns the alias that a write names, with its entity. Both are zero for a new one.
+func findAliasForWrite(rq *request.Context, s *identity.Store) (identity.ID, identity.Alias, error) {
+	if text := rq.Fields.Text("id"); text != "" {
+		e, ok := s.EntityByAliasID(idField(rq, "id"))
+		a, _ := e.Aliases.WithID(idField(rq, "id"))
+		if !ok {
+			return e.ID, a, apierror.BadRequest("invalid alias ID provided: %.64q", text)
+		}
+		return e.ID, a, nil
+	}
+	accessor, name := rq.Fields.Text("mount_accessor"), rq.Fields.Text("name")
+	e, _ := s.EntityByAlias(accessor, name)
+	a, _ := e.Aliases.On(accessor)
+	if accessor == "" || name == "" {
+		return e.ID, a, apierror.BadRequest("'id' or 'mount_accessor' and 'name' must be provided")
+	}
+	return e.ID, a, nil
+}
+
+// mountTypeOf returns the type of the login method with that accessor.
+func mountTypeOf(m *fsm.Machine, accessor string) (string, error) {
+	mt, ok := m.MountTable().ByAccessor(accessor)
+	if !ok || !mt.Auth() {
+		return "", apierror.BadRequest("invalid mount accessor %.64q: `grove auth list` shows the accessors of the login methods", accessor)
+	}
+	return mt.Type, nil
+}
+
+func readAlias(rq *request.Context) (*wire.Response, error) {
+	var d *aliasData
+	id := idField(rq, "id")
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		e, _ := m.Identities().EntityByAliasID(id)
+		if a, ok := e.Aliases.WithID(id); ok {
+			d = newAliasData(m, e.ID, &a)
+		}
+	})
+	return show(d)
+}
+
+func deleteAlias(rq *request.Context) (*wire.Response, error) {
+	return propose(rq, &fsm.DeleteEntityAlias{Caller: rq.CommandCaller(), ID: idField(rq, "id")}, nil)
+}

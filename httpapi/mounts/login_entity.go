@@ -1,0 +1,106 @@
+package mounts
+
+import (
+	"errors"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// maxClaimAttempts limits the attempts of a login whose entity or groups change meanwhile.
+const maxClaimAttempts = 8
+
+// finishLogin issues the token for a login that the auth method has accepted. If only the entity
+// was outdated, it tries again without the method, which could not redeem a code twice.
+func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
+	if l.CountedAs == "" && !l.Unguessable {
+		l.CountedAs = l.Alias
+	}
+	warnings := rq.Outcome.Warnings
+	for range maxClaimAttempts {
+		rs, err := claimAndIssue(rq, l)
+		if !errors.Is(err, errClaimOutdated) {
+			return rs, err
+		}
+		if err := rq.Barrier(); err != nil {
+			return nil, err
+		}
+		if !readsStillValid(rq) {
+			break
+		}
+		rq.Outcome.Warnings = warnings
+	}
+	return nil, apierror.ErrStale
+}
+
+// errClaimOutdated reports that the local replica may have had an outdated entity.
+var errClaimOutdated = errors.New("the entity of the login has changed")
+
+// claimAndIssue makes one attempt to issue the token. A batch token may need no log entry, so its
+// entity must be read after a read barrier.
+func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error) {
+	if isBatchLogin(rq, l) && !rq.State.BarrierPassed {
+		if err := rq.Barrier(); err != nil {
+			return nil, err
+		}
+	}
+	claim, err := rq.ClaimEntity(identity.Claim{
+		Mount: rq.Mount.Entry.Accessor, Name: l.Alias, Metadata: l.AliasData, Custom: l.AliasMetadata, Groups: l.Groups,
+	})
+	switch {
+	case errors.Is(err, request.ErrEntityDisabled) && !rq.State.BarrierPassed:
+		return nil, errClaimOutdated
+	case err != nil && l.CountedAs != "" && (callbacks{rq}).lockedOut(l.CountedAs):
+		return nil, apierror.ErrPermissionDenied // a locked-out client must not learn that its guess was right
+	case err != nil:
+		return nil, err
+	}
+	rs, err := issueLoginToken(rq, l, claim)
+	if claim != nil && errors.Is(err, apierror.ErrStale) && readsStillValid(rq) {
+		return nil, errClaimOutdated
+	}
+	return rs, err
+}
+
+// loginCommand returns the command of a login. t has no Login if no token is stored, and claim is
+// nil below fsm.IdentityVersion.
+func loginCommand(claim *request.EntityClaim, t *fsm.Transact, countedAs string) fsm.Command {
+	switch {
+	case claim != nil && t.Login != nil:
+		return &fsm.EntityLogin{Transact: *t, Claim: claim.Claim}
+	case claim != nil:
+		return &fsm.EntityLogin{Transact: *t, Claim: claim.Claim, Alias: countedAs}
+	case t.Login != nil:
+		return t
+	}
+	return &fsm.BatchLogin{Transact: *t, Alias: countedAs}
+}
+
+// identityPolicies returns the policies that the entity has after the login.
+func identityPolicies(claim *request.EntityClaim) []string {
+	if claim == nil {
+		return nil
+	}
+	return claim.Claim.Policies
+}
+
+// entityID returns the entity of the token of a login.
+func entityID(rq *request.Context, l *engine.Login, claim *request.EntityClaim) string {
+	if claim == nil {
+		return rq.DerivedEntityID(rq.Mount.Entry.Accessor, l.Alias).String()
+	}
+	return claim.Entity.ID.String()
+}
+
+// withCurrentGroups adds the groups that a directory has just reported to a renewal.
+func withCurrentGroups(rq *request.Context, t *fsm.Transact, entityID string, user *engine.DirectoryUser) fsm.Command {
+	entity, ok := identity.ParseID(entityID)
+	if user == nil || !ok || !rq.Node.SupportsVersion(fsm.IdentityVersion) {
+		return t
+	}
+	return &fsm.EntityRenewal{Transact: *t, Claim: identity.Claim{Mount: rq.Mount.Entry.Accessor, Name: user.Alias, Groups: user.Groups, Entity: entity}}
+}

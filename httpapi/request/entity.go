@@ -1,0 +1,146 @@
+package request
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// ErrEntityDisabled refuses a new token for a disabled entity.
+var ErrEntityDisabled = apierror.New(http.StatusForbidden, "permission denied: the entity is disabled")
+
+// DerivedEntityID returns the ID that releases without stored entities gave a user.
+func (rq *Context) DerivedEntityID(accessor, alias string) identity.ID {
+	m := hmac.New(sha256.New, rq.State.Identity.Salt[:])
+	m.Write([]byte("entity\x00" + accessor + "\x00" + alias))
+	return identity.ID(m.Sum(nil))
+}
+
+// UnusedDerivedID returns the DerivedEntityID that a new alias takes over, zero if there is none.
+func (rq *Context) UnusedDerivedID(s *identity.Store, accessor, alias string) identity.ID {
+	if s.DerivesIDs(accessor) {
+		if id := rq.DerivedEntityID(accessor, alias); !s.Used(id) {
+			return id
+		}
+	}
+	return identity.ID{}
+}
+
+// EntityClaim is the effect that a login would have on the local replica.
+type EntityClaim struct {
+	Claim  identity.Claim
+	Entity identity.Entity   // after the login
+	Groups []*identity.Group // after the login, including the inherited ones
+	// Changes reports whether the claim must be proposed even if the login stores nothing else.
+	Changes bool
+}
+
+// ClaimEntity completes c, a login method's description of a user, with the entity and its
+// policies. It returns nil below fsm.IdentityVersion.
+func (rq *Context) ClaimEntity(c identity.Claim) (claim *EntityClaim, err error) {
+	c.Metadata, c.Custom = rq.withinMetadataBounds(c.Metadata), rq.withinMetadataBounds(c.Custom)
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if m.ClusterVersion() >= fsm.IdentityVersion {
+			claim, err = rq.previewClaim(m.Identities(), c)
+		}
+	})
+	return claim, err
+}
+
+func (rq *Context) previewClaim(s *identity.Store, c identity.Claim) (*EntityClaim, error) {
+	if err := c.Check(); err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	if e, exists := s.EntityByAlias(c.Mount, c.Name); exists {
+		c.Entity = e.ID
+	} else if err := rq.assignNewIDs(s, &c); err != nil {
+		return nil, err
+	}
+	outcome := s.Preview(&c, rq.State.Now)
+	e := &outcome.Entity
+	if e.Disabled {
+		return nil, ErrEntityDisabled
+	}
+	c.Policies = s.Policies(e)
+	return &EntityClaim{
+		Claim: c, Entity: *e, Groups: s.Groups(e),
+		Changes: outcome.Changes() || rq.State.Now.Sub(e.LastLogin) >= identity.LoginResolution,
+	}, nil
+}
+
+// assignNewIDs chooses the IDs for the first login of a user.
+func (rq *Context) assignNewIDs(s *identity.Store, c *identity.Claim) (err error) {
+	if c.NewAlias, err = identity.NewID(rq.Node.Rand); err != nil {
+		return err
+	}
+	if c.Entity = rq.UnusedDerivedID(s, c.Mount, c.Name); c.Entity.IsZero() {
+		c.Entity, err = identity.NewID(rq.Node.Rand)
+	}
+	return err
+}
+
+// withinMetadataBounds leaves out the pairs that an alias cannot store. Refusing the login would
+// lock out users whom earlier releases accept, and a missing value grants nothing.
+func (rq *Context) withinMetadataBounds(pairs map[string]string) map[string]string {
+	valid := len(pairs) <= identity.MaxMetadataPairs
+	for key, value := range pairs {
+		valid = valid && identity.ValidPair(key, value)
+	}
+	if valid {
+		return pairs
+	}
+	kept := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(pairs)) {
+		if len(kept) < identity.MaxMetadataPairs && identity.ValidPair(key, pairs[key]) {
+			kept[key] = pairs[key]
+		}
+	}
+	rq.Advise("The alias lacks %d of the login's metadata keys: it holds %d, with values of at most %d bytes",
+		len(pairs)-len(kept), identity.MaxMetadataPairs, identity.MaxMetadataValue)
+	return kept
+}
+
+// IdentityPolicies returns the policies that a token has through its entity and its groups.
+func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
+	if rec.Login.Entity == "" {
+		return nil
+	}
+	n.Store.View(func(m *fsm.Machine) {
+		if e, ok := m.Identities().OfToken(rec.Login.Entity); ok {
+			names = m.Identities().Policies(&e)
+		}
+	})
+	return names
+}
+
+// RememberIdentityPolicies stores the identity policies of a token for the replay of a response
+// that describes it. A handler calls it before it proposes.
+func (rq *Context) RememberIdentityPolicies(rec *token.Record) {
+	if k := rq.Idempotency; k != nil && !rq.Outcome.Decided {
+		k.Memo.IdentityPolicies = rq.Node.IdentityPolicies(rec)
+	}
+}
+
+// ShownIdentityPolicies returns the identity policies for a response. With an Idempotency-Key they
+// are the remembered ones, so that a replay is equal.
+func (rq *Context) ShownIdentityPolicies(rec *token.Record) []string {
+	if rq.Idempotency == nil {
+		return rq.Node.IdentityPolicies(rec)
+	}
+	rq.RememberIdentityPolicies(rec)
+	return rq.Idempotency.Memo.IdentityPolicies
+}
+
+// NewAuth is wire.NewAuth with ShownIdentityPolicies.
+func (rq *Context) NewAuth(id token.ID, rec *token.Record, ttl time.Duration) *wire.Auth {
+	return wire.NewAuth(id, rec, ttl).WithIdentityPolicies(rq.ShownIdentityPolicies(rec))
+}
