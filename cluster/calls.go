@@ -29,6 +29,11 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallLeave:      n.raft.RequireMember(n.members.ServeLeave),
 		rpc.CallPreselect:  n.preselect.Serve,
 		rpc.CallGatherUses: n.uses.ServeGather,
+
+		rpc.CallRotateSealKey: n.raft.RequireMember(n.sealKeys.serveRotate),
+		rpc.CallStoreSealKey:  n.sealKeys.serveStore,
+		rpc.CallFetchSealKey:  n.sealKeys.serveFetch,
+		rpc.CallSealStatus:    n.raft.RequireMember(n.sealKeys.serveStatus),
 	}
 	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.backup.ServeRestoreStream}
 }

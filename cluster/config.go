@@ -45,7 +45,9 @@ type Config struct {
 	// SealKey is the seal key of a cluster that this node creates. If it is zero, Init generates
 	// one. An existing cluster ignores it.
 	SealKey seal.Key
-	Tune    Tuning
+	// Seal holds the key services that encrypt the keys in DataDir. The default has none.
+	Seal *seal.Keeper
+	Tune Tuning
 	// LeaderTask, if set, runs on its own goroutine while this node leads. It must return soon
 	// after ctx ends. The task of a later term starts without waiting for it.
 	LeaderTask func(ctx context.Context, n *Node)
@@ -128,6 +130,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Rand == nil {
 		c.Rand = rand.Reader
+	}
+	if c.Seal == nil {
+		c.Seal = seal.NewKeeper(nil, nil, c.Rand)
 	}
 	if c.Join.HTTP == nil {
 		c.Join.HTTP = &http.Client{Timeout: 5 * time.Second}

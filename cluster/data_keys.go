@@ -58,7 +58,7 @@ func (kr *dataKeyRotator) newDataKeyReason() string {
 		return ""
 	case len(r.Keys) == 0:
 		return "the keyring is empty"
-	case r.Last().Seal != kr.peers.tls.SealKey().ID():
+	case r.Last().Seal != kr.peers.tls.SealKeys().Following(r).Current.ID():
 		return "the last key is sealed under another seal key"
 	case r.Due(token.InstantOf(kr.cfg.Now())):
 		return "the last key is older than the rotation interval"
@@ -100,7 +100,7 @@ func (kr *dataKeyRotator) monitorSealKey() {
 // cannot decrypt the backups.
 func (kr *dataKeyRotator) warnOfUnusedSealKey() {
 	if given := kr.cfg.SealKey; !given.IsZero() && given != kr.peers.tls.SealKey() {
-		kr.cfg.Logger.Warn("seal_key_file has no effect: the cluster was initialized with another seal key, and its snapshots need that key. " +
+		kr.cfg.Logger.Warn("seal_key_file has no effect: the cluster was initialized with another seal key or has rotated it, and its snapshots need that key. " +
 			"Save the key that `grove operator seal-key` prints, or initialize a new cluster with this file")
 	}
 }

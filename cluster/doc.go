@@ -22,7 +22,8 @@
 //
 // Node is a facade. wiring.go creates its components and lists their background loops. This package
 // has the life cycle of a node (init, join, start, recovery), read indexes, leadership transfer,
-// and the rotation of the CA and the data keys. The sub-packages are, from the top down:
+// and the rotation of the CA, the seal key and the data keys. The sub-packages are, from the top
+// down:
 //
 //	membership     adding, promoting and removing servers; autopilot
 //	backup         operators' snapshots: save, restore, schedules
@@ -41,7 +42,7 @@
 //	peertls, pki   the cluster port, mutual TLS, certificates
 //	raftlog        the log and the votes on disk
 //	snapshotstore  Raft's snapshots on disk
-//	seal           the seal key and the data keys
+//	seal           the seal key, its envelope, and the data keys
 //	task, disk     helpers for goroutines and files
 //
 // # Bounds

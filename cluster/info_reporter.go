@@ -28,6 +28,7 @@ type infoReporter struct {
 	identity *identityStore
 	votes    *voteGuard
 	acks     *rafttransport.Acknowledgements
+	seal     *sealMigration
 }
 
 // serveInfo returns this node's Info and records addr as the caller's address.
@@ -45,7 +46,7 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.clusterID(), Incarnation: ir.identity.incarnation()},
 		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
 		Clock: ir.cfg.Now().UnixNano(), ClusterVersion: fsm.ClusterVersion,
-		Memory: ir.cfg.Memory,
+		Memory: ir.cfg.Memory, Seal: ir.seal.current(),
 	}
 	if s := ir.peers.tls.Current(); s != nil {
 		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}

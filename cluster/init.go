@@ -37,14 +37,21 @@ func (n *Node) Init(ctx context.Context, c fsm.Initialize) error {
 
 func errInitialized() error { return fsm.Errorf(fsm.Invalid, "Vault is already initialized") }
 
-// addFirstDataKey creates the keyring of a new cluster, so that encryption works as soon as Init
-// returns.
+// addFirstDataKey creates the keyring of a new cluster, so that encryption works and snapshots
+// carry the wrapped seal key as soon as Init returns.
 func (n *Node) addFirstDataKey(ctx context.Context) error {
 	k, err := n.keys.keyring.Mint()
 	if err != nil || k.Term != 1 {
 		return err
 	}
-	return n.proposeAndWait(ctx, &fsm.AddKey{Key: k})
+	if err := n.proposeAndWait(ctx, &fsm.AddKey{Key: k}); err != nil {
+		return err
+	}
+	c, err := n.sealKeys.wrappedKeyUpdate()
+	if c == nil {
+		return err
+	}
+	return n.proposeAndWait(ctx, c)
 }
 
 // proposeAndWait returns when the local replica has applied c. A refusal is an error.

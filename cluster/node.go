@@ -57,6 +57,10 @@ type Node struct {
 	ca      *caService
 	keys    *dataKeyRotator
 
+	// The seal key, and its protection on this node.
+	sealKeys      *sealKeyService
+	sealMigration *sealMigration
+
 	// Backups and checks of the state.
 	backup  *backup.Service
 	checker *consistency.Checker
@@ -64,9 +68,12 @@ type Node struct {
 
 // Open starts a node. An existing member resumes. A new node waits for Init or Join, or joins
 // automatically if Config.Join has addresses. Open fails if the data directory belongs to another
-// node or is not writable, or if the address is in use.
+// node or is not writable, if the address is in use, or if Unseal fails.
 func Open(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if err := Unseal(context.Background(), cfg.DataDir, cfg.Seal); err != nil {
 		return nil, err
 	}
 	id, err := loadIdentity(cfg.DataDir, cfg.NodeID, cfg.Rand)
@@ -85,6 +92,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("cluster address: %w", err)
 	}
 	disk.RemoveLeftovers(cfg.DataDir, backup.SpoolPattern, "*"+disk.TempPattern)
+	n.sealMigration = newSealMigration(n.tasks.Context(), n.cfg, n.peers.tls)
 	if err := n.startComponents(l); err != nil {
 		l.Close()
 		return nil, err

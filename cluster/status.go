@@ -9,7 +9,7 @@ import (
 // Status returns this node's local view of the cluster. It works without a quorum and before the
 // node is in a cluster.
 func (n *Node) Status() fsm.ClusterStatus {
-	st := fsm.ClusterStatus{NodeID: n.raft.ID(), Release: n.cfg.Advertise.Version, StateAge: n.stateAge()}
+	st := fsm.ClusterStatus{NodeID: n.raft.ID(), Release: n.cfg.Advertise.Version, StateAge: n.stateAge(), Seal: n.sealMigration.current()}
 	r := n.raft.Get()
 	if r == nil {
 		return st

@@ -34,7 +34,7 @@ import (
 func (n *Node) loadCredentials(id identity) (err error) {
 	n.peers.tls, err = peertls.Load(peertls.Config{
 		DataDir: n.cfg.DataDir, Now: n.cfg.Now, Rand: n.cfg.Rand, CertificateLife: n.cfg.Tune.CertificateLife,
-		ClusterKey: n.cfg.Join.Key, SealKey: n.cfg.SealKey,
+		ClusterKey: n.cfg.Join.Key, SealKey: n.cfg.SealKey, Seal: n.cfg.Seal,
 		CheckIncarnation: func(name pki.Name) error { return n.members.CheckIncarnation(name) },
 	}, peertls.Owner{NodeID: id.NodeID, ClusterID: id.ClusterID, Bootstrapping: id.Bootstrapping})
 	return err
@@ -72,6 +72,8 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(n.runner.verifyClusterID)
 	n.tasks.Go(n.ca.followRotation)
 	n.tasks.Go(n.keys.monitorSealKey)
+	n.tasks.Go(func() { n.sealKeys.followRotation(n.tasks.Context()) })
+	n.tasks.Go(func() { n.sealMigration.run(n.tasks.Context(), n.replica) })
 	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
 	if !n.cfg.Tune.NoGossip {
 		n.peers.gossip.Start(n.identity.current.ClusterID)
@@ -85,6 +87,7 @@ func (n *Node) startLeaderLoops(ctx context.Context, r *raft.Raft) {
 	n.tasks.Go(func() { n.members.RaiseClusterVersion(ctx, r) })
 	n.tasks.Go(func() { n.backup.RunSchedules(ctx) })
 	n.tasks.Go(func() { n.keys.rotateDataKeys(ctx) })
+	n.tasks.Go(func() { n.sealKeys.publishWrappedKey(ctx) })
 	n.tasks.Go(func() { n.uses.WriteBatches(ctx) })
 	if n.cfg.LeaderTask != nil {
 		n.tasks.Go(func() { n.cfg.LeaderTask(ctx, n) })
@@ -171,7 +174,11 @@ func (n *Node) wireServices() {
 	}
 	n.keys = &dataKeyRotator{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, proposer: n.proposer,
-		keyring: seal.New(n.View, n.peers.tls.SealKey, n.cfg.Rand),
+		keyring: seal.NewWithKeys(n.View, n.peers.tls.SealKeys, n.cfg.Rand),
+	}
+	n.sealKeys = &sealKeyService{
+		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft, leader: n.leader,
+		members: n.members, proposer: n.proposer, callMembers: n.ca.callMembers,
 	}
 }
 
@@ -193,6 +200,7 @@ func (n *Node) newBackupService() *backup.Service {
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir,
 		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
+		AdoptKeys: func(ctx context.Context, m *fsm.Machine) error { return n.sealKeys.adoptKeys(ctx, m) },
 	})
 }
 
@@ -205,7 +213,7 @@ func (n *Node) wireLifecycle() {
 	votes.joinIndex.Store(n.identity.current.JoinIndex)
 	n.reporter = &infoReporter{
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft,
-		members: n.members, identity: n.identity, votes: votes, acks: acks,
+		members: n.members, identity: n.identity, votes: votes, acks: acks, seal: n.sealMigration,
 	}
 	n.leaderLoop = &leaderLoop{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, leader: n.leader, clocks: n.clocks,

@@ -26,6 +26,7 @@ type ClusterStatus struct {
 	// StateAge bounds how far the local state is behind: it holds every write that was acknowledged
 	// more than StateAge ago. It is UnknownAge until the node has caught up after its start.
 	StateAge time.Duration
+	Seal     NodeSeal
 }
 
 // UnknownAge is the StateAge of a node whose state may be of any age. It exceeds every limit.

@@ -65,6 +65,7 @@ import (
 //   - IdentityVersion: the state has entities and groups, and logins create them. A child has the
 //     entity of its parent; raising the version gives it to the existing children.
 //   - MFAVersion: TOTP methods, login enforcements and the secrets of entities exist.
+//   - SealVersion: the keyring may hold the wrapped seal key, and RotateSealKey replaces the seal key.
 const ClusterVersion = 5
 
 // FilterVersion is the cluster version that commands with a token filter need.

@@ -195,6 +195,10 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindAddKey, func(*largeState) Command {
 		return &AddKey{Key: keyring.Key{Term: 1, Cluster: "c", Seal: keyring.SealID{1}, Sealed: []byte("k")}}
 	}},
+	{KindRotateSealKey, func(c *largeState) Command {
+		return &RotateSealKey{Keys: c.m.Keyring().Keys, Next: keyring.Key{Term: 2, Seal: keyring.SealID{1}, Sealed: []byte("k")}}
+	}},
+	{KindPutWrappedSealKey, func(*largeState) Command { return &PutWrappedSealKey{} }},
 	{KindPutKeyRotation, func(c *largeState) Command { return &PutKeyRotation{Caller: c.as(c.root)} }},
 	{KindByBatch, func(c *largeState) Command {
 		o, err := NewByBatch(&BatchToken{Path: "auth/crowded/login", Created: c.at, TTL: time.Hour, Issued: c.m.StateVersion()}, &DeletePolicy{Caller: Caller{Epoch: c.m.Epoch()}, Name: "p"})

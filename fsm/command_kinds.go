@@ -57,6 +57,9 @@ const (
 	KindBatchLogin     Kind = 103
 	KindIssueBatch     Kind = 104
 
+	KindRotateSealKey     Kind = 220
+	KindPutWrappedSealKey Kind = 221
+
 	KindBeginLease       Kind = 110
 	KindCommitLease      Kind = 111
 	KindAbandonLease     Kind = 112
@@ -167,6 +170,9 @@ var commandTypes = map[Kind]func() Command{
 	KindByBatch:           func() Command { return new(ByBatch) },
 	KindBatchLogin:        func() Command { return new(BatchLogin) },
 	KindIssueBatch:        func() Command { return new(IssueBatch) },
+
+	KindRotateSealKey:     func() Command { return new(RotateSealKey) },
+	KindPutWrappedSealKey: func() Command { return new(PutWrappedSealKey) },
 
 	KindBeginLease:       func() Command { return new(BeginLease) },
 	KindCommitLease:      func() Command { return new(CommitLease) },

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"errors"
-	"reflect"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -21,7 +20,7 @@ func (s *dataKeys) init(*Machine) { s.ring = &keyring.Ring{} }
 func (s *dataKeys) includes(other *dataKeys) bool {
 	last := other.ring.Last()
 	k, _ := s.ring.Key(last.Term)
-	return reflect.DeepEqual(k, last)
+	return k.SameTerm(last)
 }
 
 // AddKey adds the data key of the next term to the keyring. The proposer has sealed it; apply sets

@@ -30,6 +30,8 @@ type (
 	Cluster = clusterapi.Cluster
 	// Trust manages the credentials for TLS between nodes.
 	Trust = clusterapi.Trust
+	// Seals manages the seal key of the cluster.
+	Seals = clusterapi.Seals
 	// Autopilot reports the health of the members.
 	Autopilot = clusterapi.Autopilot
 	// Snapshots saves, restores and verifies the replicated state.
@@ -55,6 +57,9 @@ type Operations struct {
 	// RootKeyFile receives the one-time key for root token generation. It must be protected like
 	// the node's data directory.
 	RootKeyFile string
+	// SealRootKey, if set, turns the key into the content of RootKeyFile.
+	SealRootKey func(key []byte) ([]byte, error)
+	Seals       Seals
 }
 
 // Config configures New. Only Store and Cluster are required.

@@ -61,7 +61,8 @@ func New(cfg Config) (http.Handler, error) {
 		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,
 		Genesis: cfg.Genesis, Version: cfg.Version, LoginRates: ro.limits.loginRates,
 		CertificateEnds: cfg.CertificateEnds,
-		RootGeneration:  clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile},
+		Seals:           cfg.Seals,
+		RootGeneration:  clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
 	}
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) { cluster.CollectMetrics(node, yield) })
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)

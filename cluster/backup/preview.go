@@ -29,6 +29,9 @@ func (svc *Service) Preview(ctx context.Context, body io.Reader, force bool) (re
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return report, err
 	}
+	if err := svc.adoptKeys(ctx, m, force); err != nil {
+		return report, fsm.Errorf(fsm.Invalid, "%v", err)
+	}
 	svc.cfg.Replica.View(func(now *fsm.Machine) {
 		if err = checkRestorable(m, now, force); err == nil {
 			report = m.MergeConfiguration(now)

@@ -45,6 +45,9 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bo
 	if _, err := svc.cfg.ConfirmLeadership(ctx); err != nil {
 		return fsm.RestoreReport{}, rpc.ErrNotLeader
 	}
+	if err := svc.adoptKeys(ctx, m, force); err != nil {
+		return fsm.RestoreReport{}, err
+	}
 	if !svc.cfg.TransferLock.TryLock() {
 		return fsm.RestoreReport{}, rpc.ErrBusy
 	}
@@ -54,6 +57,17 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bo
 	resume := svc.cfg.Proposer.Pause(ctx)
 	defer resume()
 	return svc.replaceState(ctx, r, m, force, resume)
+}
+
+// adoptKeys prepares the data keys of a snapshot, which only a forced restore takes from it.
+func (svc *Service) adoptKeys(ctx context.Context, m *fsm.Machine, force bool) error {
+	if !force {
+		return nil
+	}
+	if err := svc.cfg.AdoptKeys(ctx, m); err != nil {
+		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
+	}
+	return nil
 }
 
 // readSnapshot decodes and verifies a whole file.

@@ -58,6 +58,8 @@ type Config struct {
 	// configuration and leadership transfers.
 	MembershipLock sync.Locker
 	TransferLock   *sync.Mutex
+	// AdoptKeys makes the data keys of a snapshot readable in this cluster, if that is possible.
+	AdoptKeys func(context.Context, *fsm.Machine) error
 }
 
 // Service saves and restores snapshots for operators.

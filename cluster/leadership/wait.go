@@ -148,7 +148,7 @@ func (l *Tracker) Call(ctx context.Context, kind byte, arg []byte) ([]byte, erro
 			return out, nil
 		case errors.As(err, &refused):
 			return nil, fsm.Errorf(fsm.Invalid, "%s", refused)
-		case !rpc.NotApplied(err) && kind != rpc.CallTrust && kind != rpc.CallRotate && kind != rpc.CallCheckAll:
+		case !rpc.NotApplied(err) && kind != rpc.CallTrust && kind != rpc.CallRotate && kind != rpc.CallCheckAll && kind != rpc.CallSealStatus:
 			return nil, fsm.Errorf(fsm.OutcomeUnknown, "%v", err)
 		}
 		l.WaitForChange(ctx, leaderCtx)

@@ -29,6 +29,8 @@ type Info struct {
 	ClusterVersion uint32 `json:"cluster_version"`
 	// Memory is the memory of the node in bytes, 0 if it is unknown.
 	Memory int64 `json:"memory,omitempty"`
+	// Seal says how the node stores its keys.
+	Seal fsm.NodeSeal `json:"seal,omitzero"`
 	JoinInfo
 }
 

@@ -1,6 +1,7 @@
 package peertls
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/tls"
 	"fmt"
@@ -24,6 +25,8 @@ type Config struct {
 	ClusterKey string
 	// SealKey is the seal key that Bootstrap uses. If it is zero, Bootstrap generates one.
 	SealKey seal.Key
+	// Seal encrypts the stored credentials. It is nil without a seal.
+	Seal *seal.Keeper
 	// CheckIncarnation returns an error if the peer with this certificate name was replaced.
 	CheckIncarnation func(pki.Name) error
 }
@@ -56,6 +59,9 @@ type State struct {
 
 // Load reads the credentials of a data directory. A node that is not in a cluster may have none.
 func Load(cfg Config, id Owner) (*Store, error) {
+	if cfg.Seal == nil {
+		cfg.Seal = new(seal.Keeper)
+	}
 	t := &Store{cfg: cfg}
 	if cfg.ClusterKey != "" {
 		var err error
@@ -63,7 +69,7 @@ func Load(cfg Config, id Owner) (*Store, error) {
 			return nil, err
 		}
 	}
-	c, err := pki.Load(cfg.DataDir)
+	c, err := pki.Open(context.Background(), cfg.DataDir, cfg.Seal)
 	switch {
 	case err != nil:
 		return nil, err
@@ -118,7 +124,7 @@ func (t *Store) UpdateBundle(b pki.Bundle) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.current.Load()
-	c := now.WithBundle(b)
+	c := now.WithBundle(b.WithSealKeys(now.Bundle.SealKeys())) // they may have changed since b was made
 	if c.RenewalDue(t.cfg.Now()) {
 		var err error
 		if c, err = c.Renew(t.cfg.Rand, t.cfg.Now(), t.cfg.CertificateLife); err != nil {
@@ -162,7 +168,7 @@ func (t *Store) HeldAuthorities() []pki.Authority {
 
 // store saves and activates credentials. The caller holds t.mu.
 func (t *Store) store(c *pki.Credentials) error {
-	if err := c.Save(t.cfg.DataDir); err != nil {
+	if err := c.SaveSealed(t.cfg.DataDir, t.cfg.Seal); err != nil {
 		return err
 	}
 	return t.activate(c)
@@ -180,6 +186,36 @@ func (t *Store) SealKey() seal.Key {
 		return s.Bundle.SealKey
 	}
 	return seal.Key{}
+}
+
+// SealKeys returns all seal keys of the node, or zero if it has no credentials.
+func (t *Store) SealKeys() seal.Keys {
+	if s := t.current.Load(); s != nil {
+		return s.Bundle.SealKeys()
+	}
+	return seal.Keys{}
+}
+
+// UpdateSealKeys stores the result of update, if it has another current key or other pending ones.
+// The node must have credentials.
+func (t *Store) UpdateSealKeys(update func(seal.Keys) seal.Keys) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.current.Load()
+	held := now.Bundle.SealKeys()
+	next := update(held)
+	if next.Current == held.Current && slices.Equal(next.Pending, held.Pending) {
+		return nil
+	}
+	return t.store(now.WithBundle(now.Bundle.WithSealKeys(next)))
+}
+
+// Rewrite stores the credentials again, with the present envelope key. The node must have
+// credentials.
+func (t *Store) Rewrite() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.current.Load().SaveSealed(t.cfg.DataDir, t.cfg.Seal)
 }
 
 // ClusterID returns the cluster named in the credentials, or "" if there are none.

@@ -20,8 +20,22 @@ type Bundle struct {
 	Version     uint64
 	Authorities []Authority
 	Issuer      int // index of the authority that signs new certificates
-	// SealKey encrypts the cluster's data keys. No rotation changes it.
+	// SealKey encrypts the cluster's data keys. A rotation of the authorities does not change it.
 	SealKey seal.Key
+	// pendingSealKeys and retiredSealKeys are the other parts of seal.Keys.
+	pendingSealKeys, retiredSealKeys []seal.Key
+}
+
+// SealKeys returns all seal keys of the bundle.
+func (b *Bundle) SealKeys() seal.Keys {
+	return seal.Keys{Current: b.SealKey, Pending: b.pendingSealKeys, Retired: b.retiredSealKeys}
+}
+
+// WithSealKeys returns the bundle with other seal keys.
+func (b *Bundle) WithSealKeys(keys seal.Keys) Bundle {
+	next := *b
+	next.SealKey, next.pendingSealKeys, next.retiredSealKeys = keys.Current, keys.Pending, keys.Retired
+	return next
 }
 
 // Issuing returns the authority that signs new certificates.
@@ -39,7 +53,8 @@ func (b *Bundle) Find(f Fingerprint) (Authority, bool) {
 
 // WithAuthorities returns the bundle of a later version. New authorities have no key yet.
 func (b *Bundle) WithAuthorities(version uint64, certificates [][]byte, issuer int) (Bundle, error) {
-	next := Bundle{Version: version, Issuer: issuer, SealKey: b.SealKey}
+	next := *b
+	next.Version, next.Issuer, next.Authorities = version, issuer, nil
 	for _, der := range certificates {
 		c, err := x509.ParseCertificate(der)
 		if err != nil {

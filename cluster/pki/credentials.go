@@ -4,16 +4,11 @@ import (
 	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
-	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
@@ -115,15 +110,17 @@ type (
 		Key         []byte `json:"key,omitempty"`
 	}
 	grantJSON struct {
-		Format      int             `json:"format_version"`
-		ClusterID   string          `json:"cluster_id"`
-		NodeID      string          `json:"node_id"`
-		Incarnation string          `json:"birth,omitempty"`
-		Certificate []byte          `json:"certificate"`
-		Version     uint64          `json:"trust_version"`
-		Authorities []authorityJSON `json:"authorities"`
-		Issuer      int             `json:"issuer"`
-		SealKey     []byte          `json:"seal_key,omitempty"`
+		Format          int             `json:"format_version"`
+		ClusterID       string          `json:"cluster_id"`
+		NodeID          string          `json:"node_id"`
+		Incarnation     string          `json:"birth,omitempty"`
+		Certificate     []byte          `json:"certificate"`
+		Version         uint64          `json:"trust_version"`
+		Authorities     []authorityJSON `json:"authorities"`
+		Issuer          int             `json:"issuer"`
+		SealKey         []byte          `json:"seal_key,omitempty"`
+		PendingSealKeys [][]byte        `json:"pending_seal_keys,omitempty"`
+		RetiredSealKeys [][]byte        `json:"retired_seal_keys,omitempty"`
 	}
 	fileJSON struct {
 		grantJSON
@@ -136,6 +133,7 @@ func (c *Credentials) grant() grantJSON {
 	g := grantJSON{
 		Format: formatVersion, ClusterID: c.Name.Cluster, NodeID: c.Name.Node, Incarnation: c.Name.Incarnation, Certificate: c.Certificate.Raw,
 		Version: c.Bundle.Version, Issuer: c.Bundle.Issuer, SealKey: c.Bundle.SealKey[:],
+		PendingSealKeys: encodeSealKeys(c.Bundle.pendingSealKeys), RetiredSealKeys: encodeSealKeys(c.Bundle.retiredSealKeys),
 	}
 	for _, a := range c.Bundle.Authorities {
 		j := authorityJSON{Certificate: a.Certificate.Raw}
@@ -179,7 +177,28 @@ func (g grantJSON) credentials(seed []byte) (*Credentials, error) {
 		return nil, fmt.Errorf("seal key: %d bytes, want %d", len(g.SealKey), seal.KeyLength)
 	}
 	c.Bundle.SealKey = seal.Key(g.SealKey)
-	return c, nil
+	if c.Bundle.pendingSealKeys, err = decodeSealKeys(g.PendingSealKeys); err != nil {
+		return nil, err
+	}
+	c.Bundle.retiredSealKeys, err = decodeSealKeys(g.RetiredSealKeys)
+	return c, err
+}
+
+func encodeSealKeys(keys []seal.Key) (stored [][]byte) {
+	for _, k := range keys {
+		stored = append(stored, k[:])
+	}
+	return stored
+}
+
+func decodeSealKeys(stored [][]byte) (keys []seal.Key, err error) {
+	for _, b := range stored {
+		if len(b) != seal.KeyLength {
+			return nil, fmt.Errorf("seal key: %d bytes, want %d", len(b), seal.KeyLength)
+		}
+		keys = append(keys, seal.Key(b))
+	}
+	return keys, nil
 }
 
 func keyOfSeed(seed []byte) (ed25519.PrivateKey, error) {
@@ -206,46 +225,4 @@ func (c *Credentials) validate() error {
 		err = fmt.Errorf("the certificate belongs to node %q of cluster %q, want %q of %q", n.Node, n.Cluster, c.Name.Node, c.Name.Cluster)
 	}
 	return err
-}
-
-// credentialsFile returns the path of the credentials file in a data directory.
-func credentialsFile(dir string) string { return filepath.Join(dir, "credentials.json") }
-
-// Load reads the credentials in a data directory, and returns nil if there are none. It refuses a
-// damaged file, and a file that other users may read or write.
-func Load(dir string) (*Credentials, error) {
-	name := credentialsFile(dir)
-	st, err := os.Stat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("credentials: %w", err)
-	}
-	if mode := st.Mode().Perm(); mode&0o077 != 0 {
-		return nil, fmt.Errorf("credentials: %s has mode %04o, which lets other users access its keys: want 0600", name, mode)
-	}
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return nil, fmt.Errorf("credentials: %w", err)
-	}
-	var f fileJSON
-	err = json.Unmarshal(b, &f)
-	var c *Credentials
-	if err == nil {
-		c, err = f.credentials(f.Key)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("credentials: %s is damaged (restore the file, or remove the node from the cluster and join it again with an empty data directory): %w", name, err)
-	}
-	return c, nil
-}
-
-// Save writes the file atomically, readable by its owner only.
-func (c *Credentials) Save(dir string) error {
-	b, err := json.MarshalIndent(fileJSON{grantJSON: c.grant(), Key: c.Key.Seed()}, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encoding credentials: %w", err)
-	}
-	return disk.WriteFile(credentialsFile(dir), append(b, '\n'))
 }

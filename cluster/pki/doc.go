@@ -4,8 +4,9 @@
 // Contract:
 //   - A certificate names one node of one cluster. Verify accepts it only if an authority of that
 //     cluster signed it. No other trust exists.
-//   - A private key leaves the process in two ways only: Credentials.Save writes it to a file with
-//     mode 0600, and Grant passes the authority's key to a new member.
+//   - A private key leaves the process in two ways only: Credentials.SaveSealed writes it to a file
+//     with mode 0600, encrypted if the node has a seal, and Grant passes the authority's key to a
+//     new member.
 //   - A join token or a cluster key is never sent. Both sides derive a key pair from it and prove
 //     its possession with TLS.
 //

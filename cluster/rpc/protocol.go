@@ -33,6 +33,11 @@ const (
 
 	CallGatherUses byte = 26
 
+	CallRotateSealKey byte = 40
+	CallStoreSealKey  byte = 41
+	CallFetchSealKey  byte = 42
+	CallSealStatus    byte = 43
+
 	statusOK        byte = 0
 	statusNotLeader byte = 1 // not executed
 	statusRefused   byte = 2 // not executed; the payload is the reason

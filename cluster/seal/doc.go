@@ -7,12 +7,23 @@
 // stays readable. The cipher is XChaCha20-Poly1305 with random nonces of 192 bits, so no nonce
 // counter is needed.
 //
-// A Keyring is safe for concurrent use.
+// A node with a seal block stores its seal key only in an Envelope:
+//
+//	key service ─wraps─► envelope key ─► credentials.json: seal key ─► data keys ─► secrets
+//
+// The replicated state holds the seal key in an envelope, too, so that a snapshot and the key
+// service suffice for a restore.
+//
+// A Keyring and a Keeper are safe for concurrent use.
 //
 // # Decisions
 //
 // The seal key is part of the credentials that members hand to a new node, and rotating the
 // cluster's authority does not change it. Keys derived from the authority would be lost with its
 // rotation. A key for each node is not possible, because every node must read every ciphertext.
-// After restoring another cluster's snapshot, the leader adds a term that its nodes can read.
+// Restoring another cluster's snapshot re-encrypts its data keys with this cluster's seal key. If
+// the snapshot's seal key is not available, the leader adds a term that its nodes can read.
+//
+// The service wraps an envelope key and not the credentials themselves, because a serving node
+// rewrites them for each new certificate and must not depend on the service.
 package seal

@@ -25,9 +25,9 @@ var ErrNotSealed = errors.New("the data was not sealed by this cluster for this 
 // Keyring seals and opens data with the data keys of the replicated state. It caches the decrypted
 // data keys in memory.
 type Keyring struct {
-	view    func(func(*fsm.Machine))
-	sealKey func() Key // the seal key of this node; zero if it has none yet
-	random  io.Reader
+	view     func(func(*fsm.Machine))
+	sealKeys func() Keys // the seal keys of this node; zero if it has none yet
+	random   io.Reader
 
 	mu            sync.Mutex
 	cachedRing    *keyring.Ring // the ring that opened belongs to
@@ -38,7 +38,12 @@ type Keyring struct {
 // New makes a Keyring. view gives access to the replicated state; own returns the seal key of the
 // node.
 func New(view func(func(*fsm.Machine)), own func() Key, random io.Reader) *Keyring {
-	return &Keyring{view: view, sealKey: own, random: random}
+	return NewWithKeys(view, func() Keys { return Keys{Current: own()} }, random)
+}
+
+// NewWithKeys is New for a node whose seal key can be rotated.
+func NewWithKeys(view func(func(*fsm.Machine)), held func() Keys, random io.Reader) *Keyring {
+	return &Keyring{view: view, sealKeys: held, random: random}
 }
 
 // currentRing returns the ring of the local replica.
@@ -99,22 +104,21 @@ func additionalData(head, context []byte) []byte {
 
 // Mint makes the data key of the next term.
 func (k *Keyring) Mint() (keyring.Key, error) {
-	var next keyring.Key
-	k.view(func(m *fsm.Machine) { next.Term, next.Cluster = m.Keyring().Last().Term+1, m.Identity().ClusterID })
-	own := k.sealKey()
+	var r *keyring.Ring
+	var cluster string
+	k.view(func(m *fsm.Machine) { r, cluster = m.Keyring(), m.Identity().ClusterID })
+	keys, last := k.sealKeys(), r.Last()
+	own := keys.Following(r).Current
+	_, held := keys.Find(last.Seal)
 	switch {
 	case own.IsZero():
-		return next, fsm.Errorf(fsm.Unavailable, "this node has no seal key yet")
-	case next.Cluster == "":
-		return next, fsm.Errorf(fsm.Unavailable, "this node is not in a cluster yet")
+		return keyring.Key{}, fsm.Errorf(fsm.Unavailable, "this node has no seal key yet")
+	case cluster == "":
+		return keyring.Key{}, fsm.Errorf(fsm.Unavailable, "this node is not in a cluster yet")
+	case !held && r.SealKeyRotated != 0 && last.Cluster == cluster && last.Installed >= r.SealKeyRotated:
+		return keyring.Key{}, fsm.Errorf(fsm.Unavailable, "this node has not fetched the rotated seal key yet: try again in a moment")
 	}
-	data, err := NewKey(k.random)
-	if err != nil {
-		return next, err
-	}
-	next.Seal = own.ID()
-	next.Sealed, err = own.wrap(k.random, next.Cluster, next.Term, data[:])
-	return next, err
+	return own.NewDataKey(k.random, cluster, last.Term+1)
 }
 
 // Check returns an error for the newest data key that this node cannot decrypt, if any.
@@ -130,7 +134,8 @@ func (k *Keyring) Check() error {
 
 // cipher decrypts the data key of a term of r, or returns it from the cache.
 func (k *Keyring) cipher(r *keyring.Ring, key keyring.Key) (cipher.AEAD, error) {
-	own := k.sealKey()
+	held := k.sealKeys()
+	own := held.Current
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.cachedRing != r || k.cachedSealKey != own {
@@ -138,6 +143,9 @@ func (k *Keyring) cipher(r *keyring.Ring, key keyring.Key) (cipher.AEAD, error) 
 	}
 	if c, ok := k.opened[key.Term]; ok {
 		return c, nil
+	}
+	if other, ok := held.Find(key.Seal); ok {
+		own = other
 	}
 	data, err := own.unwrap(key)
 	if err != nil {

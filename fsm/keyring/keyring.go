@@ -38,6 +38,11 @@ type Key struct {
 	Sealed  []byte `cbor:"5,keyasint"`
 }
 
+// SameTerm reports whether k and other hold the same data key, under any seal key.
+func (k Key) SameTerm(other Key) bool {
+	return k.Term == other.Term && k.Installed == other.Installed && k.Cluster == other.Cluster
+}
+
 // Rotation configures when the leader adds a key automatically. The zero value means never.
 type Rotation struct {
 	Disabled bool          `cbor:"1,keyasint,omitempty"`
@@ -69,6 +74,10 @@ func (r Rotation) Check() error {
 type Ring struct {
 	Keys     []Key    `cbor:"1,keyasint,omitempty"`
 	Rotation Rotation `cbor:"2,keyasint,omitzero"`
+	// Wrapped is zero in a cluster without a seal.
+	Wrapped WrappedKey `cbor:"3,keyasint,omitzero"`
+	// SealKeyRotated is the time of the last rotation of the seal key, 0 if there was none.
+	SealKeyRotated token.Instant `cbor:"4,keyasint,omitempty"`
 }
 
 // IsZero reports whether the ring has neither keys nor settings.
@@ -97,10 +106,18 @@ func (r *Ring) Due(now token.Instant) bool {
 }
 
 // With returns a ring that also has k, the key of the next term.
-func (r *Ring) With(k Key) *Ring { return &Ring{append(slices.Clone(r.Keys), k), r.Rotation} }
+func (r *Ring) With(k Key) *Ring {
+	next := *r
+	next.Keys = append(slices.Clone(r.Keys), k)
+	return &next
+}
 
 // Rotated returns a ring with other rotation settings.
-func (r *Ring) Rotated(how Rotation) *Ring { return &Ring{r.Keys, how} }
+func (r *Ring) Rotated(how Rotation) *Ring {
+	next := *r
+	next.Rotation = how
+	return &next
+}
 
 // Check verifies that the terms are consecutive from 1, and that all keys are complete.
 func (r *Ring) Check() error {
@@ -114,6 +131,9 @@ func (r *Ring) Check() error {
 		case k.Cluster == "" || k.Seal.IsZero() || len(k.Sealed) == 0 || len(k.Sealed) > MaxSealed:
 			return fmt.Errorf("the key of term %d is incomplete: cluster %q, %d sealed bytes", k.Term, k.Cluster, len(k.Sealed))
 		}
+	}
+	if !r.Wrapped.IsValid() {
+		return fmt.Errorf("the wrapped seal key is incomplete, or has more than %d bytes", MaxWrapped)
 	}
 	return r.Rotation.Check()
 }

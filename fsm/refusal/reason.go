@@ -190,6 +190,8 @@ const (
 	KeyringBeforeInit           Reason = 919
 	KeyringFull                 Reason = 920
 	InvalidDataKey              Reason = 921
+	SealKeyUnsupported          Reason = 1050
+	InvalidSealKey              Reason = 1051
 	RotationInterval            Reason = 922
 	RotationOperations          Reason = 923
 	InvalidCheckpoint           Reason = 924

@@ -221,6 +221,8 @@ var texts = map[Reason]string{
 	KeyringBeforeInit:           "the cluster must be initialized before a data key is added",
 	KeyringFull:                 "the keyring has reached its limit of %d terms",
 	InvalidDataKey:              "a data key must name its seal key and have 1 to %d sealed bytes",
+	SealKeyUnsupported:          "wrapping or rotating the seal key needs cluster version %d",
+	InvalidSealKey:              "the data keys and the wrapped seal key must be complete, and the latter may have at most %d bytes",
 	RotationInterval:            "interval must be greater or equal to %s",
 	RotationOperations:          "max_operations must be in the range [%d,%d]",
 	InvalidCheckpoint:           "the checkpoint at index %d cannot be confirmed at index %d",

@@ -12,11 +12,12 @@ import (
 	"github.com/tokengrove/grove/httpapi/metric"
 )
 
-// API holds the dependencies of the handlers. If Trust, Autopilot, Snapshots or
+// API holds the dependencies of the handlers. If Trust, Seals, Autopilot, Snapshots or
 // RootGeneration.KeyFile is unset, the corresponding routes respond with 404.
 type API struct {
 	Cluster         Cluster
 	Trust           Trust
+	Seals           Seals
 	Autopilot       Autopilot
 	Snapshots       Snapshots
 	Genesis         Genesis

@@ -37,6 +37,8 @@ const (
 // which bounds memory and disk use.
 type RootGeneration struct {
 	KeyFile string // receives the key; "" disables root generation
+	// SealKey, if set, encrypts the content of KeyFile, so that reading the disk does not suffice.
+	SealKey func([]byte) ([]byte, error)
 
 	mu    sync.Mutex
 	nonce string // identifies the current attempt; "" if there is none
@@ -192,11 +194,20 @@ func (g *RootGeneration) start(otp string, m *tokencrypto.Random, now time.Time)
 		return "", apierror.BadRequest("root generation already in progress")
 	}
 	text := hex.EncodeToString(key[:])
-	if err := os.WriteFile(g.KeyFile, []byte(text+"\n"), 0o600); err != nil {
+	if err := g.writeKey([]byte(text + "\n")); err != nil {
 		return "", fmt.Errorf("writing the key of a root generation: %w", err)
 	}
 	g.nonce, g.key, g.otp, g.end = nonce, text, otp, now.Add(rootGenerationLife)
 	return nonce, nil
+}
+
+func (g *RootGeneration) writeKey(content []byte) (err error) {
+	if g.SealKey != nil {
+		if content, err = g.SealKey(content); err != nil {
+			return err
+		}
+	}
+	return os.WriteFile(g.KeyFile, content, 0o600)
 }
 
 // finish ends the attempt and returns its OTP if nonce and key are correct. A wrong key does not

@@ -24,12 +24,7 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := map[string]any{
-		"initialized": st.Initialized, "sealed": !st.Initialized, "standby": !st.Initialized, "performance_standby": false,
-		"replication_performance_mode": "disabled", "replication_dr_mode": "disabled", "server_time_utc": rq.Node.Now().Unix(),
-		"version": a.Version, "enterprise": false, "echo_duration_ms": 0, "clock_skew_ms": clockSkewMillis(st, st.NodeID),
-		"replication_primary_canary_age_ms": 0, "removed_from_cluster": isRemoved(st),
-	}
+	body := healthBody(a.Version, st, rq.Node.Now())
 	if st.Initialized {
 		var id fsm.Identity // the replica may have caught up since the request began
 		rq.Node.Store.View(func(m *fsm.Machine) { id = m.Identity() })
@@ -38,11 +33,20 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	return &wire.Response{Status: code, PlainBody: body}, nil
 }
 
+func healthBody(version string, st fsm.ClusterStatus, now time.Time) map[string]any {
+	return map[string]any{
+		"initialized": st.Initialized, "sealed": !st.Initialized, "standby": !st.Initialized, "performance_standby": false,
+		"replication_performance_mode": "disabled", "replication_dr_mode": "disabled", "server_time_utc": now.Unix(),
+		"version": version, "enterprise": false, "echo_duration_ms": 0, "clock_skew_ms": clockSkewMillis(st, st.NodeID),
+		"replication_primary_canary_age_ms": 0, "removed_from_cluster": isRemoved(st),
+	}
+}
+
 // healthCodes maps the query parameters that override status codes to their defaults. Conditions
 // that never occur in Grove have 0.
 var healthCodes = map[string]int{
 	"activecode": http.StatusOK, "uninitcode": http.StatusNotImplemented, "removedcode": 530, "haunhealthycode": 474,
-	"sealedcode": 0, "standbycode": 0, "performancestandbycode": 0, "drsecondarycode": 0,
+	"sealedcode": http.StatusServiceUnavailable, "standbycode": 0, "performancestandbycode": 0, "drsecondarycode": 0,
 }
 
 const (
@@ -107,15 +111,20 @@ func isRemoved(st fsm.ClusterStatus) bool {
 
 func (a *API) sealStatus(rq *request.Context) (*wire.Response, error) {
 	st := a.Cluster.Status()
-	body := map[string]any{
-		"type": "shamir", "initialized": st.Initialized, "sealed": !st.Initialized, "t": 1, "n": 1, "progress": 0, "nonce": "",
-		"version": a.Version, "build_date": buildDate, "migration": false, "recovery_seal": false, "storage_type": "raft",
-		"removed_from_cluster": isRemoved(st),
-	}
+	body := sealStatusBody(a.Version, st)
+	describeSeal(body, st.Seal)
 	if st.Initialized {
 		body["cluster_name"], body["cluster_id"] = rq.State.Identity.ClusterName, rq.State.Identity.ClusterID
 	}
 	return &wire.Response{PlainBody: body}, nil
+}
+
+func sealStatusBody(version string, st fsm.ClusterStatus) map[string]any {
+	return map[string]any{
+		"type": "shamir", "initialized": st.Initialized, "sealed": !st.Initialized, "t": 1, "n": 1, "progress": 0, "nonce": "",
+		"version": version, "build_date": buildDate, "migration": false, "recovery_seal": false, "storage_type": "raft",
+		"removed_from_cluster": isRemoved(st),
+	}
 }
 
 // buildDate is constant so that builds are reproducible.
@@ -153,6 +162,7 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 		"leader_id": st.Leader.ID, "leader_cluster_address": st.Leader.ClusterAddr, "leader_api_address": st.Leader.APIAddr,
 		"grove_version": st.Release, "cluster_version": clusterVersion(rq.Node), "max_cluster_version": fsm.ClusterVersion,
 		"memory_level": rq.Node.Memory().Level(),
+		"seal":         st.Seal.Stored, "seal_pending": st.Seal.Pending,
 	}}, nil
 }
 

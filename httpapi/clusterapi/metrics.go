@@ -19,15 +19,20 @@ var metricsFields = engine.Fields{"format": engine.Text}
 
 // readMetrics uses only local state, so it works without a quorum.
 func (a *API) readMetrics(rq *request.Context) (*wire.Response, error) {
-	r := a.Metrics
-	switch format := rq.Fields.Text("format"); {
-	case format == "prometheus", format == "" && wantsText(rq.Input.HTTP.Header.Get("Accept")):
+	return RenderMetrics(a.Metrics, rq.Fields.Text("format"), rq.Input.HTTP.Header.Get("Accept"), rq.Node.Now())
+}
+
+// RenderMetrics returns the metrics in the format that a request names, or else that its Accept
+// header prefers.
+func RenderMetrics(r *metric.Registry, format, accept string, now time.Time) (*wire.Response, error) {
+	switch {
+	case format == "prometheus", format == "" && wantsText(accept):
 		b, err := r.Text()
 		return &wire.Response{Raw: &engine.Raw{ContentType: metric.TextType, Body: b}}, err
 	case format != "":
 		return nil, apierror.BadRequest("metric response format %q unknown: use prometheus, or omit the format for JSON", format)
 	}
-	s, err := r.Summary(rq.Node.Now())
+	s, err := r.Summary(now)
 	return &wire.Response{PlainBody: s}, err
 }
 
@@ -59,6 +64,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	st := a.Cluster.Status()
 	collectVersions(n, st.Release, yield)
 	collectBackups(n, yield)
+	collectSeal(st.Seal, yield)
 	a.collectCertificates(yield)
 	leads := 0.0
 	if st.IsLeader {

@@ -32,6 +32,9 @@ const (
 	ClusterVersion
 	MaxClusterVersion
 	BackupAge
+	Sealed
+	SealProtected
+	SealPending
 	CertificateExpiry
 	MemoryBudget
 	MemoryUsed
@@ -178,6 +181,20 @@ var definitions = [numberOfIDs]Definition{
 	MaxClusterVersion: {
 		Name: "grove_max_cluster_version", Type: Gauge,
 		Help: "The newest cluster version that this node supports.",
+	},
+	Sealed: {
+		Name: "grove_sealed", Type: Gauge,
+		Help:    "1 while the starting node waits for its key service, else 0.",
+		Details: "A sealed node reports only this metric, and needs no token for it.",
+	},
+	SealProtected: {
+		Name: "grove_seal_protected", Type: Gauge,
+		Help: "1 if a seal encrypts the keys in the data directory, and 0 if they are in clear.",
+	},
+	SealPending: {
+		Name: "grove_seal_migration_pending", Type: Gauge,
+		Help:    "1 while the node has not stored its keys as its seal blocks say, else 0.",
+		Details: "If it lasts, the key service fails or an upgrade is unfinished; `grove status` has the reason.",
 	},
 	BackupAge: {
 		Name: "grove_backup_age_seconds", Type: Gauge,

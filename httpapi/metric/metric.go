@@ -42,6 +42,13 @@ func New(read func(yield func(Metric))) *Registry {
 	return r
 }
 
+// NewWithoutRuntime makes a Registry with only the metrics that read yields, and no RouteTimer.
+func NewWithoutRuntime(read func(yield func(Metric))) *Registry {
+	r := &Registry{prometheus: prometheus.NewRegistry()}
+	r.prometheus.MustRegister(collector(read))
+	return r
+}
+
 // collector turns the read function of New into a prometheus.Collector.
 type collector func(yield func(Metric))
 

@@ -137,12 +137,16 @@ var libraries = map[string][]string{
 	"github.com/jackc/pgx": {"engine/database/postgresql"},
 	// A certified provider to log in at.
 	"github.com/zitadel/oidc": {"tests"},
-	// Validates the configuration of Envoy, and builds malformed messages.
-	"google.golang.org/protobuf": {"tests"},
+	// Validates the configuration of Envoy, and builds malformed messages; encodes wrapped keys.
+	"google.golang.org/protobuf": {"cmd/grove/keyservice"},
 	// Logins and pages in a browser.
 	"github.com/chromedp": {"tests"},
-	// Compatibility with the public client.
-	"github.com/hashicorp/vault/api": {"tests"},
+	// Compatibility with the public client; the errors of a transit seal.
+	"github.com/hashicorp/vault/api": {"cmd/grove/keyservice"},
+	// Vault's own clients of key services, so that its seal blocks and credentials work unchanged.
+	"github.com/hashicorp/go-kms-wrapping": {"cmd/grove/keyservice"},
+	// The messages of Cloud KMS, for a server on loopback.
+	"cloud.google.com/go/kms": {"tests"},
 	// Checks histories for linearizability.
 	"github.com/anishathalye/porcupine": {"tests"},
 	// Lines and a bitmap font for PNG files. None of its decoders is imported.

@@ -106,16 +106,16 @@ cluster_key  = "the cluster key of these processes"
 log_level    = "info"
 %[7]s
 `, n.port, n.port+1, n.Data(), n.Name, strings.Join(storage, "\n"), join.String(), strings.Join(c.options.Server, "\n"))
-	return os.WriteFile(n.config(), []byte(text), 0o600)
+	return os.WriteFile(n.Config(), []byte(text), 0o600)
 }
 
 // PrependConfig adds text to the start of the configuration of one node, until the next Configure.
 func (n *Node) PrependConfig(text string) error {
-	old, err := os.ReadFile(n.config())
+	old, err := os.ReadFile(n.Config())
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(n.config(), append([]byte(text), old...), 0o600)
+	return os.WriteFile(n.Config(), append([]byte(text), old...), 0o600)
 }
 
 // Move assigns new ports to a node, which must be down.

@@ -39,7 +39,8 @@ func (n *Node) Data() string { return filepath.Join(n.dir, "data") }
 // Log is the file with the log of all processes of the node.
 func (n *Node) Log() string { return filepath.Join(n.dir, "log") }
 
-func (n *Node) config() string { return filepath.Join(n.dir, "grove.hcl") }
+// Config is the configuration file.
+func (n *Node) Config() string { return filepath.Join(n.dir, "grove.hcl") }
 
 // Start starts a process for a node that has none.
 func (n *Node) Start() error {
@@ -52,7 +53,7 @@ func (n *Node) Start() error {
 		defer log.Close()
 		out = log
 	}
-	cmd, exited := exec.Command(n.Binary, "server", "-config="+n.config()), make(chan struct{})
+	cmd, exited := exec.Command(n.Binary, "server", "-config="+n.Config()), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = append(os.Environ(), n.Env...)
 	n.mu.Lock()

@@ -47,12 +47,70 @@ sections:
       CLUSTER_KEY: It overrides `cluster_key`.
       CLUSTER_KEY_FILE: It overrides `cluster_key_file`.
       JOIN_TOKEN: It overrides `join_token`.
+      SEAL_TYPE: The type of the seal, if no `seal` block is active. [Other variables](#seals) give
+        its options.
       LOG_LEVEL: It overrides `log_level`.
       LOG_FORMAT: It overrides `log_format`.
       RAFT_PATH: It overrides `path` in the storage block.
       RAFT_NODE_ID: It overrides `node_id` in the storage block.
       DEV_LISTEN_ADDRESS: The address of the first node of `grove server -dev`.
       DEV_ROOT_TOKEN_ID: The root token of `grove server -dev`.
+
+  - title: Seals
+    intro: These variables set options of a [`seal` block](configuration.md#seal-transit), and have
+      exactly these names. The options of a disabled block take precedence over all of them. The SDKs
+      of the clouds also read their usual variables, such as `AWS_ACCESS_KEY_ID` and
+      `GOOGLE_APPLICATION_CREDENTIALS`.
+    entries:
+      BAO_ADDR: The default of `address` of `transit`.
+      VAULT_ADDR: The same, if `BAO_ADDR` is not set.
+      BAO_TOKEN: The default of `token` of `transit`.
+      VAULT_TOKEN: The same, if `BAO_TOKEN` is not set.
+      TRANSIT_WRAPPER_KEY_NAME: It overrides `key_name` of `transit`.
+      VAULT_TRANSIT_SEAL_KEY_NAME: The same, if `TRANSIT_WRAPPER_KEY_NAME` is not set.
+      TRANSIT_WRAPPER_MOUNT_PATH: It overrides `mount_path` of `transit`.
+      VAULT_TRANSIT_SEAL_MOUNT_PATH: The same, if `TRANSIT_WRAPPER_MOUNT_PATH` is not set.
+      BAO_NAMESPACE: It overrides `namespace` of `transit`.
+      VAULT_NAMESPACE: The same, if `BAO_NAMESPACE` is not set.
+      TRANSIT_WRAPPER_DISABLE_RENEWAL: It overrides `disable_renewal` of `transit`.
+      VAULT_TRANSIT_SEAL_DISABLE_RENEWAL: The same, if `TRANSIT_WRAPPER_DISABLE_RENEWAL` is not set.
+      BAO_CACERT: The default of `tls_ca_cert` of `transit`.
+      VAULT_CACERT: The same, if `BAO_CACERT` is not set.
+      BAO_CAPATH: The default of `tls_ca_path` of `transit`.
+      VAULT_CAPATH: The same, if `BAO_CAPATH` is not set.
+      BAO_CLIENT_CERT: The default of `tls_client_cert` of `transit`.
+      VAULT_CLIENT_CERT: The same, if `BAO_CLIENT_CERT` is not set.
+      BAO_CLIENT_KEY: The default of `tls_client_key` of `transit`.
+      VAULT_CLIENT_KEY: The same, if `BAO_CLIENT_KEY` is not set.
+      BAO_TLS_SERVER_NAME: The default of `tls_server_name` of `transit`.
+      VAULT_TLS_SERVER_NAME: The same, if `BAO_TLS_SERVER_NAME` is not set.
+      BAO_SKIP_VERIFY: The default of `tls_skip_verify` of `transit`.
+      VAULT_SKIP_VERIFY: The same, if `BAO_SKIP_VERIFY` is not set.
+      BAO_STATIC_SEAL_CURRENT_KEY: It overrides `current_key` of `static`.
+      BAO_STATIC_SEAL_CURRENT_KEY_ID: It overrides `current_key_id` of `static`.
+      BAO_STATIC_SEAL_PREVIOUS_KEY: It overrides `previous_key` of `static`.
+      BAO_STATIC_SEAL_PREVIOUS_KEY_ID: It overrides `previous_key_id` of `static`.
+      AWSKMS_WRAPPER_KEY_ID: It overrides `kms_key_id` of `awskms`.
+      VAULT_AWSKMS_SEAL_KEY_ID: The same, if `AWSKMS_WRAPPER_KEY_ID` is not set.
+      AWS_REGION: The default of `region` of `awskms`.
+      AWS_DEFAULT_REGION: The same, if `AWS_REGION` is not set.
+      AWS_KMS_ENDPOINT: It overrides `endpoint` of `awskms`.
+      GOOGLE_CREDENTIALS: It overrides `credentials` of `gcpckms`.
+      GOOGLE_PROJECT: It overrides `project` of `gcpckms`.
+      GOOGLE_REGION: It overrides `region` of `gcpckms`.
+      GCPCKMS_WRAPPER_KEY_RING: It overrides `key_ring` of `gcpckms`.
+      VAULT_GCPCKMS_SEAL_KEY_RING: The same, if `GCPCKMS_WRAPPER_KEY_RING` is not set.
+      GCPCKMS_WRAPPER_CRYPTO_KEY: It overrides `crypto_key` of `gcpckms`.
+      VAULT_GCPCKMS_SEAL_CRYPTO_KEY: The same, if `GCPCKMS_WRAPPER_CRYPTO_KEY` is not set.
+      AZURE_TENANT_ID: It overrides `tenant_id` of `azurekeyvault`.
+      AZURE_CLIENT_ID: It overrides `client_id` of `azurekeyvault`.
+      AZURE_CLIENT_SECRET: It overrides `client_secret` of `azurekeyvault`.
+      AZURE_ENVIRONMENT: It overrides `environment` of `azurekeyvault`.
+      AZURE_AD_RESOURCE: It overrides `resource` of `azurekeyvault`.
+      AZUREKEYVAULT_WRAPPER_VAULT_NAME: It overrides `vault_name` of `azurekeyvault`.
+      VAULT_AZUREKEYVAULT_VAULT_NAME: The same, if `AZUREKEYVAULT_WRAPPER_VAULT_NAME` is not set.
+      AZUREKEYVAULT_WRAPPER_KEY_NAME: It overrides `key_name` of `azurekeyvault`.
+      VAULT_AZUREKEYVAULT_KEY_NAME: The same, if `AZUREKEYVAULT_WRAPPER_KEY_NAME` is not set.
 
   - title: Variables of the system
     entries:

@@ -64,12 +64,13 @@ sections:
       user_lockout: The defaults for locking users out. See [`user_lockout`](#user_lockout).
       autopilot: It has no effect, and causes a warning. Use `grove operator raft autopilot
         set-config`.
-      seal: It asks for a protection that Grove lacks, unless its type is `shamir` or it is
-        disabled. `grove validate` and a node with a new data directory refuse it, and an existing
-        node starts with a warning. Keep the data directory on an encrypted disk instead.
+      seal: A key service that encrypts the keys in the data directory. See the [guide](../seal.md)
+        and the blocks from [`seal "transit"`](#seal-transit) on. The type `shamir` means no seal.
+        One block may be active. A block that Grove cannot use is an error, except on a member whose
+        keys are still in clear, which starts with a warning.
       kms: It is treated like `seal`.
       hsm: It is treated like `seal`.
-      initialize: Its requests are never run, so it is refused like `seal`. Use `grove operator
+      initialize: Its requests are never run, so a node with a new data directory refuses it. Use `grove operator
         init`.
     ignored:
       log_file: The log goes to the standard error, where systemd or the container runtime collects
@@ -212,3 +213,86 @@ sections:
       lockout_duration: (default 15m) The duration of a lockout.
       lockout_counter_reset: (default 15m) The time after which failed logins are forgotten.
       disable_lockout: Turns the lockout off.
+
+  - title: seal "transit"
+    intro: |
+      A key in the transit engine of OpenBao or Vault. In every `seal` block, a value can be
+      `env://NAME` or `file://PATH`, and [variables](environment.md#seals) can set most options.
+    entries:
+      address: The URL of the server. It is required.
+      token: A token that may encrypt and decrypt with the key.
+      key_name: The name of the key. It is required.
+      mount_path: The path of the transit engine. It is required.
+      namespace: The namespace of the engine.
+      disable_renewal: With `true`, the node does not renew the token.
+      key_id_prefix: A prefix of the key version that is recorded beside a wrapped key.
+      tls_ca_cert: A PEM file with the authorities of the server's certificate.
+      tls_ca_path: A folder of such files.
+      tls_client_cert: A PEM file with the certificate that the node presents.
+      tls_client_key: A PEM file with the key of that certificate.
+      tls_server_name: The name in the server's certificate, if it differs from the host of the
+        address.
+      tls_skip_verify: With `true`, the server's certificate is not verified, which exposes the keys
+        to attackers.
+      disabled: Marks the seal that the node is leaving. It still opens the keys, and encrypts
+        nothing new.
+
+  - title: seal "static"
+    intro: |
+      A key that the platform supplies. It has 32 bytes, raw or in hex or base64.
+    entries:
+      current_key: The key. It is required.
+      current_key_id: A permanent name of that key. It is required.
+      previous_key: The key before a rotation, which only decrypts.
+      previous_key_id: The name of that key.
+      disabled: Marks the seal that the node is leaving. It still opens the keys, and encrypts
+        nothing new.
+
+  - title: seal "awskms"
+    intro: |
+      A key in AWS KMS. Without credentials in the block, those of the environment, the shared
+      files, or the role of the machine or pod apply. The cloud seals need a build with the tag
+      `cloud`, as in the packages and the image.
+    entries:
+      kms_key_id: The ID, ARN or alias of the key. It is required.
+      region: The region of the key. By default, it is that of the environment or the machine.
+      endpoint: The URL of the service, such as a VPC endpoint.
+      access_key: The ID of an access key.
+      secret_key: Its secret.
+      session_token: The token of temporary credentials.
+      shared_creds_filename: A file of shared credentials.
+      shared_creds_profile: The profile in that file.
+      role_arn: A role to assume with a web identity.
+      role_session_name: The name of that session.
+      web_identity_token_file: A file with the token of that identity.
+      disabled: Marks the seal that the node is leaving. It still opens the keys, and encrypts
+        nothing new.
+
+  - title: seal "gcpckms"
+    intro: |
+      A key in Google Cloud KMS.
+    entries:
+      credentials: A JSON file with credentials. By default, the application default credentials
+        apply.
+      project: The project. It is required.
+      region: The location of the key ring. It is required.
+      key_ring: The key ring. It is required.
+      crypto_key: The key. It is required.
+      user_agent: The name with which the client identifies itself.
+      disabled: Marks the seal that the node is leaving. It still opens the keys, and encrypts
+        nothing new.
+
+  - title: seal "azurekeyvault"
+    intro: |
+      A key in Azure Key Vault. Without a client secret, the managed or workload identity applies.
+    entries:
+      tenant_id: The tenant.
+      client_id: The application, or a managed identity that a user has assigned.
+      client_secret: The secret of the application.
+      environment: (default AZUREPUBLICCLOUD) The cloud of the vault.
+      resource: The DNS suffix of the vault, such as `managedhsm.azure.net`. By default, it follows
+        from the cloud.
+      vault_name: The vault. It is required.
+      key_name: The key. It is required.
+      disabled: Marks the seal that the node is leaving. It still opens the keys, and encrypts
+        nothing new.

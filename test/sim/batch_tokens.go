@@ -25,7 +25,8 @@ type batch struct {
 
 // batchModel models data keys and batch tokens.
 type batchModel struct {
-	terms    uint32
+	keys     []keyring.Key
+	wrapped  keyring.WrappedKey
 	rotation keyring.Rotation
 	tokens   []*batch
 }
@@ -63,7 +64,7 @@ func (g *generator) batchCommand() fsm.Command {
 	s := &g.m.batches
 	switch g.r.IntN(8) {
 	case 0:
-		k := keyring.Key{Term: s.terms + 1, Seal: keyring.SealID{1}, Sealed: []byte{byte(g.r.IntN(256))}}
+		k := keyring.Key{Term: uint32(len(s.keys) + 1), Seal: keyring.SealID{1}, Sealed: []byte{byte(g.r.IntN(256))}}
 		if g.r.IntN(4) == 0 {
 			k.Term = uint32(g.r.IntN(3))
 		}
@@ -82,6 +83,8 @@ func (g *generator) batchCommand() fsm.Command {
 			t.Login = nil
 			return &fsm.BatchLogin{Transact: *t, Alias: []string{"amy", "bob", ""}[g.r.IntN(3)]}
 		}
+	case 4:
+		return g.sealKeyCommand()
 	}
 	return g.byBatch()
 }
@@ -98,7 +101,7 @@ func (g *generator) byBatch() fsm.Command {
 		&fsm.PutRole{Caller: asked, Role: role.Role{Name: "a"}},
 		&fsm.RevokeToken{Caller: asked, Target: g.targetRef()},
 		&fsm.RevokePrefix{Caller: asked, Prefix: prefixes[g.r.IntN(len(prefixes))]},
-		&fsm.AddKey{Caller: asked, Key: keyring.Key{Term: g.m.batches.terms + uint32(g.r.IntN(2)), Seal: keyring.SealID{1}, Sealed: []byte{1}}},
+		&fsm.AddKey{Caller: asked, Key: keyring.Key{Term: uint32(len(g.m.batches.keys) + g.r.IntN(2)), Seal: keyring.SealID{1}, Sealed: []byte{1}}},
 		&fsm.UseToken{Caller: asked}, // charges no use, because the caller is the batch token
 	}[g.r.IntN(6)]
 	c, err := fsm.NewByBatch(all[len(all)-1-g.r.IntN(min(len(all), 20))].token, inner)
@@ -116,7 +119,7 @@ func (m *model) applyBatch(c fsm.Command, caller *modelToken) fsm.Code {
 		if len(c.Key.Sealed) == 0 {
 			return fsm.Invalid
 		}
-		s.terms++
+		m.addKey(c.Key)
 	case *fsm.PutKeyRotation:
 		if *c.Interval == time.Hour {
 			return fsm.Invalid
@@ -165,8 +168,11 @@ func (m *batchModel) isRevoked(t *fsm.BatchToken) bool {
 // compareBatches checks the machine's keys and the validity of batch tokens against the model.
 func (m *model) compareBatches(machine *fsm.Machine) error {
 	s, ring := &m.batches, machine.Keyring()
-	if ring.Last().Term != s.terms || ring.Rotation != s.rotation {
-		return fmt.Errorf("keyring of term %d, rotated %+v, want %d and %+v", ring.Last().Term, ring.Rotation, s.terms, s.rotation)
+	if ring.Rotation != s.rotation {
+		return fmt.Errorf("keyring rotated %+v, want %+v", ring.Rotation, s.rotation)
+	}
+	if err := s.compareKeys(ring); err != nil {
+		return err
 	}
 	for _, b := range s.tokens {
 		if got, want := machine.BatchAlive(b.token, m.at), m.batchAlive(b); got != want {

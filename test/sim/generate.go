@@ -53,7 +53,7 @@ func accessorOf(n uint64) token.Accessor { return token.Accessor(fmt.Sprintf("%0
 
 func (g *generator) initialize() fsm.Command {
 	return &fsm.Initialize{
-		ClusterID: "sim", ClusterName: "sim",
+		ClusterID: clusterID, ClusterName: "sim",
 		Root: token.Record{
 			Hash: g.root, Accessor: accessorOf(0), Type: token.Service,
 			Policies: []string{policy.Root}, Path: "auth/token/root", DisplayName: "root",

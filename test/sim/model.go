@@ -171,6 +171,10 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.applyAudit(c), nil
 	case *fsm.AddKey, *fsm.PutKeyRotation, *fsm.IssueBatch, *fsm.BatchLogin:
 		return m.applyBatch(c, caller), nil
+	case *fsm.RotateSealKey:
+		return m.applySealKey(c.Wrapped, c), nil
+	case *fsm.PutWrappedSealKey:
+		return m.applySealKey(c.Wrapped, nil), nil
 	case *fsm.EnableMount, *fsm.TuneMount, *fsm.DisableMount, *fsm.MoveMount:
 		return m.applyMount(c), nil
 	case *fsm.RecordLoginFailure, *fsm.UnlockUser:
@@ -210,7 +214,11 @@ func (m *model) preconditionsHold(c fsm.Command) bool {
 	case *fsm.BatchLogin:
 		return m.readsCurrent(&c.Transact)
 	case *fsm.AddKey:
-		return c.Key.Term == m.batches.terms+1
+		return int(c.Key.Term) == len(m.batches.keys)+1
+	case *fsm.RotateSealKey:
+		return len(c.Keys) == len(m.batches.keys)
+	case *fsm.PutWrappedSealKey:
+		return m.batches.wrapsCurrentKey(c.Wrapped)
 	case *fsm.PutNotice:
 		return c.Notice.Version == m.filters.notice.Version
 	case *fsm.Unwrap:

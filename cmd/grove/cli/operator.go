@@ -2,13 +2,10 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tokengrove/grove/cluster/pki"
-	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
@@ -149,35 +146,4 @@ func newOperatorJoinToken(env *process.Env) *cobra.Command {
 	})
 	c.Flags().StringVar(&ttl, "ttl", "", "TTL of the join token, such as 90s (default 1h)")
 	return c
-}
-
-// newOperatorSealKey reads the key from a node's data directory, because no API exposes it.
-func newOperatorSealKey(env *process.Env) *cobra.Command {
-	var dir string
-	c := &cobra.Command{Use: "seal-key", Short: "Print the seal key of the cluster from a node's data directory", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
-		if dir == "" {
-			return errors.New("-data-dir is needed: the path of the node's storage \"raft\"")
-		}
-		key, err := sealKeyOf(dir)
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintln(env.Stdout, key.Text())
-		return err
-	}}
-	c.Long = "Print the key that encrypts the cluster's data keys. Snapshots do not contain it, so keep a copy in a safe place. " +
-		"To restore a snapshot's encrypted data on another cluster, set seal_key_file there before initializing that cluster."
-	c.Flags().StringVar(&dir, "data-dir", "", "the data directory of a node")
-	return c
-}
-
-func sealKeyOf(dir string) (seal.Key, error) {
-	c, err := pki.Load(dir)
-	switch {
-	case err != nil:
-		return seal.Key{}, err
-	case c == nil:
-		return seal.Key{}, fmt.Errorf("%s has no credentials.json: it is not the data directory of a node in a cluster", dir)
-	}
-	return c.Bundle.SealKey, nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"encoding/base64"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
@@ -19,10 +21,11 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
-// generateRootFlags are the flags of `grove operator generate-root`. Grove adds dir and ttl to
-// Vault's.
+// generateRootFlags are the flags of `grove operator generate-root`. Grove adds dir, config and
+// ttl to Vault's.
 type generateRootFlags struct {
 	dir, ttl             string
+	config               []string
 	init, status, cancel bool
 	decode, otp, nonce   string
 }
@@ -41,9 +44,11 @@ func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
 	})
 	c.Long = "Generate a root token without logging in. Run the command on the machine of a running node, as root or as the node's user. " +
 		"The node's address is read from the data directory, unless -address is given. The token cannot be renewed. An attempt that is in progress at the node is canceled.\n\n" +
-		"Without -data-dir the command runs one step at a time, as in Vault. KEY, or - for standard input, is the content of generate-root.key in the node's data directory."
+		"Without -data-dir the command runs one step at a time, as in Vault. KEY, or - for standard input, is the content of generate-root.key in the node's data directory. " +
+		"A node with a seal encrypts that file, so it needs -config."
 	fl := c.Flags()
 	fl.StringVar(&f.dir, "data-dir", "", "the data directory of the node")
+	fl.StringArrayVar(&f.config, "config", nil, sealConfigUsage)
 	fl.StringVar(&f.ttl, "ttl", "1h", "TTL of the token, at most 24h")
 	fl.BoolVar(&f.init, "init", false, "only start an attempt")
 	fl.BoolVar(&f.status, "status", false, "only show the attempt")
@@ -56,8 +61,11 @@ func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
 
 func (f *generateRootFlags) run(s *session, args []string, addressed bool) error {
 	switch {
-	case f.dir != "":
-		return f.generate(s, addressed)
+	case f.dir != "" || len(f.config) > 0:
+		return server.UseSeal(f.config, s.env, func(keeper *seal.Keeper, configuredDir string) error {
+			f.dir = cmp.Or(f.dir, configuredDir)
+			return f.generate(s, addressed, keeper)
+		})
 	case f.decode != "":
 		return f.printDecoded(s)
 	case f.cancel:
@@ -76,7 +84,7 @@ func (f *generateRootFlags) run(s *session, args []string, addressed bool) error
 }
 
 // generate runs all steps of a root generation. addressed is true if -address was given.
-func (f *generateRootFlags) generate(s *session, addressed bool) error {
+func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Keeper) error {
 	addr, err := cluster.APIAddr(f.dir)
 	if err != nil {
 		return explainPermissionError(err)
@@ -96,6 +104,13 @@ func (f *generateRootFlags) generate(s *session, addressed bool) error {
 		return fmt.Errorf("the node at %s has written no key into %s: it uses another data directory. Give the address of the node that uses this one with -address", s.client.Addr, f.dir)
 	} else if err != nil {
 		return explainPermissionError(err)
+	}
+	if e := seal.EnvelopeOf([]byte(key)); e != nil {
+		plain, err := keeper.Open(s.ctx, server.RootKeyPurpose, e)
+		if err != nil {
+			return explainSeal(fmt.Errorf("cannot open the key that the node has written: %w", err))
+		}
+		key = string(plain)
 	}
 	done, err := s.updateRoot(output.Text(started.Fields["nonce"]), key, f.ttl)
 	if err != nil {

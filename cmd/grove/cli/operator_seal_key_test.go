@@ -13,7 +13,7 @@ import (
 func TestSealKey(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if _, err := sealKeyOf(dir); err == nil {
+	if _, err := sealKeyOf(t.Context(), dir, new(seal.Keeper)); err == nil {
 		t.Error("a seal key of an empty directory")
 	}
 	want, err := seal.NewKey(rand.Reader)
@@ -27,7 +27,7 @@ func TestSealKey(t *testing.T) {
 	if err := c.Save(dir); err != nil {
 		t.Fatal(err)
 	}
-	got, err := sealKeyOf(dir)
+	got, err := sealKeyOf(t.Context(), dir, new(seal.Keeper))
 	if err != nil || got != want {
 		t.Errorf("read back %v, %v", got == want, err)
 	}

@@ -126,6 +126,8 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 			newOperatorJoinToken(env),
 			newOperatorRotateCA(env),
 			newOperatorSealKey(env),
+			newOperatorSealStatus(env),
+			newOperatorRotateSealKey(env),
 			newOperatorCheck(env),
 			newOperatorMemory(env),
 			group("raft", "Manage Raft peers, snapshots and autopilot",

@@ -17,7 +17,8 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/view"
 )
 
-// newStatus uses Vault's exit codes: 0 for a cluster member, 2 before init or join, 1 on errors.
+// newStatus uses Vault's exit codes: 0 for a cluster member, 2 for a node that is sealed or
+// waits for init or join, 1 on errors.
 func newStatus(env *process.Env) *cobra.Command {
 	var health bool
 	c := clientCommand(env, "status", "Show the status of the node and its cluster", cobra.NoArgs, func(s *session, _ []string) error {
@@ -29,7 +30,10 @@ func newStatus(env *process.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := s.print.Object(whole, append(rows, s.memoryStatusRows()...)); err != nil {
+		if !waitsForKeyService(whole) {
+			rows = append(rows, s.memoryStatusRows()...)
+		}
+		if err := s.print.Object(whole, rows); err != nil {
 			return err
 		}
 		if health {
@@ -44,8 +48,8 @@ func newStatus(env *process.Env) *cobra.Command {
 	return c
 }
 
-// checkHealth fails for a node that was removed from its cluster or knows no leader. A node that
-// waits for init or join is healthy.
+// checkHealth fails for a node that was removed from its cluster, is sealed or knows no leader. A
+// node that waits for init or join is healthy.
 func checkHealth(status map[string]any) error {
 	removed, _ := status["removed_from_cluster"].(bool)
 	sealed, _ := status["sealed"].(bool)
@@ -54,10 +58,18 @@ func checkHealth(status map[string]any) error {
 	switch {
 	case removed:
 		return process.Exit(2, errors.New("the node was removed from its cluster"))
+	case waitsForKeyService(status):
+		return process.Exit(2, errors.New("the node is sealed"))
 	case !sealed && !self && leader == "":
 		return process.Exit(2, errors.New("the node knows no leader"))
 	}
 	return nil
+}
+
+// waitsForKeyService tells a sealed node from one that only waits for init or join. The former says
+// why in a warning.
+func waitsForKeyService(status map[string]any) bool {
+	return status["sealed"] == true && status["warnings"] != nil
 }
 
 func (s *session) status() (map[string]any, []output.Row, error) {

@@ -94,12 +94,16 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	nc.cluster.Advertise.Version = env.Version
 	nc.stdout = env.Stdout
 	nc.transferLeadership, nc.leave = true, c.LeaveOnTerminate
+	for _, w := range warnings {
+		log.Warn(w)
+	}
+	defer c.Seal.close()
+	if err := waitForKeyService(ctx, env, nc); err != nil || ctx.Err() != nil {
+		return err
+	}
 	in, err := startNodeInterruptibly(ctx, *nc)
 	if in == nil {
 		return err
-	}
-	for _, w := range warnings {
-		log.Warn(w)
 	}
 	removePID, err := writePID(c.PIDFile)
 	if err != nil {

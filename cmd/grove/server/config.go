@@ -30,6 +30,7 @@ type config struct {
 	Storage                           *storageBlock
 	Join                              joinSecrets
 	SealKeyFile                       string // holds the seal key of a cluster that this node initializes
+	Seal                              sealConfig
 	Limits                            httpapi.Limits
 	Audit                             auditOptions
 	Lockouts                          []item   // user_lockout blocks
@@ -134,7 +135,7 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("configuration: %s:%w", file, err)
 		}
-		for _, w := range ws {
+		for _, w := range append(ws, c.Seal.load(file, env)...) {
 			warnings = append(warnings, file+":"+w)
 			if i := slices.Index(c.Unsupported, w); i >= 0 {
 				c.Unsupported[i] = file + ":" + w
@@ -145,6 +146,7 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 		c.APIAddr, c.ClusterAddr = cmp.Or(c.APIAddr, s.APIAddr), cmp.Or(c.ClusterAddr, s.ClusterAddr)
 	}
 	c.applyEnvironment(env)
+	warnings = append(warnings, c.Seal.loadVariable(env)...)
 	if err := resolveTemplates(&c.APIAddr, &c.ClusterAddr); err != nil {
 		return nil, nil, fmt.Errorf("configuration: %w", err)
 	}

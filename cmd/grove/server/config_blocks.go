@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/tokengrove/grove/cmd/grove/keyservice"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/mount"
 )
@@ -30,6 +31,10 @@ func ConfigBlocks() map[string]ConfigBlock {
 		new(storageBlock).decoder(nil), new(joinBlock).decoder(nil),
 		auditDecoder(new(table.Device), nil), lockoutDecoder(new(mount.Lockout), new(int64), nil),
 	} {
+		blocks[d.where] = d.describe()
+	}
+	for _, sealType := range keyservice.Types() {
+		d := new(sealOptions).decoder(sealType, nil)
 		blocks[d.where] = d.describe()
 	}
 	return blocks

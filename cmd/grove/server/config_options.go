@@ -71,8 +71,12 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 			return decodeLockout(it, new(mount.Lockout), warnings)
 		},
 	}
-	for _, name := range []string{"seal", "kms", "hsm", "initialize"} {
-		d.blocks[name] = func(it item) error { return c.decodeUnsupported(it, warnings) }
+	d.blocks["initialize"] = func(it item) error { return c.decodeUnsupported(it, warnings) }
+	for _, name := range []string{"seal", "kms", "hsm"} {
+		d.blocks[name] = func(it item) error {
+			c.Seal.blocks = append(c.Seal.blocks, it)
+			return nil
+		}
 	}
 	return d
 }

@@ -110,21 +110,11 @@ func lockoutDefaults(blocks []item) map[string]mount.Lockout {
 	return byMethod
 }
 
-// decodeUnsupported records a seal, kms, hsm or initialize block for refuseUnsupported.
+// decodeUnsupported records an initialize block for refuseUnsupported.
 func (c *config) decodeUnsupported(it item, warnings *[]string) error {
-	hint := "keys are stored in the data directory, which has to be on an encrypted disk"
-	if it.keys[0] == "initialize" {
-		hint = "its requests are not run; use `grove operator init` and send them through the API"
-	}
-	text := it.errorf("option %q has no effect in Grove: %s", it.keys[0], hint).Error()
+	text := it.errorf("option %q has no effect in Grove: its requests are not run; use `grove operator init` and send them through the API", it.keys[0]).Error()
 	*warnings = append(*warnings, text)
-	items, _ := it.value.([]item)
-	disabled := slices.ContainsFunc(items, func(o item) (value bool) {
-		return o.keys[0] == "disabled" && setValue(&value, o.value) == nil && value
-	})
-	if it.keys[0] == "initialize" || it.label() != "shamir" && !disabled {
-		c.Unsupported = append(c.Unsupported, text)
-	}
+	c.Unsupported = append(c.Unsupported, text)
 	return nil
 }
 
@@ -139,6 +129,9 @@ func (c *config) refuseUnsupported() error {
 // checkProtections runs before a node starts. Unsupported blocks only stop a node with a new data
 // directory, so that an upgrade does not take a running cluster down.
 func (c *config) checkProtections() error {
+	if err := c.Seal.check(c.Storage.Path); err != nil {
+		return err
+	}
 	if _, err := os.Stat(filepath.Join(c.Storage.Path, "grove.json")); err != nil && len(c.Unsupported) > 0 {
 		return c.refuseUnsupported()
 	}

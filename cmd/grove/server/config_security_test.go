@@ -25,7 +25,7 @@ func TestSecurityBlocksOnNewNode(t *testing.T) {
 		`user_lockout "all" { lockout_threshold = -1 }`:    "negative",
 		`seal "shamir" {}`:                                 "<nil>",
 		`seal "awskms" { disabled = "true" }`:              "<nil>",
-		`seal "awskms" {}`:                                 `b.hcl:1:1: option "seal"`,
+		`seal "awskms" {}`:                                 `b.hcl:1:1: seal "awskms": kms_key_id is required`,
 		`initialize "a" {}`:                                "grove operator init",
 	} {
 		dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.PlainListener + cmdtest.RaftStorage, "b.hcl": text})

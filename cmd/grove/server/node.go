@@ -84,6 +84,10 @@ func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEng
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
 	c.api.CertificateEnds = in.certificateEnds
 	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
+	c.api.Seals = in.node
+	if keeper := c.cluster.Seal; keeper != nil {
+		c.api.SealRootKey = func(key []byte) ([]byte, error) { return keeper.SealFile(RootKeyPurpose, key) }
+	}
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
 	c.api.Engines.Methods, c.api.Engines.Secrets = registry.Methods(), secrets
 	api, err := httpapi.New(c.api)
@@ -149,6 +153,9 @@ func (in *instance) reload() {
 
 // apiVersion is the Vault release whose API Grove serves. Clients detect features by this version.
 const apiVersion = "1.21.1"
+
+// RootKeyPurpose is the purpose of the envelope in the RootKeyFile of a node with a seal.
+const RootKeyPurpose = "root generation"
 
 // RootKeyFile returns the file to which a node writes the key for `operator generate-root`.
 func RootKeyFile(dataDir string) string { return filepath.Join(dataDir, "generate-root.key") }

@@ -60,6 +60,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		},
 		api: httpapi.Config{Logger: log, Genesis: httpapi.Genesis{ClusterName: c.ClusterName}, DefaultTTL: c.DefaultTTL, MaxTTL: c.MaxTTL, Limits: c.Limits},
 	}
+	n.cluster.Seal = c.Seal.keeper()
 	n.disableUI = !c.UI
 	n.permissions = &audit.Permissions{Directory: c.Audit.Directory, DataDir: c.Storage.Path, Raw: c.Audit.Raw, Prefix: c.Audit.Prefix}
 	n.auditDevices, n.api.Engines.Lockouts = c.Audit.Devices, lockoutDefaults(c.Lockouts)

@@ -15,7 +15,8 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "validate PATH...", Short: "Check the configuration of a server without starting it", Args: cobra.MinimumNArgs(1),
 		Long: "Read configuration files or folders as the server does, with the certificates and keys that they name. Nothing is started, written or sent. " +
-			"Options without an effect, and likely mistakes such as an expired certificate, are warnings; an error ends the command with exit code 1.",
+			"Options without an effect, and likely mistakes such as an expired certificate, are warnings; an error ends the command with exit code 1. " +
+			"A note says what a stolen disk reveals.",
 		Example: "  grove validate /etc/grove",
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, warnings, err := loadConfig(args, env)
@@ -23,6 +24,9 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 				return err
 			}
 			if err := c.refuseUnsupported(); err != nil {
+				return err
+			}
+			if err := c.Seal.validate(); err != nil {
 				return err
 			}
 			nc, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{Output: env.Stderr, Level: hclog.Warn, DisableTime: true}))
@@ -39,6 +43,9 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 				if _, err := fmt.Fprintln(env.Stderr, "Warning:", w); err != nil {
 					return err
 				}
+			}
+			if _, err := fmt.Fprintln(env.Stderr, "Note:", c.describeDisk()); err != nil {
+				return err
 			}
 			_, err = fmt.Fprintln(env.Stdout, "Success! The configuration is valid.")
 			return err

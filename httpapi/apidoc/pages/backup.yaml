@@ -3,8 +3,9 @@ summary: Save and restore snapshots, schedule them, and rotate the keys that enc
 intro: |
   A *snapshot* is a file with the whole state of the cluster. It has no tokens in clear, but
   accessors, policies and metadata are readable. The secrets of login methods and lease engines are
-  encrypted with *data keys*, and those with the *seal key*, which is in no snapshot. Keep the
-  output of `grove operator seal-key` with your backups.
+  encrypted with *data keys*, and those with the *seal key*. A snapshot carries that key only if
+  the cluster has a [seal](../seal.md), which encrypts it. Otherwise, save the output of `grove
+  operator seal-key`.
 parameters:
   name: (example daily) The name of the schedule.
 routes:
@@ -54,10 +55,12 @@ routes:
   - route: POST sys/storage/raft/snapshot-force
     like: POST sys/storage/raft/snapshot
     summary: Restores a snapshot, even if another cluster saved it.
-    description: The cluster must have been initialized with the seal key of the other one, or it
-      cannot read the encrypted secrets. Afterwards, only the tokens of the snapshot work.
+    description: The cluster needs the `seal` block of the other one, or must have been initialized
+      with its seal key. Otherwise it cannot read the encrypted secrets. Afterwards, only the
+      tokens of the snapshot work.
     errors:
-      400: The file is damaged, or it comes from another cluster and this cluster has open leases.
+      400: The file is damaged, or it comes from another cluster and this cluster has open leases,
+        or the key service does not unwrap its seal key.
 
   - route: POST sys/storage/raft/snapshot-auto/config/{name}
     summary: Creates or replaces a schedule, by which the leader saves snapshots on its own machine.
@@ -108,6 +111,21 @@ routes:
   - route: POST sys/rotate/keyring
     summary: Adds a data key. This is another path of `sys/rotate`.
 
+  - route: POST sys/grove/rotate-seal-key
+    summary: Replaces the seal key on all nodes, and adds a data key.
+    description: Without a seal, new snapshots need the new key, so save it with `grove operator
+      seal-key`.
+    data:
+      +: seal_status
+    errors:
+      400: A member is down, the leader's key service fails, or an upgrade is unfinished. Nothing
+        was changed.
+
+  - route: GET sys/grove/seal
+    summary: Describes the seal key, and how each node stores it.
+    data:
+      +: seal_status
+
   - route: GET sys/key-status
     summary: Describes the newest data key.
     data:
@@ -128,3 +146,21 @@ routes:
     echo: true
     data:
       interval: (any) The duration as a text, such as `720h0m0s`, or the number 0.
+objects:
+  - name: seal_status
+    summary: The seal key of a cluster, and its protection.
+    fields:
+      seal_key_id: (string) The ID of the seal key, which does not reveal the key.
+      rotation_time: (time or null) The time of its last rotation.
+      snapshot_seal: (string) The type of the seal under which snapshots carry the key. It is empty
+        if they do not carry it.
+      protected: (boolean) Whether every member answers and has its keys encrypted by a seal.
+      nodes: (list of node_seal) The members.
+  - name: node_seal
+    summary: The seal of one member.
+    fields:
+      node_id: (string) The ID of the node.
+      reachable: (boolean) Whether it answers. If not, the other fields are empty.
+      configured: (string) The type of its active `seal` block. It is empty without one.
+      stored: (string) The type of the seal that encrypts its keys. It is empty if they are in clear.
+      pending: (string) Why its keys are not stored as configured yet. It is empty if they are.

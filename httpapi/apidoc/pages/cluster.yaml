@@ -82,6 +82,8 @@ routes:
       cluster_version: (integer) The version of the replicated behavior that is in force. It rises
         when all members support a newer one.
       max_cluster_version: (integer) The newest cluster version that this node supports.
+      seal: (string) The type of the seal that encrypts this node's keys. It is empty without one.
+      seal_pending: (string) Why that is not the configured seal. It is empty otherwise.
       memory_level: (string) The `level` of the [memory budget](#memory).
       leader_id: (string) The ID of the leader, or an empty text if there is none.
       leader_api_address: (string) The API address of the leader.
@@ -190,7 +192,8 @@ routes:
   - route: POST sys/generate-root/attempt
     summary: Starts the generation of a root token, for an operator who has access to this node's
       disk.
-    description: The node writes a key to the file `generate-root.key` in its data directory. The
+    description: The node writes a key to the file `generate-root.key` in its data directory,
+      encrypted if it has a seal. The
       attempt exists only on this node, and lasts ten minutes. `grove operator generate-root`
       performs all steps.
     parameters:

@@ -18,7 +18,8 @@ routes:
         cluster yet.
       removedcode: (direct; type integer; default 530) The status of a node that was removed from
         its cluster.
-      sealedcode: (direct; type integer; compat) It has no effect.
+      sealedcode: (direct; type integer; default 503) The status of a node that waits for its key
+        service.
       standbycode: (direct; type integer; compat) It has no effect.
       performancestandbycode: (direct; type integer; compat) It has no effect.
       drsecondarycode: (direct; type integer; compat) It has no effect.
@@ -41,6 +42,7 @@ routes:
     errors:
       474: The node has had no leader for five seconds, or its state is not confirmed as current.
       501: The node is not initialized and has not joined a cluster.
+      503: The node is sealed. It is starting, and waits for its key service.
       530: The node was removed from its cluster.
 
   - route: HEAD sys/health
@@ -51,16 +53,17 @@ routes:
 
   - route: GET sys/seal-status
     summary: Describes the node in the form that `vault status` expects.
-    description: Vault must be unsealed with keys after each start. Grove has no such step.
+    description: A node without a [seal](../seal.md) starts by itself. A node with one is sealed
+      until its key service answers.
     plain:
       +: node_identity
       storage_type: (string) It is always `raft`.
-      type: (string) It is always `shamir`.
+      type: (string) The type of the node's seal, or `shamir` if it has none.
       t: (integer) It is always 1.
       n: (integer) It is always 1.
       progress: (integer) It is always 0.
       nonce: (string) It is always empty.
-      migration: (boolean) It is always false.
+      migration: (boolean) It is true until the node has stored its keys under the configured seal.
       recovery_seal: (boolean) It is always false.
       build_date: (time) It is always the start of 1970, so that equal sources give equal binaries.
 
@@ -142,7 +145,9 @@ objects:
     summary: The version of a node, and the cluster that it belongs to.
     fields:
       initialized: (boolean) Whether the node is part of a cluster.
-      sealed: (boolean) It is true until the node is initialized. Grove is never sealed afterwards.
+      sealed: (boolean) It is true until the node is initialized, and while a starting node waits
+        for its key service.
+      warnings: (list of string; optional) Why the node is sealed, or why its seal is not in effect.
       version: (string) The version of Vault's API that Grove serves, followed by `+grove.` and its
         own release.
       cluster_name: (string; optional) The name of the cluster.

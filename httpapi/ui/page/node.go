@@ -15,6 +15,10 @@ type Node struct {
 	Removed     bool   `json:"removed_from_cluster"`
 	// ClusterVersion is the version of the replicated behavior in force.
 	ClusterVersion uint32 `json:"cluster_version"`
+	// Seal is the type of the seal that encrypts the node's keys. SealPending says why that is not
+	// the configured one.
+	Seal        string `json:"seal"`
+	SealPending string `json:"seal_pending"`
 	// Applied is the log index before the page reads its data. Live updates continue from it.
 	Applied uint64 `json:"raft_applied_index"`
 

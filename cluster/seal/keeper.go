@@ -1,0 +1,201 @@
+package seal
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+)
+
+// serviceTimeout bounds one use of a key service.
+const serviceTimeout = 10 * time.Second
+
+// Service is the key service of a seal block.
+type Service interface {
+	// Type returns the label of the block, such as transit.
+	Type() string
+	// Wrap encrypts a key, and Unwrap decrypts the result. Both return when ctx ends.
+	Wrap(ctx context.Context, plain []byte) ([]byte, error)
+	Unwrap(ctx context.Context, wrapped []byte) ([]byte, error)
+}
+
+// ServiceError is the failure of a key service. A later attempt may succeed.
+type ServiceError struct {
+	Type string
+	Err  error
+}
+
+// Error implements error.
+func (e *ServiceError) Error() string { return fmt.Sprintf("seal %q: %v", e.Type, e.Err) }
+
+// Unwrap returns the cause.
+func (e *ServiceError) Unwrap() error { return e.Err }
+
+// ErrNoService is wrapped by the error about an envelope whose type of seal is not configured.
+var ErrNoService = errors.New("the configuration has no seal block of that type")
+
+// Envelope is data that only a key service can open. The JSON names are on disk.
+type Envelope struct {
+	Type       string `json:"type"`        // of the seal
+	WrappedKey []byte `json:"wrapped_key"` // the envelope key, encrypted by the service
+	// Data is nonce [24]byte | XChaCha20-Poly1305 with the envelope key, bound to a purpose.
+	Data []byte `json:"data"`
+}
+
+// envelopeKey is the key of a node's envelopes, in clear and as a key service has wrapped it.
+type envelopeKey struct {
+	plain    Key
+	sealType string
+	wrapped  []byte
+}
+
+// Keeper holds a node's key services and its envelope key. The key stays in memory, so that a
+// serving node makes envelopes without the service. A Keeper is safe for concurrent use.
+type Keeper struct {
+	active   Service   // nil without a seal
+	services []Service // all that may unwrap, the active one first
+	random   io.Reader
+	key      atomic.Pointer[envelopeKey]
+}
+
+// NewKeeper makes a Keeper without an envelope key. active wraps new keys and may be nil. The
+// disabled services only unwrap.
+func NewKeeper(active Service, disabled []Service, random io.Reader) *Keeper {
+	k := &Keeper{active: active, services: disabled, random: random}
+	if active != nil {
+		k.services = append([]Service{active}, disabled...)
+	}
+	return k
+}
+
+// Type returns the type of the active seal, or "" if there is none.
+func (k *Keeper) Type() string {
+	if k.active == nil {
+		return ""
+	}
+	return k.active.Type()
+}
+
+// IsRemoving reports whether all seals are disabled, which is how an operator removes a seal.
+func (k *Keeper) IsRemoving() bool { return k.active == nil && len(k.services) > 0 }
+
+// HasKey reports whether Seal returns envelopes.
+func (k *Keeper) HasKey() bool { return k.key.Load() != nil }
+
+// HasKeyOf reports whether wrappedKey is the present envelope key.
+func (k *Keeper) HasKeyOf(wrappedKey []byte) bool {
+	key := k.key.Load()
+	return key != nil && bytes.Equal(key.wrapped, wrappedKey)
+}
+
+// Renew replaces the envelope key with a new one of the active seal. Without an active seal it drops
+// the key. After an error the previous key remains.
+func (k *Keeper) Renew(ctx context.Context) error {
+	if k.active == nil {
+		k.key.Store(nil)
+		return nil
+	}
+	plain, err := NewKey(k.random)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
+	defer cancel()
+	wrapped, err := k.active.Wrap(ctx, plain[:])
+	if err != nil {
+		return &ServiceError{k.Type(), fmt.Errorf("wrapping a key: %w", err)}
+	}
+	// With a credential that may only encrypt, the node would never start again.
+	back, err := unwrapKey(ctx, k.active, wrapped)
+	if err != nil {
+		return err
+	}
+	if back != plain {
+		return &ServiceError{k.Type(), errors.New("the service unwraps another key than it has wrapped")}
+	}
+	k.key.Store(&envelopeKey{plain, k.Type(), wrapped})
+	return nil
+}
+
+// Seal puts plain into an envelope that opens only for the same purpose. It does not call the
+// service. It returns nil if the Keeper has no envelope key.
+func (k *Keeper) Seal(purpose string, plain []byte) (*Envelope, error) {
+	key := k.key.Load()
+	if key == nil {
+		return nil, nil
+	}
+	data, err := sealInto(nil, key.plain.cipher(), k.random, plain, envelopeContext(purpose))
+	if err != nil {
+		return nil, err
+	}
+	return &Envelope{Type: key.sealType, WrappedKey: key.wrapped, Data: data}, nil
+}
+
+// Open returns the content of an envelope. It asks the services of the envelope's type, unless the
+// envelope has the present key. The error is a *ServiceError if they fail.
+func (k *Keeper) Open(ctx context.Context, purpose string, e *Envelope) ([]byte, error) {
+	plain, _, err := k.open(ctx, purpose, e)
+	return plain, err
+}
+
+// Unseal is Open for a node's own envelope: its key becomes the envelope key.
+func (k *Keeper) Unseal(ctx context.Context, purpose string, e *Envelope) ([]byte, error) {
+	plain, key, err := k.open(ctx, purpose, e)
+	if err == nil {
+		k.key.Store(key)
+	}
+	return plain, err
+}
+
+func (k *Keeper) open(ctx context.Context, purpose string, e *Envelope) ([]byte, *envelopeKey, error) {
+	key, err := k.findKey(ctx, e)
+	if err != nil {
+		return nil, nil, err
+	}
+	plain, err := openFrom(key.plain.cipher(), e.Data, envelopeContext(purpose))
+	if err != nil {
+		return nil, nil, fmt.Errorf("the encrypted data is damaged: %w", err)
+	}
+	return plain, key, nil
+}
+
+// findKey returns the key of an envelope. Two seals can have the same type during a migration, so
+// it tries each.
+func (k *Keeper) findKey(ctx context.Context, e *Envelope) (*envelopeKey, error) {
+	if key := k.key.Load(); key != nil && bytes.Equal(key.wrapped, e.WrappedKey) {
+		return key, nil
+	}
+	var failures []error
+	for _, s := range k.services {
+		if s.Type() != e.Type {
+			continue
+		}
+		plain, err := unwrapKey(ctx, s, e.WrappedKey)
+		if err == nil {
+			return &envelopeKey{plain, e.Type, e.WrappedKey}, nil
+		}
+		failures = append(failures, err)
+	}
+	if len(failures) == 0 {
+		return nil, fmt.Errorf("it is encrypted by a seal %.40q, and %w", e.Type, ErrNoService)
+	}
+	return nil, errors.Join(failures...)
+}
+
+func unwrapKey(ctx context.Context, s Service, wrapped []byte) (Key, error) {
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
+	defer cancel()
+	plain, err := s.Unwrap(ctx, wrapped)
+	if err == nil && len(plain) != KeyLength {
+		err = fmt.Errorf("got %d bytes, want %d", len(plain), KeyLength)
+	}
+	if err != nil {
+		return Key{}, &ServiceError{s.Type(), fmt.Errorf("unwrapping a key: %w", err)}
+	}
+	return Key(plain), nil
+}
+
+func envelopeContext(purpose string) []byte { return []byte("grove envelope\x00" + purpose) }

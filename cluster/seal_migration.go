@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// Unseal obtains the envelope key that Open needs for a data directory. A caller that wants to wait
+// for the key service repeats it while the error is a *seal.ServiceError. A directory whose keys are
+// in clear needs no service. An empty one does, so that its keys are never written in clear.
+func Unseal(ctx context.Context, dataDir string, keeper *seal.Keeper) error {
+	c, err := pki.Open(ctx, dataDir, keeper)
+	if err != nil || c != nil || keeper.HasKey() {
+		return err
+	}
+	return keeper.Renew(ctx)
+}
+
+// sealRetryInterval is how often a node tries again to store its keys under its seal.
+const sealRetryInterval = 5 * time.Second
+
+// The reasons in fsm.NodeSeal.Pending. Clients without a token can read them.
+const (
+	pendingStart   = "the node has not stored its keys under the configured seal yet"
+	pendingUpgrade = "the keys stay in clear until all servers run a release that supports seals"
+	pendingFailure = "the node failed to store its keys under the configured seal and keeps trying: its log has the cause"
+)
+
+// sealMigration stores the node's credentials as its seal blocks say, once after each start. That
+// adds, changes or removes a seal, and moves to the newest version of the service's key. The only
+// step on disk is the atomic replacement of one file, so the same configuration starts the node
+// after a crash at any moment.
+type sealMigration struct {
+	cfg   *Config
+	store *peertls.Store
+
+	mu     sync.Mutex
+	status fsm.NodeSeal
+}
+
+// newSealMigration starts the migration of a node whose credentials are loaded.
+func newSealMigration(ctx context.Context, cfg *Config, store *peertls.Store) *sealMigration {
+	sm := &sealMigration{cfg: cfg, store: store, status: fsm.NodeSeal{Configured: cfg.Seal.Type(), Stored: pki.SealType(cfg.DataDir)}}
+	switch {
+	case store.Current() == nil:
+		sm.status.Stored = sm.status.Configured // Unseal has provided the key
+	case sm.status.Stored != "":
+		sm.attempt(ctx) // the node has just needed a key service anyway
+	case sm.status.Configured != "":
+		sm.status.Pending = pendingStart
+	}
+	return sm
+}
+
+// run completes the migration. Keys in clear stay so during a rolling upgrade, because the previous
+// release could not read the file after a rollback.
+func (sm *sealMigration) run(ctx context.Context, r *replica.Replica) {
+	for status := sm.current(); status.Pending != "" && ctx.Err() == nil; status = sm.current() {
+		var version uint32
+		r.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+		if status.Stored == "" && version < fsm.SealVersion {
+			sm.setPending(pendingUpgrade)
+			task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval))
+		} else if !sm.attempt(ctx) {
+			task.Sleep(ctx, sealRetryInterval)
+		}
+	}
+}
+
+// attempt stores the credentials with a new envelope key, and reports whether that succeeded.
+func (sm *sealMigration) attempt(ctx context.Context) bool {
+	before := sm.current()
+	err := sm.cfg.Seal.Renew(ctx)
+	if err == nil {
+		err = sm.store.Rewrite()
+	}
+	if err != nil {
+		if before.Pending != pendingFailure && ctx.Err() == nil {
+			sm.cfg.Logger.Warn("failed to store the keys under the configured seal, will retry: they stay as they were", "stored_under", sealName(before.Stored), "error", err)
+		}
+		sm.setPending(pendingFailure)
+		return false
+	}
+	sm.mu.Lock()
+	sm.status.Stored, sm.status.Pending = before.Configured, ""
+	sm.mu.Unlock()
+	sm.cfg.Logger.Info("stored the keys as the configuration says", "seal", sealName(before.Configured), "previous_seal", sealName(before.Stored))
+	return true
+}
+
+func sealName(sealType string) string {
+	if sealType == "" {
+		return "none"
+	}
+	return sealType
+}
+
+func (sm *sealMigration) setPending(reason string) {
+	sm.mu.Lock()
+	defer sm.mu.Unlock()
+	sm.status.Pending = reason
+}
+
+func (sm *sealMigration) current() fsm.NodeSeal {
+	sm.mu.Lock()
+	defer sm.mu.Unlock()
+	return sm.status
+}

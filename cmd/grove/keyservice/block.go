@@ -1,0 +1,83 @@
+package keyservice
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// Block is a seal block of a configuration.
+type Block struct {
+	Type    string
+	Options map[string]string
+	// Disabled marks the seal that a node is leaving. Its options take precedence over variables,
+	// which may describe the next seal.
+	Disabled bool
+}
+
+// resolve returns the options with the values of variables and references.
+func (b Block) resolve(options []option, getenv func(string) string) (map[string]string, error) {
+	resolved := map[string]string{}
+	for _, o := range options {
+		override, fallback := firstSet(o.overrides, getenv), firstSet(o.defaults, getenv)
+		if b.Disabled {
+			override, fallback = "", cmp.Or(override, fallback)
+		}
+		value, err := dereference(cmp.Or(override, b.Options[o.name], fallback), getenv)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("%s: %w", o.name, err)
+		case value != "":
+			resolved[o.name] = value
+		case o.required:
+			return nil, fmt.Errorf("%s is required", o.name)
+		}
+	}
+	return resolved, nil
+}
+
+// firstSet returns the value of the first variable that has one.
+func firstSet(names []string, getenv func(string) string) (value string) {
+	for _, name := range names {
+		value = cmp.Or(value, getenv(name))
+	}
+	return value
+}
+
+// dereference replaces env://NAME and file://PATH with their content. The prefix string:// escapes
+// both.
+func dereference(value string, getenv func(string) string) (string, error) {
+	scheme, rest, found := strings.Cut(value, "://")
+	switch {
+	case found && scheme == "string":
+		return rest, nil
+	case found && scheme == "file":
+		return readValue(rest)
+	case found && scheme == "env":
+		if value = strings.TrimSpace(getenv(rest)); value == "" {
+			return "", fmt.Errorf("the variable %s is not set", rest)
+		}
+	}
+	return value, nil
+}
+
+// readValue returns the text of a file without surrounding space. A file with the length of a key
+// may be binary, and is returned unchanged unless it is a line of printable text.
+func readValue(file string) (string, error) {
+	b, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode(b)
+	text = strings.TrimSpace(text)
+	if len(b) == staticKeyLength && (err != nil || strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' })) {
+		return string(b), nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
+	return text, nil
+}

@@ -1,0 +1,194 @@
+package server
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cmd/grove/keyservice"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// sealConfig holds the seal blocks of a configuration.
+//
+// A block that Grove cannot use is no error of the file. Release 0.3.0 ignored seal blocks, and a
+// node that ran with one must still start; check decides.
+type sealConfig struct {
+	blocks   []item // those of the present file, until load has seen them
+	active   *keyservice.Service
+	disabled []*keyservice.Service
+	unusable error // of the first block that is not disabled and cannot be used
+}
+
+// noSeal is the type of Vault's default seal. Grove takes it for the absence of a seal.
+const noSeal = "shamir"
+
+// sealOptions are the values of one seal block.
+type sealOptions struct {
+	values   map[string]*string
+	disabled bool
+}
+
+func (o *sealOptions) decoder(sealType string, warnings *[]string) *decoder {
+	d := &decoder{
+		where: fmt.Sprintf("seal %q", sealType), ignored: []string{"name", "priority"}, warnings: warnings,
+		values: map[string]any{"disabled": &o.disabled},
+	}
+	o.values = map[string]*string{}
+	for _, name := range keyservice.Options(sealType) {
+		o.values[name] = new(string)
+		d.values[name] = o.values[name]
+	}
+	return d
+}
+
+// decodeSeal returns the content of a seal block. It reads `disabled` even if other options are wrong.
+func decodeSeal(it item, warnings *[]string) (keyservice.Block, error) {
+	b := keyservice.Block{Type: it.label(), Options: map[string]string{}}
+	items, isBlock := it.value.([]item)
+	if !isBlock {
+		return b, it.errorf("seal: want a block in braces")
+	}
+	var o sealOptions
+	d := o.decoder(b.Type, warnings)
+	var first error
+	for _, option := range items {
+		if flag, ok := option.value.(bool); ok { // Vault reads every option as a text
+			option.value = fmt.Sprint(flag)
+		}
+		if err := d.decode([]item{option}); first == nil && len(o.values) > 0 { // New reports an unknown type
+			first = err
+		}
+	}
+	for name, value := range o.values {
+		b.Options[name] = *value
+	}
+	b.Disabled = o.disabled
+	return b, first
+}
+
+// load creates the services of the blocks in file, and returns warnings that start with line:column.
+func (s *sealConfig) load(file string, env *process.Env) (warnings []string) {
+	for _, it := range s.blocks {
+		b, err := decodeSeal(it, &warnings)
+		if err == nil {
+			if err = s.add(b, env); err != nil {
+				err = it.errorf("seal %q: %v", b.Type, err)
+			}
+		}
+		if err == nil {
+			continue
+		}
+		warnings = append(warnings, err.Error()+"; the block has no effect")
+		if !b.Disabled && s.unusable == nil {
+			s.unusable = fmt.Errorf("%s:%w", file, err)
+		}
+	}
+	s.blocks = nil
+	return warnings
+}
+
+// loadVariable creates the service that VAULT_SEAL_TYPE names, unless a block is active.
+func (s *sealConfig) loadVariable(env *process.Env) (warnings []string) {
+	sealType := env.Setting("", "SEAL_TYPE")
+	if sealType == "" || s.active != nil || s.unusable != nil {
+		return nil
+	}
+	if err := s.add(keyservice.Block{Type: sealType}, env); err != nil {
+		s.unusable = fmt.Errorf("the variable SEAL_TYPE names the seal %q: %w", sealType, err)
+		return []string{s.unusable.Error() + "; the variable has no effect"}
+	}
+	return nil
+}
+
+func (s *sealConfig) add(b keyservice.Block, env *process.Env) error {
+	if b.Type == noSeal {
+		return nil
+	}
+	service, err := keyservice.New(b, env.Getenv)
+	switch {
+	case err != nil:
+		return err
+	case b.Disabled:
+		s.disabled = append(s.disabled, service)
+	case s.active != nil:
+		return errors.New("only one seal can be active: set disabled = true in the block of the previous one")
+	default:
+		s.active = service
+	}
+	return nil
+}
+
+// check refuses an unusable block, unless the node already keeps its keys in clear. A sealed node
+// must not take a mistake in its new block for the removal of its seal.
+func (s *sealConfig) check(dataDir string) error {
+	if _, err := os.Stat(filepath.Join(dataDir, "credentials.json")); err == nil && pki.SealType(dataDir) == "" {
+		return nil
+	}
+	return s.validate()
+}
+
+// validate refuses an unusable block.
+func (s *sealConfig) validate() error {
+	if s.unusable != nil {
+		return fmt.Errorf("configuration: %w", s.unusable)
+	}
+	return nil
+}
+
+// keeper returns a Keeper of the services.
+func (s *sealConfig) keeper() *seal.Keeper {
+	var active seal.Service
+	if s.active != nil {
+		active = s.active
+	}
+	var disabled []seal.Service
+	for _, service := range s.disabled {
+		disabled = append(disabled, service)
+	}
+	return seal.NewKeeper(active, disabled, rand.Reader)
+}
+
+// close ends the background work of the services.
+func (s *sealConfig) close() {
+	if s.active != nil {
+		s.active.Close()
+	}
+	for _, service := range s.disabled {
+		service.Close()
+	}
+}
+
+// describeDisk says what a stolen data directory reveals with this configuration.
+func (c *config) describeDisk() string {
+	if c.Seal.active == nil {
+		return "there is no seal, so the data directory holds its own keys. A stolen disk or a copy of it reveals every stored secret, " +
+			"such as KV values, database passwords and signing keys, and lets its holder join the cluster. Add a seal block, or encrypt the disk."
+	}
+	text := fmt.Sprintf("with the seal %q, a stolen disk reveals names, policies and the metadata of tokens, but no secret or key.", c.Seal.active.Type())
+	if c.Seal.active.Type() == "static" || c.SealKeyFile != "" || c.Join.Key != "" || c.Join.KeyFile != "" {
+		text += " That holds only if the static key, the seal key file and the cluster key are not on the same disk."
+	}
+	return text
+}
+
+// UseSeal calls use with the seals of a node's configuration, for commands that read its data
+// directory. Without paths, the node has no seal.
+func UseSeal(paths []string, env *process.Env, use func(keeper *seal.Keeper, dataDir string) error) error {
+	if len(paths) == 0 {
+		return use(new(seal.Keeper), "")
+	}
+	c, _, err := loadConfig(paths, env)
+	if err != nil {
+		return err
+	}
+	defer c.Seal.close()
+	if err := c.Seal.check(c.Storage.Path); err != nil {
+		return err
+	}
+	return use(c.Seal.keeper(), c.Storage.Path)
+}

@@ -1,0 +1,67 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+)
+
+const staticOptions = `current_key_id = "a" current_key = "0123456789abcdef0123456789abcdef"`
+
+func TestSealBlocks(t *testing.T) {
+	t.Parallel()
+	static := `seal "static" { ` + staticOptions + " }\n"
+	for name, c := range map[string]struct {
+		text      string
+		variables map[string]string
+		active    string
+		unusable  string
+	}{
+		"none":          {text: `seal "shamir" {}`},
+		"HCL":           {text: static, active: "static"},
+		"JSON":          {text: `{"seal": [{"transit": {"address": "http://127.0.0.1:1", "key_name": "k", "mount_path": "m", "tls_skip_verify": true}}]}`, active: "transit"},
+		"migration":     {text: static + `seal "pkcs11" { slot = 1 disabled = true }`, active: "static"},
+		"two active":    {text: static + static, active: "static", unusable: "only one seal can be active"},
+		"unknown type":  {text: `seal "pkcs11" { slot = 1 }`, unusable: "want one of awskms"},
+		"misspelt":      {text: `seal "static" { disable = true ` + staticOptions + ` }`, unusable: `b.hcl:1:17: unknown option "disable" in seal "static"`},
+		"no block":      {text: `seal = "transit"`, unusable: "want a block"},
+		"variables":     {variables: map[string]string{"VAULT_SEAL_TYPE": "static", "BAO_STATIC_SEAL_CURRENT_KEY_ID": "a", "BAO_STATIC_SEAL_CURRENT_KEY": strings.Repeat("a", 64)}, active: "static"},
+		"only the type": {variables: map[string]string{"VAULT_SEAL_TYPE": "transit"}, unusable: "address is required"},
+	} {
+		dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.PlainListener + cmdtest.RaftStorage, "b.hcl": c.text})
+		got, _, err := loadConfig([]string{dir}, cmdtest.Env(c.variables))
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		active, err := got.Seal.keeper().Type(), got.Seal.validate()
+		if active != c.active || (err == nil) != (c.unusable == "") || !strings.Contains(fmt.Sprint(err), c.unusable) {
+			t.Errorf("%s: got the seal %q and %v, want %q and %q", name, active, err, c.active, c.unusable)
+		}
+		if reveals := strings.Contains(got.describeDisk(), "reveals every stored secret"); reveals != (active == "") {
+			t.Errorf("%s: got the note %q for the seal %q", name, got.describeDisk(), active)
+		}
+	}
+}
+
+func TestUnusableSealStopsAllButMembersWithoutASeal(t *testing.T) {
+	t.Parallel()
+	dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.PlainListener + cmdtest.RaftStorage + `seal "pkcs11" {}`})
+	c, _, err := loadConfig([]string{dir}, cmdtest.Env(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, node := range map[string]struct {
+		files  map[string]string
+		starts bool
+	}{
+		"new":      {nil, false},
+		"in clear": {map[string]string{"credentials.json": `{"format_version": 1}`}, true},
+		"sealed":   {map[string]string{"credentials.json": `{"format_version": 2, "seal": {"type": "transit"}}`}, false},
+	} {
+		if err := c.Seal.check(cmdtest.WriteFiles(t, node.files)); (err == nil) != node.starts {
+			t.Errorf("%s: got %v, want a start: %t", name, err, node.starts)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+// Package sealedapi answers requests while a starting node waits for its key service.
+//
+// Contract: the node has no state yet, so it can check no token. The status routes, one metric and
+// the web page report that the node is sealed and why. Every other request gets a 503 and has no
+// effect.
+package sealedapi
+
+import (
+	_ "embed"
+	"html/template"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// Handler is the API of a sealed node. All fields but DisableUI are required.
+type Handler struct {
+	Log     hclog.Logger
+	Version string
+	Type    string // of the seal that the node waits for
+	// Initialized is true if the data directory holds the keys of a cluster.
+	Initialized bool
+	// Reason returns why the node is sealed, in words that any client may read.
+	Reason    func() string
+	DisableUI bool
+}
+
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("Connection", "close") // the server of the unsealed node replaces this one
+	out, path := wire.Writer{HTTP: w, Log: h.Log}, r.URL.Path
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	switch {
+	case reads && path == "/v1/sys/seal-status":
+		out.WritePlain(&wire.Response{PlainBody: clusterapi.SealedStatus(h.Version, h.Type, h.Initialized, h.Reason())}, path)
+	case reads && path == "/v1/sys/health":
+		h.serveHealth(out, r)
+	case reads && path == "/v1/sys/init":
+		out.WritePlain(&wire.Response{PlainBody: map[string]bool{"initialized": h.Initialized}}, path)
+	case reads && path == "/v1/sys/metrics":
+		h.serveMetrics(out, r)
+	case reads && !h.DisableUI && (path == "/" || path == "/ui" || strings.HasPrefix(path, "/ui/")):
+		h.servePage(w)
+	default:
+		// Vault's clients recognize the first words.
+		out.WriteError(apierror.New(http.StatusServiceUnavailable, "Vault is sealed: "+h.Reason()))
+	}
+}
+
+func (h *Handler) serveHealth(out wire.Writer, r *http.Request) {
+	rs, err := clusterapi.SealedHealth(r, h.Version, h.Initialized, h.Reason(), time.Now())
+	if err != nil {
+		out.WriteError(apierror.New(http.StatusBadRequest))
+		return
+	}
+	out.WritePlain(rs, r.URL.Path)
+}
+
+// serveMetrics reports that the node is sealed. That needs no token, because sys/seal-status tells
+// the same.
+func (h *Handler) serveMetrics(out wire.Writer, r *http.Request) {
+	registry := metric.NewWithoutRuntime(func(yield func(metric.Metric)) { yield(metric.Metric{ID: metric.Sealed, Value: 1}) })
+	rs, err := clusterapi.RenderMetrics(registry, r.URL.Query().Get("format"), r.Header.Get("Accept"), time.Now())
+	if err != nil {
+		out.WriteError(apierror.New(http.StatusBadRequest, err.Error()))
+		return
+	}
+	out.WritePlain(rs, r.URL.Path)
+}
+
+//go:embed sealed.html
+var pageSource string
+
+var page = template.Must(template.New("sealed").Parse(pageSource))
+
+func (h *Handler) servePage(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
+	w.WriteHeader(http.StatusServiceUnavailable)
+	if err := page.Execute(w, h.Reason()); err != nil {
+		h.Log.Debug("failed to send the page of a sealed node", "error", err)
+	}
+}
