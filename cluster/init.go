@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"os"
 
 	"github.com/tokengrove/grove/fsm"
 )
@@ -89,4 +91,12 @@ func (rr *raftRunner) bootstrap(cluster string) (string, error) {
 		}
 	}
 	return rr.identity.current.ClusterID, nil
+}
+
+// HasCluster reports whether the node that owns dir has created or joined a cluster. It is false
+// for a directory that Open would refuse as damaged.
+func HasCluster(dir string) bool {
+	var id identity
+	b, err := os.ReadFile(identityFile(dir))
+	return err == nil && json.Unmarshal(b, &id) == nil && id.ClusterID != ""
 }

@@ -157,7 +157,6 @@ func (n *Node) wireServices() {
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
 		proposer: n.proposer,
 	}
-	n.backup = n.newBackupService()
 	n.uses = n.newUseCollector()
 	n.preselect = preselect.New(preselect.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft, RPC: n.peers.rpc, Now: n.Now,
@@ -180,6 +179,7 @@ func (n *Node) wireServices() {
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft, leader: n.leader,
 		members: n.members, proposer: n.proposer, callMembers: n.ca.callMembers,
 	}
+	n.backup = n.newBackupService()
 }
 
 func (n *Node) newUseCollector() *lastuse.Collector {
@@ -197,7 +197,7 @@ func (n *Node) newUseCollector() *lastuse.Collector {
 func (n *Node) newBackupService() *backup.Service {
 	return backup.New(backup.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft,
-		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir,
+		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir, Keys: n.keys.keyring,
 		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
 		AdoptKeys: func(ctx context.Context, m *fsm.Machine) error { return n.sealKeys.adoptKeys(ctx, m) },

@@ -66,6 +66,8 @@ import (
 //     entity of its parent; raising the version gives it to the existing children.
 //   - MFAVersion: TOTP methods, login enforcements and the secrets of entities exist.
 //   - SealVersion: the keyring may hold the wrapped seal key, and RotateSealKey replaces the seal key.
+//   - SnapshotReadVersion: the rule for saving snapshots may have the capability policy.SudoRead.
+//   - S3Version: a schedule of automatic snapshots may have a bucket.
 const ClusterVersion = 5
 
 // FilterVersion is the cluster version that commands with a token filter need.

@@ -6,6 +6,10 @@ import "github.com/tokengrove/grove/fsm/token"
 // backup that an operator has saved.
 const LastBackupVersion = 4
 
+// SnapshotReadVersion is the cluster version from which a policy that is written can allow saving
+// a snapshot without sudo.
+const SnapshotReadVersion = 5
+
 // LastBackup returns the start of the last complete backup, on demand or scheduled. It is 0 if
 // there was none.
 func (u *Maintenance) LastBackup() token.Instant {

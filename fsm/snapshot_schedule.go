@@ -19,6 +19,8 @@ type Schedule struct {
 	Last       SnapshotRun   `cbor:"7,keyasint,omitzero"`  // latest attempt
 	Good       SnapshotRun   `cbor:"8,keyasint,omitzero"`  // latest success
 	Failures   uint64        `cbor:"9,keyasint,omitempty"` // consecutive
+	// S3 is the bucket of the snapshots, or nil for a folder. It is immutable.
+	S3 *S3Target `cbor:"10,keyasint,omitempty"`
 }
 
 // SnapshotRun is the result of one automatic snapshot.
@@ -65,10 +67,12 @@ func (s *Schedule) check() error {
 		return refusal.New(refusal.ScheduleInterval, s.Interval, MinSnapshotInterval)
 	case s.Retain < 1 || s.Retain > MaxRetain:
 		return refusal.New(refusal.ScheduleRetain, s.Retain, MaxRetain)
-	case s.PathPrefix == "" || len(s.PathPrefix) > maxScheduleText:
+	case s.PathPrefix == "" && s.S3 == nil || len(s.PathPrefix) > maxScheduleText:
 		return refusal.New(refusal.SchedulePathPrefix, maxScheduleText)
 	case s.FilePrefix == "" || len(s.FilePrefix) > maxScheduleText || strings.ContainsAny(s.FilePrefix, "/\\*?[\x00"):
 		return refusal.New(refusal.ScheduleFilePrefix, s.FilePrefix)
+	case s.S3 != nil:
+		return s.S3.check()
 	}
 	return nil
 }
@@ -83,6 +87,9 @@ func (*PutSchedule) Kind() Kind       { return KindPutSchedule }
 func (c *PutSchedule) caller() Caller { return c.Caller }
 
 func (c *PutSchedule) apply(m *Machine, _ *applyContext) Result {
+	if c.Schedule.S3 != nil && m.meta.version < S3Version {
+		return refuse(Invalid, refusal.S3Unsupported, S3Version)
+	}
 	if err := c.Schedule.check(); err != nil {
 		return refuseFor(Invalid, err)
 	}

@@ -69,7 +69,7 @@ func readData(rq *request.Context, rt *request.Route) (err error) {
 		if rt != nil {
 			single = rt.SingleFields
 		}
-		rq.Input.Data, err = field.ReadBody(rq.Input.Writer, rq.Input.HTTP, single...)
+		rq.Input.Data, err = field.ReadBody(rq.Input.Writer, rq.Input.HTTP, request.ListenerOf(rq.Ctx).BodyLimit(), single...)
 	case len(query) > 0:
 		rq.Input.Data, err = field.ReadQuery(query)
 	}

@@ -90,6 +90,9 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 	for i := range routes {
 		rt := &routes[i]
 		path, h := "/v1/"+rt.Path, ro.routeHandler(rt, metrics)
+		if rt.Path == metricsPath {
+			h = ro.withPublicMetrics(h, *rt, metrics)
+		}
 		if literal, _, hasVariable := strings.Cut(path, "{"); hasVariable {
 			// A request to a mount passes all patterns, and a prefix refuses it faster than their regexps.
 			hasPrefix := func(r *http.Request, _ *mux.RouteMatch) bool { return strings.HasPrefix(r.URL.Path, literal) }

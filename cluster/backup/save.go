@@ -50,6 +50,7 @@ type Config struct {
 	Leader   *leadership.Tracker
 	RPC      *rpc.Transport
 	Proposer *propose.Proposer
+	Keys     Keys
 	DataDir  string
 	Now      func() time.Time
 	// ConfirmLeadership returns a read index once a majority has confirmed this leader.

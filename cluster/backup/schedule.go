@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/disk"
@@ -31,9 +32,7 @@ func (svc *Service) RunSchedules(ctx context.Context) {
 	svc.scheduleMu.Lock() // the loop of an earlier term may still be writing
 	defer svc.scheduleMu.Unlock()
 	for ctx.Err() == nil {
-		var all []fsm.Schedule
-		svc.cfg.Replica.View(func(m *fsm.Machine) { all = m.Maintenance().Schedules() })
-		for _, s := range all {
+		for _, s := range svc.schedules() {
 			if ctx.Err() == nil && token.InstantOf(svc.cfg.Now()) >= s.Next() {
 				svc.takeScheduledSnapshot(ctx, s)
 			}
@@ -45,19 +44,62 @@ func (svc *Service) RunSchedules(ctx context.Context) {
 // takeScheduledSnapshot takes one snapshot and replicates the outcome.
 func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 	run := fsm.SnapshotRun{Start: token.InstantOf(svc.cfg.Now()), Node: svc.cfg.Raft.ID()}
-	err := svc.writeScheduledSnapshot(ctx, s, &run)
+	write := svc.writeScheduledSnapshot
+	if s.S3 != nil {
+		write = svc.uploadScheduledSnapshot
+	}
+	err := write(ctx, s, &run)
 	if ctx.Err() != nil {
 		return // the next leader takes it
 	}
 	if run.End = token.InstantOf(svc.cfg.Now()); err != nil {
-		run.File, run.Error = "", err.Error()
-		svc.cfg.Logger.Error("automatic snapshot failed, will retry", "name", s.Name, "folder", s.PathPrefix, "error", err)
+		run.File, run.Error = "", errorText(err)
+		svc.cfg.Logger.Error("automatic snapshot failed, will retry", "name", s.Name, "path_prefix", s.PathPrefix, "error", err)
 	} else {
 		svc.cfg.Logger.Info("took an automatic snapshot", "name", s.Name, "file", run.File, "index", run.Index)
 	}
 	if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.RecordSnapshot{Name: s.Name, Run: run}); err != nil {
 		svc.cfg.Logger.Warn("failed to record the result of an automatic snapshot", "name", s.Name, "error", err)
 	}
+}
+
+// maxErrorText bounds the error in the result of a snapshot, in bytes.
+const maxErrorText = 1024
+
+// errorText returns err as a text that the log can hold. It may quote the answer of a store.
+func errorText(err error) string {
+	text := err.Error()
+	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
+}
+
+// fileName returns the name of a schedule's snapshot. The names sort by age.
+func fileName(s fsm.Schedule, run *fsm.SnapshotRun, tag string) string {
+	return fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix, run.Start.Time().UTC().Format(scheduleTimeFormat), run.Index, tag)
+}
+
+var fileNamePattern = regexp.MustCompile(`(?s)^(.+)-(\d{8}T\d{6}\.\d{9}Z)-\d+-([0-9a-f]{12})\.snap$`)
+
+// FileName holds the parts of the name of a scheduled snapshot.
+type FileName struct {
+	Prefix string
+	Time   time.Time
+	Tag    string // identifies the cluster and the schedule
+}
+
+// ParseFileName returns false if name is not that of a scheduled snapshot.
+func ParseFileName(name string) (FileName, bool) {
+	m := fileNamePattern.FindStringSubmatch(name)
+	if m == nil {
+		return FileName{}, false
+	}
+	at, err := time.Parse(scheduleTimeFormat, m[2])
+	return FileName{Prefix: m[1], Time: at, Tag: m[3]}, err == nil
+}
+
+// isOwnFile reports whether the schedule with that tag has written the file.
+func isOwnFile(name string, s fsm.Schedule, tag string) bool {
+	n, ok := ParseFileName(name)
+	return ok && n.Prefix == s.FilePrefix && n.Tag == tag
 }
 
 // writeScheduledSnapshot writes, verifies and renames one file, and then deletes the files beyond
@@ -76,7 +118,7 @@ func (svc *Service) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, 
 	if err := svc.saveAndVerify(ctx, f, quota, run); err != nil {
 		return err
 	}
-	run.File = filepath.Join(s.PathPrefix, fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix, run.Start.Time().UTC().Format(scheduleTimeFormat), run.Index, folder.tag))
+	run.File = filepath.Join(s.PathPrefix, fileName(s, run, folder.tag))
 	if err := os.Rename(f.Name(), run.File); err != nil {
 		return err
 	}
@@ -135,12 +177,11 @@ func (svc *Service) prepareFolder(s fsm.Schedule) (d scheduleFolder, err error) 
 	if err != nil {
 		return d, err
 	}
-	own := regexp.MustCompile(`^` + regexp.QuoteMeta(s.FilePrefix) + `-\d{8}T\d{6}\.\d{9}Z-\d+-` + d.tag + `\.snap$`)
 	left := regexp.MustCompile(`^\.` + d.tag + `-\d+\.tmp$`)
 	var files []os.DirEntry
 	for _, e := range entries {
 		switch {
-		case e.Type().IsRegular() && own.MatchString(e.Name()):
+		case e.Type().IsRegular() && isOwnFile(e.Name(), s, d.tag):
 			files = append(files, e)
 		case e.Type().IsRegular() && left.MatchString(e.Name()):
 			os.Remove(filepath.Join(s.PathPrefix, e.Name()))

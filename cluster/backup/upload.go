@@ -58,7 +58,12 @@ func (svc *Service) Restore(ctx context.Context, body io.Reader, force bool) (fs
 	defer closeAndRemove(file)
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
-	return svc.restoreWithRetry(ctx, file, size, force)
+	secrets := svc.openS3Secrets()
+	report, err := svc.restoreWithRetry(ctx, file, size, force)
+	if err == nil {
+		svc.resealS3Secrets(ctx, secrets)
+	}
+	return report, err
 }
 
 // restoreWithRetry passes the file to the leader, and retries as long as attempts have no effect.

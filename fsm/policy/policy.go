@@ -33,6 +33,10 @@ const (
 	Recover   Capability = 512
 )
 
+// SudoRead counts as Sudo for reads. No text names it: the server adds it to the rule for saving
+// snapshots when a policy is written.
+const SudoRead Capability = 1 << 16
+
 // Rule is one path stanza of a policy.
 type Rule struct {
 	// Path is the pattern without a leading slash and, for globs, without the trailing "*". A

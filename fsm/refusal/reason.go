@@ -202,6 +202,8 @@ const (
 	ScheduleFilePrefix          Reason = 929
 	TooManySchedules            Reason = 930
 	ScheduleNotFound            Reason = 931
+	S3Unsupported               Reason = 1230
+	InvalidS3Target             Reason = 1231
 	BudgetUnsupported           Reason = 932
 	InvalidBudget               Reason = 933
 	BudgetFull                  Reason = 934

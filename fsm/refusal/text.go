@@ -232,6 +232,8 @@ var texts = map[Reason]string{
 	SchedulePathPrefix:          "path_prefix: a folder of at most %d bytes is needed",
 	ScheduleFilePrefix:          "file_prefix %q: a name without slashes, *, ? and [ is needed",
 	TooManySchedules:            "there are %d configurations of automatic snapshots: delete one first",
+	S3Unsupported:               "snapshots in S3 need cluster version %d: finish the upgrade of all servers first",
+	InvalidS3Target:             "a schedule for S3 needs a bucket, texts of at most %d bytes, and a certificate and credentials of at most %d bytes",
 	ScheduleNotFound:            "no automatic snapshots are configured under the name %q",
 	BudgetUnsupported:           "a memory budget needs cluster version %d",
 	InvalidBudget:               "a memory budget must be between 1 MiB and 1 PiB",

@@ -76,7 +76,7 @@ func (a *ACL) Allowed(r Request) Decision {
 		return Decision{}
 	}
 	allowed := p.bits&r.Op.bit() != 0 && p.allowsWrapTTL(&r) && p.allowsParameters(&r)
-	return Decision{Allowed: allowed, Sudo: p.bits&policy.Sudo != 0}
+	return Decision{Allowed: allowed, Sudo: p.bits&policy.Sudo != 0 || r.Op == Read && p.bits&policy.SudoRead != 0}
 }
 
 // Capabilities returns the sorted capabilities on path, or ["deny"] if there are none.

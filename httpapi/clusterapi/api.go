@@ -75,6 +75,13 @@ type Snapshots interface {
 
 // Genesis holds the initial values for a cluster that is initialized through this node.
 type Genesis struct {
-	ClusterName string // generated if empty
-	RootTokenID string // generated if empty
+	ClusterName string    // generated if empty
+	RootTokenID string    // generated if empty
+	Candidate   Candidate // nil unless the node may initialize a cluster by itself
+}
+
+// Candidate is a node that takes part in choosing the one that initializes a cluster.
+type Candidate interface {
+	// Ballot returns the node's name in that election, and the name that it votes for, if any.
+	Ballot() (candidate, vote string)
 }

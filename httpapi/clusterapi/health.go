@@ -156,14 +156,18 @@ func clusterURL(addr string) string {
 // shows Grove's own versions: sys/health and sys/seal-status start with the version of Vault's API.
 func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 	st := a.Cluster.Status()
-	return &wire.Response{PlainBody: map[string]any{
+	body := map[string]any{
 		"initialized": st.Initialized, "cluster_id": rq.State.Identity.ClusterID,
 		"cluster_name": rq.State.Identity.ClusterName, "node_id": st.NodeID,
 		"leader_id": st.Leader.ID, "leader_cluster_address": st.Leader.ClusterAddr, "leader_api_address": st.Leader.APIAddr,
 		"grove_version": st.Release, "cluster_version": clusterVersion(rq.Node), "max_cluster_version": fsm.ClusterVersion,
 		"memory_level": rq.Node.Memory().Level(),
 		"seal":         st.Seal.Stored, "seal_pending": st.Seal.Pending,
-	}}, nil
+	}
+	if c := a.Genesis.Candidate; c != nil && !st.Initialized {
+		body["initialize_candidate"], body["initialize_vote"] = c.Ballot()
+	}
+	return &wire.Response{PlainBody: body}, nil
 }
 
 func (a *API) haStatus(rq *request.Context) (*wire.Response, error) {

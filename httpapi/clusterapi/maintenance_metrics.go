@@ -9,12 +9,21 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// collectBackups yields the age of the last backup, unless there was none.
+// collectBackups yields the age of the last backup, unless there was none, and the results of each
+// schedule.
 func collectBackups(n *request.Node, yield func(metric.Metric)) {
 	var last token.Instant
-	n.Store.View(func(m *fsm.Machine) { last = m.Maintenance().LastBackup() })
-	if last != 0 {
-		yield(metric.Metric{ID: metric.BackupAge, Value: max(0, n.LocalInstant().Sub(last).Seconds())})
+	var schedules []fsm.Schedule
+	n.Store.View(func(m *fsm.Machine) { last, schedules = m.Maintenance().LastBackup(), m.Maintenance().Schedules() })
+	yieldAge := func(id metric.ID, label string, start token.Instant) {
+		if start != 0 {
+			yield(metric.Metric{ID: id, LabelValue: label, Value: max(0, n.LocalInstant().Sub(start).Seconds())})
+		}
+	}
+	yieldAge(metric.BackupAge, "", last)
+	for _, s := range schedules {
+		yieldAge(metric.ScheduleAge, s.Name, s.Good.Start)
+		yield(metric.Metric{ID: metric.ScheduleFailures, LabelValue: s.Name, Value: float64(s.Failures)})
 	}
 }
 

@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"net/url"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -16,6 +17,10 @@ import (
 var scheduleFields = engine.Fields{
 	"interval": engine.Seconds, "retain": engine.Integer, "path_prefix": engine.Text, "file_prefix": engine.Text,
 	"storage_type": engine.Text, "local_max_space": engine.Integer,
+	"aws_s3_bucket": engine.Text, "aws_s3_region": engine.Text, "aws_s3_endpoint": engine.Text, "aws_s3_ca_cert": engine.Text,
+	"aws_access_key_id": engine.Text, "aws_secret_access_key": engine.Text, "aws_session_token": engine.Text,
+	"aws_s3_disable_tls": engine.Boolean, "aws_s3_force_path_style": engine.Boolean,
+	"aws_s3_server_side_encryption": engine.Boolean, "aws_s3_enable_kms": engine.Boolean, "aws_s3_kms_key": engine.Text,
 }
 
 // maxFilePrefix leaves room in a file name for the time, index and suffix.
@@ -33,20 +38,36 @@ func writeSchedule(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Has("file_prefix") {
 		s.FilePrefix = rq.Fields.Text("file_prefix")
 	}
-	switch space := rq.Fields.Integer("local_max_space"); {
-	case rq.Fields.Text("storage_type") != "local":
-		return nil, apierror.BadRequest("storage_type %q: only \"local\" is allowed", rq.Fields.Text("storage_type"))
-	case !filepath.IsAbs(s.PathPrefix):
-		return nil, apierror.BadRequest("path_prefix %q: want the absolute path of a directory", s.PathPrefix)
+	var err error
+	switch storage := rq.Fields.Text("storage_type"); {
 	case len(s.FilePrefix) > maxFilePrefix:
-		return nil, apierror.BadRequest("file_prefix: at most %d bytes are allowed", maxFilePrefix)
-	case space < 0:
-		return nil, apierror.BadRequest("local_max_space cannot be negative")
+		err = apierror.BadRequest("file_prefix: at most %d bytes are allowed", maxFilePrefix)
+	case storage == "local":
+		err = readFolderFields(rq, &s)
+	case storage == "aws-s3":
+		err = readS3Fields(rq, &s)
 	default:
-		s.MaxSpace = uint64(space)
+		err = apierror.BadRequest("storage_type %q: only \"local\" and \"aws-s3\" are allowed", storage)
 	}
-	_, err := rq.Propose(&fsm.PutSchedule{Caller: rq.CommandCaller(), Schedule: s})
+	if err == nil {
+		_, err = rq.Propose(&fsm.PutSchedule{Caller: rq.CommandCaller(), Schedule: s})
+	}
 	return nil, err
+}
+
+// readFolderFields completes a schedule that saves on the leader's machine.
+func readFolderFields(rq *request.Context, s *fsm.Schedule) error {
+	space := rq.Fields.Integer("local_max_space")
+	switch {
+	case !filepath.IsAbs(s.PathPrefix):
+		return apierror.BadRequest("path_prefix %q: want the absolute path of a directory", s.PathPrefix)
+	case space < 0:
+		return apierror.BadRequest("local_max_space cannot be negative")
+	case rq.Fields.Text("aws_s3_bucket") != "":
+		rq.Warn("aws_s3_bucket has no effect with storage_type=local: the snapshots stay on the leader's machine")
+	}
+	s.MaxSpace = uint64(space)
+	return nil
 }
 
 // deleteSchedule deletes a configuration but keeps its snapshot files.
@@ -79,10 +100,14 @@ func readSchedule(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: map[string]any{
+	data := map[string]any{
 		"interval": wire.Seconds(s.Interval), "retain": s.Retain, "path_prefix": s.PathPrefix, "file_prefix": s.FilePrefix,
 		"storage_type": "local", "local_max_space": s.MaxSpace,
-	}, MountType: "system"}, nil
+	}
+	if s.S3 != nil {
+		addS3Fields(data, s.S3)
+	}
+	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 
 // readScheduleStatus reports the last successful snapshot (last_*) and the last attempt
@@ -113,10 +138,11 @@ func formatInstant(i token.Instant) string {
 	return i.Time().UTC().Format(time.RFC3339Nano)
 }
 
-// fileURL returns path as a file URL, or "" if it is empty.
+// fileURL returns path as a file URL, or "" if it is empty. The location of an object is a URL
+// already.
 func fileURL(path string) string {
-	if path == "" {
-		return ""
+	if path == "" || strings.HasPrefix(path, "s3://") {
+		return path
 	}
 	return (&url.URL{Scheme: "file", Path: path}).String()
 }

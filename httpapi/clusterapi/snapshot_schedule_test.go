@@ -45,18 +45,18 @@ func TestAutomaticSnapshotsRefused(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t)
 	for want, change := range map[string]obj{
-		`storage_type "aws-s3": only "local" is allowed`: {"storage_type": "aws-s3"},
-		`storage_type "": only "local" is allowed`:       {"storage_type": nil},
-		`path_prefix "backup": want the absolute path`:   {"path_prefix": "backup"},
-		`path_prefix "": want the absolute path`:         {"path_prefix": nil},
-		"interval 0s: 1s or more is allowed":             {"interval": nil},
-		"retain 0: 1 to 10000 is allowed":                {"retain": -3},
-		"retain 10001: 1 to 10000 is allowed":            {"retain": 1 << 40},
-		`file_prefix "a/b": a name without slashes`:      {"file_prefix": "a/b"},
-		`file_prefix "": a name without slashes`:         {"file_prefix": ""},
-		"file_prefix: at most 128 bytes are allowed":     {"file_prefix": strings.Repeat("a", 129)},
-		"local_max_space cannot be negative":             {"local_max_space": -1},
-		`error converting input for field "interval"`:    {"interval": "often"},
+		`storage_type "azure-blob": only "local" and`:  {"storage_type": "azure-blob"},
+		`storage_type "": only "local" and`:            {"storage_type": nil},
+		`path_prefix "backup": want the absolute path`: {"path_prefix": "backup"},
+		`path_prefix "": want the absolute path`:       {"path_prefix": nil},
+		"interval 0s: 1s or more is allowed":           {"interval": nil},
+		"retain 0: 1 to 10000 is allowed":              {"retain": -3},
+		"retain 10001: 1 to 10000 is allowed":          {"retain": 1 << 40},
+		`file_prefix "a/b": a name without slashes`:    {"file_prefix": "a/b"},
+		`file_prefix "": a name without slashes`:       {"file_prefix": ""},
+		"file_prefix: at most 128 bytes are allowed":   {"file_prefix": strings.Repeat("a", 129)},
+		"local_max_space cannot be negative":           {"local_max_space": -1},
+		`error converting input for field "interval"`:  {"interval": "often"},
 	} {
 		body := apitest.Merged(obj{"interval": "1h", "retain": 3, "path_prefix": "/backup", "storage_type": "local"}, change)
 		s.Post(rootID, "sys/storage/raft/snapshot-auto/config/x", body).Refused(400, want)

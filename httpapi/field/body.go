@@ -17,7 +17,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
-// MaxBody is the size limit of a request body, in bytes.
+// MaxBody is the largest size limit of a request body, in bytes.
 const MaxBody = 32 << 20
 
 // formType is the only content type that matters: any other body is JSON.
@@ -25,17 +25,17 @@ const formType = "application/x-www-form-urlencoded"
 
 // ReadBody decodes the body of a write: a JSON object, a form, null or nothing. Numbers are
 // returned as json.Number. All strings are valid UTF-8. A form must not repeat the single fields.
-func ReadBody(w http.ResponseWriter, r *http.Request, single ...string) (map[string]any, error) {
+func ReadBody(w http.ResponseWriter, r *http.Request, maxBytes int64, single ...string) (map[string]any, error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
 	}
-	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
+	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBytes))
 	var large *http.MaxBytesError
 	switch {
 	case limit.ReadError(r.Body) != nil:
 		return nil, limit.ReadError(r.Body)
 	case errors.As(err, &large):
-		return nil, apierror.New(http.StatusRequestEntityTooLarge, fmt.Sprintf("http: request body too large: the limit is %d bytes", MaxBody))
+		return nil, apierror.New(http.StatusRequestEntityTooLarge, fmt.Sprintf("http: request body too large: the limit is %d bytes", large.Limit))
 	case err != nil:
 		return nil, apierror.BadRequest("error reading data")
 	case isForm(b, r.Header.Get("Content-Type")):

@@ -35,6 +35,8 @@ const (
 	Sealed
 	SealProtected
 	SealPending
+	ScheduleAge
+	ScheduleFailures
 	CertificateExpiry
 	MemoryBudget
 	MemoryUsed
@@ -200,6 +202,16 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_backup_age_seconds", Type: Gauge,
 		Help:    "Time since the last complete backup of the cluster began, at any node.",
 		Details: "It is absent before the first backup, so also alert on `absent()`.",
+	},
+	ScheduleAge: {
+		Name: "grove_backup_schedule_age_seconds", Type: Gauge, Labels: []string{"schedule"},
+		Help:    "Time since the last verified snapshot of a schedule began.",
+		Details: "It is absent before the first one. Alert when it exceeds twice the interval.",
+	},
+	ScheduleFailures: {
+		Name: "grove_backup_schedule_failures", Type: Gauge, Labels: []string{"schedule"},
+		Help:    "Failed attempts of a schedule since its last verified snapshot.",
+		Details: "The status of the schedule has the last error.",
 	},
 	CertificateExpiry: {
 		Name: "grove_certificate_expiry_timestamp_seconds", Type: Gauge, Labels: []string{"certificate"},

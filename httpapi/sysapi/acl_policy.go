@@ -112,6 +112,7 @@ func putPolicy(rq *request.Context, text string) (*wire.Response, error) {
 		return nil, apierror.BadRequest("%v", err)
 	}
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, warnings...)
+	grantSnapshotRead(rq, &p)
 	_, err = rq.Propose(&fsm.PutPolicy{Caller: rq.CommandCaller(), Policy: p})
 	return nil, err
 }

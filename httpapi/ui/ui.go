@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tokengrove/grove/httpapi/ui/backups"
 	"github.com/tokengrove/grove/httpapi/ui/overview"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/ui/policies"
@@ -28,6 +29,7 @@ func families() []page.Family {
 		tokenui.Family(),
 		policies.Family(),
 		settings.Family(),
+		backups.Family(),
 		signin.Family(),
 	}
 }

@@ -69,6 +69,12 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/hcl": {"httpapi/acl", "engine/password", "cmd"},
 	// Address templates.
 	"github.com/hashicorp/go-sockaddr": {"cmd"},
+	// The PROXY protocol, versions 1 and 2.
+	"github.com/pires/go-proxyproto": {"cmd/grove/server"},
+	// S3 with its signatures, retries and multipart uploads; much lighter than the SDK of AWS.
+	"github.com/minio/minio-go": {"cluster/s3"},
+	// An S3 server in the process of a test.
+	"github.com/johannesboyne/gofakes3": {"tests"},
 	// Deterministic encoding, strict decoding.
 	"github.com/fxamacker/cbor": {"fsm", "snapshot", "cluster"},
 	// Persistent ordered maps.

@@ -124,6 +124,23 @@ sections:
       GOGC: The growth of the heap between two garbage collections, in percent. By default, the
         server lets it grow by 96 MiB or by an eighth, whichever is more.
 
+  - title: Variables of AWS
+    intro: The commands that take an `s3://` URL read these variables. A server reads those for the
+      credentials if a schedule has no `aws_access_key_id`.
+    foreign: true
+    entries:
+      AWS_ACCESS_KEY_ID: The ID of an access key. Without it, Grove uses the shared credentials
+        file, and then the role of the pod, the container or the machine.
+      AWS_SECRET_ACCESS_KEY: The secret of that key.
+      AWS_SESSION_TOKEN: The session token of temporary credentials.
+      AWS_PROFILE: The profile in the shared credentials file.
+      AWS_SHARED_CREDENTIALS_FILE: That file, instead of `~/.aws/credentials`.
+      AWS_EC2_METADATA_DISABLED: With `true`, Grove does not ask for the role of the machine.
+      AWS_REGION: The default of `-s3-region`.
+      AWS_ENDPOINT_URL: The default of `-s3-endpoint`.
+      AWS_ENDPOINT_URL_S3: The same, with a higher precedence.
+      AWS_CA_BUNDLE: The default of `-s3-ca-cert`.
+
   - title: Variables of the Go runtime and libraries
     foreign: true
     entries:

@@ -70,11 +70,16 @@ sections:
         keys are still in clear, which starts with a warning.
       kms: It is treated like `seal`.
       hsm: It is treated like `seal`.
-      initialize: Its requests are never run, so a node with a new data directory refuses it. Use `grove operator
-        init`.
+      initialize: Requests that configure a new cluster at its first start. It can be repeated. See
+        [Initializing without an operator](../initialize.md).
+      log_file: A file that receives the log in addition to the standard error, or a folder for
+        `grove.log`. SIGHUP opens it again.
+      log_rotate_duration: (default 24h) The time after which the file is renamed and a new one
+        begins. It counts from the last start, rotation or SIGHUP.
+      log_rotate_bytes: The size at which that happens earlier. By default, there is no limit.
+      log_rotate_max_files: The number of renamed files to keep. By default, all stay. With `-1`,
+        none does.
     ignored:
-      log_file: The log goes to the standard error, where systemd or the container runtime collects
-        it.
       telemetry: Metrics are always served at `sys/metrics`, and are not sent anywhere.
       disable_mlock: Grove never locks its memory. Turn off or encrypt the swap space of the
         machine.
@@ -121,10 +126,16 @@ sections:
         configured. `sys/health` and the checks of gateways never need it.
       x_forwarded_for_reject_not_authorized: Refuses requests with the header from other addresses.
         With `false`, their header is ignored.
-      proxy_protocol_behavior: Any value is an error, because Grove does not speak the PROXY
-        protocol. Use `X-Forwarded-For`.
+      proxy_protocol_behavior: Takes the client's address from a [PROXY
+        header](../configuration.md#the-proxy-protocol). `allow_authorized` ignores the header of
+        other peers than the authorized ones, `deny_unauthorized` closes their connections, and
+        `use_always` believes every peer.
+      proxy_protocol_authorized_addrs: The addresses or networks of the load balancers. They are
+        exempt from `max_connections_per_client`.
+      max_request_size: (default 33554432) The size limit of a request body, in bytes. A larger or a
+        negative value selects the default. Snapshots have no limit.
+      telemetry: The access to the metrics. See [`telemetry`](#telemetry).
     ignored:
-      max_request_size: A body has at most 32 MiB.
       cors_enabled: Grove sends no CORS headers, so pages of other origins cannot read its
         responses.
       disable_unauthed_generate_root_endpoints: The routes of `sys/generate-root` are always served.
@@ -133,7 +144,6 @@ sections:
         addresses.
       redact_version: They always show the version.
       redact_cluster_name: They always show the name of the cluster.
-      telemetry: The route `sys/metrics` always needs a token.
 
   - title: listener "ext_authz"
     intro: |
@@ -189,6 +199,13 @@ sections:
       leader_tls_servername: The name in the listener's certificate, if it differs from the host of
         the URL.
       auto_join: Any value is an error, because Grove does not discover nodes in clouds.
+
+  - title: telemetry
+    intro: |
+      This block stands inside `listener "tcp"`.
+    entries:
+      unauthenticated_metrics_access: Serves `sys/metrics` on this listener without a token and
+        without audit records. The metrics name policies and login methods.
 
   - title: audit
     intro: |

@@ -22,11 +22,15 @@ import (
 const snapshotPath = "sys/storage/raft/snapshot"
 
 func newRaftSnapshot(env *process.Env) *cobra.Command {
-	return group("snapshot", "Save, restore and inspect snapshots", newSnapshotSave(env), newSnapshotRestore(env), newSnapshotInspect(env))
+	return group("snapshot", "Save, restore and inspect snapshots", newSnapshotSave(env), newSnapshotRestore(env), newSnapshotInspect(env),
+		newSnapshotList(env), newSnapshotSchedules(env))
 }
 
 func newSnapshotSave(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "save FILE", "Save the state of the cluster to a file", cobra.ExactArgs(1), func(s *session, args []string) error {
+		if isS3URL(args[0]) {
+			return errors.New("save writes a file: to keep snapshots in S3, write a schedule with storage_type=aws-s3")
+		}
 		info, err := s.saveSnapshot(args[0])
 		if err != nil {
 			return err
@@ -84,13 +88,18 @@ func openSnapshot(name string) (*os.File, int64, error) {
 		return f, st.Size(), nil
 	}
 	defer f.Close()
+	return copySnapshot(f, name)
+}
+
+// copySnapshot verifies r while it copies it to a temporary file without a name.
+func copySnapshot(r io.Reader, name string) (*os.File, int64, error) {
 	copied, err := os.CreateTemp("", "grove-snapshot-") // mode 0600
 	if err != nil {
 		return nil, 0, err
 	}
 	os.Remove(copied.Name())
 	// Inspect ends the copy early if the input is no snapshot, such as that of an endless device.
-	_, err = snapshot.Inspect(io.TeeReader(f, copied))
+	_, err = snapshot.Inspect(io.TeeReader(r, copied))
 	size, seekErr := copied.Seek(0, io.SeekCurrent)
 	if err = errors.Join(err, seekErr); err != nil {
 		copied.Close()
@@ -117,14 +126,18 @@ func finishProgressBar(bar io.Writer) {
 }
 
 func newSnapshotInspect(env *process.Env) *cobra.Command {
-	return clientCommand(env, "inspect FILE", "Verify a snapshot and summarize its content", cobra.ExactArgs(1), func(s *session, args []string) error {
-		return s.inspectSnapshot(args[0])
+	f := &s3Flags{}
+	c := clientCommand(env, "inspect FILE", "Verify a snapshot and summarize its content", cobra.ExactArgs(1), func(s *session, args []string) error {
+		return s.inspectSnapshot(f, args[0])
 	})
+	c.Long = "Verify a snapshot and summarize its content. " + s3Help
+	f.register(c)
+	return c
 }
 
 // inspectSnapshot restores the file in memory, which is the only proof that it can be restored.
-func (s *session) inspectSnapshot(file string) error {
-	f, size, err := openSnapshot(file)
+func (s *session) inspectSnapshot(flags *s3Flags, file string) error {
+	f, size, err := flags.openSnapshot(s, file)
 	if err != nil {
 		return fmt.Errorf("inspecting the snapshot: %w", err)
 	}

@@ -13,21 +13,25 @@ import (
 )
 
 // restoreFlags are the flags of `grove operator raft snapshot restore`.
-type restoreFlags struct{ force, dryRun bool }
+type restoreFlags struct {
+	force, dryRun bool
+	s3            s3Flags
+}
 
 func newSnapshotRestore(env *process.Env) *cobra.Command {
 	f := &restoreFlags{}
 	c := clientCommand(env, "restore FILE", "Restore the state of the cluster from a snapshot", cobra.ExactArgs(1), f.run)
 	c.Long = "Replace the state of the running cluster with a snapshot. Tokens that were revoked or used up after the snapshot work again; data created after it is lost. " +
 		"The cluster keeps its locks, signing keys, lockouts, audit devices, identity, members, peer certificates, join tokens and automatic snapshot settings. " +
-		"Run the command with -dry-run first: it lists the tokens that would work again, and everything else that would change."
+		"Run the command with -dry-run first: it lists the tokens that would work again, and everything else that would change. " + s3Help
+	f.s3.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "allow a snapshot of another cluster")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
 	return c
 }
 
 func (f *restoreFlags) run(s *session, args []string) error {
-	file, size, err := openSnapshot(args[0])
+	file, size, err := f.s3.openSnapshot(s, args[0])
 	if err != nil {
 		return fmt.Errorf("restoring the snapshot: %w", err)
 	}

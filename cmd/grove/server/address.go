@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -19,7 +20,7 @@ func resolveTemplates(addrs ...*string) error {
 		if err != nil {
 			return fmt.Errorf("address %q: %w", *a, err)
 		}
-		found := strings.Fields(text)
+		found := strings.Fields(bracketIPv6(*a, text))
 		// ":port" would bind all interfaces
 		if len(found) != 1 || strings.HasPrefix(found[0], ":") {
 			return fmt.Errorf("address %q is %q on this machine: want one address", *a, text)
@@ -27,6 +28,18 @@ func resolveTemplates(addrs ...*string) error {
 		*a = found[0]
 	}
 	return nil
+}
+
+// bracketIPv6 returns text, the expansion of pattern, with brackets around an IPv6 address that the
+// template has produced. Without them, a port could not be told from the address.
+func bracketIPv6(pattern, text string) string {
+	before, _, _ := strings.Cut(pattern, "{{")
+	after := pattern[strings.LastIndex(pattern, "}}")+len("}}"):]
+	host := strings.TrimSuffix(strings.TrimPrefix(text, before), after)
+	if ip, err := netip.ParseAddr(host); err != nil || !ip.Is6() || strings.HasSuffix(before, "[") {
+		return text
+	}
+	return before + "[" + host + "]" + after
 }
 
 // nextPort returns addr with the next port, Vault's default for the cluster address. Port 0 is

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
+	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/tuning"
 )
@@ -27,6 +28,7 @@ type serverFlags struct {
 	config    []string
 	logLevel  string
 	logFormat string
+	logFile   logfile.Config
 }
 
 // NewCommand returns the command `grove server`.
@@ -47,6 +49,7 @@ func NewCommand(env *process.Env) *cobra.Command {
 	fl.StringArrayVar(&f.config, "config", nil, "configuration file (HCL or JSON) or directory of such files; repeatable")
 	fl.StringVar(&f.logLevel, "log-level", "", "trace, debug, info, warn or error")
 	fl.StringVar(&f.logFormat, "log-format", "", "standard or json")
+	f.registerLogFile(c)
 	return c
 }
 
@@ -62,6 +65,8 @@ func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
 	switch {
 	case f.dev && len(f.config) > 0:
 		return errors.New("-dev and -config are mutually exclusive")
+	case f.dev && f.logFile.Path != "":
+		return errors.New("-log-file needs -config: a development cluster logs to the standard error")
 	case f.dev:
 		return serveDev(ctx, f, env, hangup)
 	case len(f.config) == 0:
@@ -76,7 +81,9 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	if err != nil {
 		return err
 	}
-	log, err := newLogger(env, cmp.Or(f.logLevel, c.LogLevel), cmp.Or(f.logFormat, c.LogFormat))
+	logFile := logfile.New(f.overrideLogFile(c.LogFile), env.Stderr)
+	defer logFile.Close()
+	log, err := newLogger(logFile, cmp.Or(f.logLevel, c.LogLevel), cmp.Or(f.logFormat, c.LogFormat))
 	if err != nil {
 		return err
 	}
@@ -85,6 +92,9 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 		return err
 	}
 	if err := c.checkProtections(); err != nil {
+		return err
+	}
+	if err := c.prepareInitializer(nc, env); err != nil {
 		return err
 	}
 	warnings = append(warnings, c.review(time.Now())...)
@@ -111,13 +121,13 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	}
 	defer removePID()
 	announceReady(env, in, c.Storage)
-	return waitAndStop(ctx, env, hangup, func() { f.reload(env, in, log) }, in)
+	return waitAndStop(ctx, env, hangup, func() { logFile.Reopen(); f.reload(env, in, log) }, in)
 }
 
 // announceReady tells the log, tests and systemd that the node serves.
 func announceReady(env *process.Env, in *instance, storage *storageBlock) {
 	in.log.Info("serving", "api", in.addrs, "cluster", in.node.Addr(), "node", in.node.ID(), "data", storage.Path)
-	if !in.node.Status().Initialized && len(storage.Joins) == 0 {
+	if !in.node.Status().Initialized && len(storage.Joins) == 0 && !in.initializes {
 		in.log.Info("this node is not in a cluster yet: run `grove operator init` to create one or `grove operator raft join` to join one")
 	}
 	if env.OnReady != nil {

@@ -12,16 +12,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // config is the content of the configuration files, with overrides from the environment.
 type config struct {
 	APIAddr, ClusterAddr, ClusterName string
 	LogLevel, LogFormat               string
+	LogFile                           logfile.Config
 	PIDFile                           string
 	LeaveOnTerminate                  bool
 	UI                                bool
@@ -33,8 +36,8 @@ type config struct {
 	Seal                              sealConfig
 	Limits                            httpapi.Limits
 	Audit                             auditOptions
-	Lockouts                          []item   // user_lockout blocks
-	Unsupported                       []string // messages about security blocks that Grove cannot honor
+	Initialize                        []initializeBlock
+	Lockouts                          []item // user_lockout blocks
 }
 
 // auditOptions hold the declared audit devices and restrict those enabled through the API.
@@ -60,6 +63,8 @@ type listenerBlock struct {
 	Timeouts                timeouts
 	Connections             connectionLimits
 	Proxies                 httpapi.Proxies
+	ProxyProtocol           proxyProtocol
+	Requests                request.Listener
 	ExtAuthz                *extAuthzOptions // nil for a listener of the API
 }
 
@@ -135,11 +140,9 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("configuration: %s:%w", file, err)
 		}
+		c.nameInitializeBlocks(file)
 		for _, w := range append(ws, c.Seal.load(file, env)...) {
 			warnings = append(warnings, file+":"+w)
-			if i := slices.Index(c.Unsupported, w); i >= 0 {
-				c.Unsupported[i] = file + ":" + w
-			}
 		}
 	}
 	if s := c.Storage; s != nil {

@@ -28,6 +28,7 @@ func ConfigBlocks() map[string]ConfigBlock {
 	blocks := map[string]ConfigBlock{"Top level": defaultConfig().topLevelDecoder(nil).describe()}
 	for _, d := range []*decoder{
 		newListenerBlock("tcp").decoder(nil), newListenerBlock("ext_authz").decoder(nil),
+		new(listenerBlock).telemetryDecoder(nil),
 		new(storageBlock).decoder(nil), new(joinBlock).decoder(nil),
 		auditDecoder(new(table.Device), nil), lockoutDecoder(new(mount.Lockout), new(int64), nil),
 	} {

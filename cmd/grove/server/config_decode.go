@@ -41,6 +41,8 @@ func (d *decoder) decode(items []item) error {
 			if err := block(it); err != nil {
 				return err
 			}
+		case isValue && slices.Contains(formerlyIgnored, key):
+			d.decodeLeniently(it, dst)
 		case isValue && len(it.keys) > 1:
 			return it.errorf("option %q is written as a block: want %s = …", key, key)
 		case isValue && it.value == "" && !isText(dst): // an empty template value keeps the default
@@ -55,6 +57,22 @@ func (d *decoder) decode(items []item) error {
 		}
 	}
 	return nil
+}
+
+// formerlyIgnored lists the options that earlier releases accepted with any value. A wrong value is
+// only a warning, so that an upgraded node starts.
+var formerlyIgnored = []string{
+	"log_file", "log_rotate_bytes", "log_rotate_duration", "log_rotate_max_files",
+	"max_request_size", "proxy_protocol_authorized_addrs", "unauthenticated_metrics_access",
+}
+
+func (d *decoder) decodeLeniently(it item, dst any) {
+	if it.value == "" && !isText(dst) {
+		return
+	}
+	if err := setValue(dst, it.value); err != nil {
+		*d.warnings = append(*d.warnings, it.errorf("option %q is ignored: %v", it.keys[0], err).Error())
+	}
 }
 
 // isText reports whether dst is a string option, for which "" is a valid value.

@@ -18,7 +18,7 @@ var (
 		"plugin_directory", "plugin_tmpdir", "plugin_file_uid", "plugin_file_permissions", "introspection_endpoint",
 		"enable_response_header_hostname", "enable_response_header_raft_node_id", "service_registration", "entropy", "license_path",
 		"disable_clustering", "disable_performance_standby", "disable_sealwrap", "disable_indexing", "disable_printable_check",
-		"disable_sentinel_trace", "log_file", "log_rotate_bytes", "log_rotate_duration", "log_rotate_max_files",
+		"disable_sentinel_trace",
 		"log_requests_level", "detect_deadlocks", "imprecise_lease_role_tracking", "experiments", "enable_unauthenticated_access",
 		"administrative_namespace_path", "reporting", "unsafe_cross_namespace_identity", "cluster_cipher_suites", "ha_storage",
 		"default_max_request_duration", "enable_post_unseal_trace", "post_unseal_trace_directory",
@@ -28,15 +28,14 @@ var (
 		"plugin", "plugin_auto_download", "plugin_auto_register", "plugin_download_max_size",
 	}
 	ignoredListener = []string{
-		// proxy_protocol_authorized_addrs has no effect without proxy_protocol_behavior.
-		"tls_prefer_server_cipher_suites", "proxy_protocol_authorized_addrs",
-		"x_forwarded_for_client_cert_header", "x_forwarded_for_client_cert_header_decoders", "max_request_size", "max_request_duration",
+		"tls_prefer_server_cipher_suites",
+		"x_forwarded_for_client_cert_header", "x_forwarded_for_client_cert_header_decoders", "max_request_duration",
 		"max_request_json_complexity", "max_request_json_memory", "max_request_json_strings", "max_json_depth", "max_json_token", "max_token_header_size",
 		"max_json_string_value_length", "max_json_object_entry_count", "max_json_array_element_count",
 		"cors_enabled", "cors_allowed_origins", "cors_allowed_headers", "disable_unauthed_rekey_endpoints", "disable_unauthed_generate_root_endpoints",
 		"tls_acme_cache_path", "tls_acme_ca_directory", "tls_acme_test_ca_directory", "tls_acme_ca_root", "tls_acme_eab_key_id", "tls_acme_eab_mac_key",
 		"tls_acme_key_type", "tls_acme_email", "tls_acme_domains", "tls_acme_disable_http_challenge", "tls_acme_disable_alpn_challenge",
-		"require_request_header", "telemetry", "profiling", "inflight_requests_logging", "custom_response_headers", "redact_version",
+		"require_request_header", "profiling", "inflight_requests_logging", "custom_response_headers", "redact_version",
 		"redact_addresses", "redact_cluster_name", "disable_replication_status_endpoints", "disable_request_limiter", "chroot_namespace",
 		"purpose", "role", "type", "agent_api", "proxy_api", "socket_mode", "socket_user", "socket_group",
 		"tls_auto_reload", "tls_auto_reload_interval", "tls_key_exchange_preferences",
@@ -58,20 +57,21 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 		"max_requests": &c.Limits.Requests, "max_requests_waiting": &c.Limits.Waiting, "max_request_wait": &c.Limits.Wait,
 		"audit_directory": &c.Audit.Directory, "allow_audit_log_raw": &c.Audit.Raw, "allow_audit_log_prefixing": &c.Audit.Prefix,
 		"max_body_memory": &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate, "max_stale_age": &c.Limits.StaleAge, "ui": &c.UI,
+		"log_file": &c.LogFile.Path, "log_rotate_bytes": &c.LogFile.MaxBytes, "log_rotate_duration": &c.LogFile.MaxAge, "log_rotate_max_files": &c.LogFile.MaxFiles,
 	}}
 	storage := func(it item) error { return c.decodeStorage(it, warnings) }
 	d.blocks = map[string]func(item) error{
-		"listener":  func(it item) error { return c.decodeListener(it, warnings) },
-		"storage":   storage,
-		"backend":   storage,
-		"autopilot": ignoreAutopilot(warnings),
-		"audit":     func(it item) error { return c.Audit.decodeAudit(it, warnings) },
+		"listener":   func(it item) error { return c.decodeListener(it, warnings) },
+		"storage":    storage,
+		"backend":    storage,
+		"initialize": c.recordInitialize,
+		"autopilot":  ignoreAutopilot(warnings),
+		"audit":      func(it item) error { return c.Audit.decodeAudit(it, warnings) },
 		"user_lockout": func(it item) error {
 			c.Lockouts = append(c.Lockouts, it)
 			return decodeLockout(it, new(mount.Lockout), warnings)
 		},
 	}
-	d.blocks["initialize"] = func(it item) error { return c.decodeUnsupported(it, warnings) }
 	for _, name := range []string{"seal", "kms", "hsm"} {
 		d.blocks[name] = func(it item) error {
 			c.Seal.blocks = append(c.Seal.blocks, it)
@@ -102,11 +102,14 @@ func (l *listenerBlock) decoder(warnings *[]string) *decoder {
 		"max_connections": &l.Connections.Total, "max_connections_per_client": &l.Connections.PerClient,
 		"x_forwarded_for_authorized_addrs": &l.Proxies.Addresses, "x_forwarded_for_hop_skips": &l.Proxies.HopSkips,
 		"x_forwarded_for_reject_not_present": &l.Proxies.RejectNotPresent, "x_forwarded_for_reject_not_authorized": &l.Proxies.RejectNotAuthorized,
-	}, blocks: map[string]func(item) error{"proxy_protocol_behavior": rejectProxyProtocol}}
+		"proxy_protocol_behavior": &l.ProxyProtocol.Behavior, "proxy_protocol_authorized_addrs": &l.ProxyProtocol.Authorized,
+		"max_request_size": &l.Requests.MaxBody,
+	}, blocks: map[string]func(item) error{"telemetry": func(it item) error { return l.decodeTelemetry(it, warnings) }}}
 	if l.ExtAuthz != nil {
 		d.where, d.ignored, d.values["gateway"] = `listener "ext_authz"`, nil, &l.ExtAuthz.Gateway
+		d.blocks = nil
 		maps.DeleteFunc(d.values, func(name string, _ any) bool {
-			return name == "cluster_address" || strings.HasPrefix(name, "x_forwarded_for_")
+			return name == "cluster_address" || name == "max_request_size" || strings.HasPrefix(name, "x_forwarded_for_")
 		})
 	}
 	return d
@@ -153,19 +156,13 @@ func (l *listenerBlock) validate() error {
 	if err := l.Proxies.Validate(); err != nil {
 		return fmt.Errorf("listener %s: %w", l.Address, err)
 	}
+	if err := l.ProxyProtocol.validate(); err != nil {
+		return fmt.Errorf("listener %s: %w", l.Address, err)
+	}
 	if err := l.TLS.check(); err != nil {
 		return fmt.Errorf("listener %s: %w", l.Address, err)
 	}
 	return nil
-}
-
-// rejectProxyProtocol rejects proxy_protocol_behavior. The option cannot be ignored, because the
-// load balancer would start each connection with a header that is not HTTP.
-func rejectProxyProtocol(it item) error {
-	if it.value == "" { // disabled
-		return nil
-	}
-	return it.errorf("option %q: the PROXY protocol is not supported, have the load balancer send X-Forwarded-For (x_forwarded_for_authorized_addrs)", it.keys[0])
 }
 
 // ignoreAutopilot returns the decoder of an autopilot block, which Vault ignores as well.
@@ -184,7 +181,7 @@ func (s *storageBlock) decoder(warnings *[]string) *decoder {
 		"redirect_addr": &s.APIAddr, "advertise_addr": &s.APIAddr, "cluster_addr": &s.ClusterAddr,
 	}}
 	d.blocks = map[string]func(item) error{
-		"retry_join": func(j item) error { return s.decodeRetryJoin(j, warnings) },
+		"retry_join": func(j item) error { return s.decodeRetryJoins(j, warnings) },
 		"autopilot":  ignoreAutopilot(warnings),
 	}
 	return d

@@ -13,7 +13,7 @@ import (
 // review returns warnings about a valid configuration that will not work as its author expects.
 // They are no errors, because a node that ran before must still start.
 func (c *config) review(now time.Time) []string {
-	return slices.Concat(c.reviewPaths(), c.reviewAdmission(), c.reviewCertificates(now))
+	return slices.Concat(c.reviewPaths(), c.reviewListeners(), c.reviewAdmission(), c.reviewCertificates(now))
 }
 
 // reviewPaths warns of paths that are written for a shell.
@@ -24,6 +24,7 @@ func (c *config) reviewPaths() (warnings []string) {
 		}
 	}
 	check("path", c.Storage.Path)
+	check("log_file", c.LogFile.Path)
 	check("pid_file", c.PIDFile)
 	check("cluster_key_file", c.Join.KeyFile)
 	check("seal_key_file", c.SealKeyFile)

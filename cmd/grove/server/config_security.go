@@ -3,8 +3,6 @@ package server
 import (
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -110,30 +108,10 @@ func lockoutDefaults(blocks []item) map[string]mount.Lockout {
 	return byMethod
 }
 
-// decodeUnsupported records an initialize block for refuseUnsupported.
-func (c *config) decodeUnsupported(it item, warnings *[]string) error {
-	text := it.errorf("option %q has no effect in Grove: its requests are not run; use `grove operator init` and send them through the API", it.keys[0]).Error()
-	*warnings = append(*warnings, text)
-	c.Unsupported = append(c.Unsupported, text)
-	return nil
-}
-
-// refuseUnsupported returns an error if the configuration asks for a protection that Grove lacks.
-func (c *config) refuseUnsupported() error {
-	if len(c.Unsupported) == 0 {
-		return nil
-	}
-	return fmt.Errorf("configuration: %s. Remove the block to run without this protection", c.Unsupported[0])
-}
-
-// checkProtections runs before a node starts. Unsupported blocks only stop a node with a new data
-// directory, so that an upgrade does not take a running cluster down.
+// checkProtections checks the seal and the audit devices before a node starts.
 func (c *config) checkProtections() error {
 	if err := c.Seal.check(c.Storage.Path); err != nil {
 		return err
-	}
-	if _, err := os.Stat(filepath.Join(c.Storage.Path, "grove.json")); err != nil && len(c.Unsupported) > 0 {
-		return c.refuseUnsupported()
 	}
 	for _, d := range c.Audit.Devices {
 		if err := audit.CheckFile(d); err != nil {

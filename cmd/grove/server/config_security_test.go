@@ -26,7 +26,6 @@ func TestSecurityBlocksOnNewNode(t *testing.T) {
 		`seal "shamir" {}`:                                 "<nil>",
 		`seal "awskms" { disabled = "true" }`:              "<nil>",
 		`seal "awskms" {}`:                                 `b.hcl:1:1: seal "awskms": kms_key_id is required`,
-		`initialize "a" {}`:                                "grove operator init",
 	} {
 		dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.PlainListener + cmdtest.RaftStorage, "b.hcl": text})
 		c, _, err := loadConfig([]string{dir}, cmdtest.Env(map[string]string{"GROVE_RAFT_PATH": dir}))

@@ -60,7 +60,7 @@ func parseHCL(text string) (items []item, err error) {
 			err = position{1, 1}.errorf("not a configuration: %v", r)
 		}
 	}()
-	f, err := parser.Parse([]byte(text))
+	f, err := parser.ParseDontErrorOnDuplicateKeys([]byte(text)) // itemsOf checks them
 	if err != nil {
 		return nil, withPosition(acl.ExplainParseError(text, err))
 	}
@@ -91,10 +91,17 @@ func positionOf(p token.Pos) position { return position{max(p.Line, 1), max(p.Co
 
 func itemsOf(list *ast.ObjectList) ([]item, error) {
 	items := make([]item, 0, len(list.Items))
+	assigned := map[string]bool{}
 	for _, o := range list.Items {
 		it := item{position: positionOf(o.Pos())}
 		for _, k := range o.Keys {
 			it.keys = append(it.keys, fmt.Sprint(k.Token.Value()))
+		}
+		if key := strings.Join(it.keys, " "); o.Assign.IsValid() && key != "retry_join" {
+			if assigned[key] {
+				return nil, it.errorf("option %q was already set: only retry_join can be assigned more than once", key)
+			}
+			assigned[key] = true
 		}
 		var err error
 		if it.value, err = valueOf(o.Val); err != nil {

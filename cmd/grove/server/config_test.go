@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // vaultConfig is a file as it is written for Vault's integrated storage.
@@ -80,7 +81,7 @@ func TestVaultConfiguration(t *testing.T) {
 		APIAddr: "https://a.example:8200", ClusterAddr: "https://a.example:8201", ClusterName: "prod", LogLevel: "warn", LogFormat: "json",
 		DefaultTTL: 24 * time.Hour, MaxTTL: 720 * time.Hour, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}, UI: true, Audit: auditOptions{Directory: defaultAuditDirectory},
 		Listeners: []listenerBlock{
-			{Address: "0.0.0.0:8200", ClusterAddress: "10.0.0.1:8201", TLS: tlsBlock{CertFile: "/tls/a.pem", KeyFile: "/tls/a.key", MinVersion: "tls13", ClientCAFile: "/tls/ca.pem"}, Proxies: strict},
+			{Address: "0.0.0.0:8200", ClusterAddress: "10.0.0.1:8201", TLS: tlsBlock{CertFile: "/tls/a.pem", KeyFile: "/tls/a.key", MinVersion: "tls13", ClientCAFile: "/tls/ca.pem"}, Proxies: strict, Requests: request.Listener{PublicMetrics: true}},
 			{Address: "127.0.0.1:8300", TLS: tlsBlock{Disable: true}, Proxies: strict},
 		},
 		Storage: &storageBlock{Path: "/data", NodeID: "a", Multiplier: 2, Joins: []joinBlock{
@@ -94,7 +95,6 @@ func TestVaultConfiguration(t *testing.T) {
 	file := filepath.Join(dir, "a.hcl")
 	wantWarnings := []string{
 		file + `:3:1: option "disable_mlock" has no effect in Grove`,
-		file + `:19:3: option "telemetry" in listener "tcp" has no effect in Grove`,
 		file + `:35:3: option "max_entry_size" in storage "raft" has no effect in Grove`,
 		file + `:46:1: option "telemetry" has no effect in Grove`,
 		file + `:49:1: seal "awskms": kms_key_id is required; the block has no effect`,
@@ -130,7 +130,7 @@ func TestBadConfiguration(t *testing.T) {
 		"old TLS":             {`listener "tcp" { tls_cert_file = "a", tls_key_file = "b", tls_min_version = "tls10" }`, `tls_min_version "tls10": tls12 and tls13 are allowed`},
 		"insecure cipher":     {`listener "tcp" { tls_cert_file = "a", tls_key_file = "b", tls_cipher_suites = "TLS_RSA_WITH_RC4_128_SHA" }`, `"TLS_RSA_WITH_RC4_128_SHA" is unknown or insecure`},
 		"address":             {`listener "tcp" { address = "localhost", tls_disable = true }`, `address "localhost": want host:port`},
-		"PROXY protocol":      {`listener "tcp" { proxy_protocol_behavior = "use_always" }`, `x.hcl:1:18: option "proxy_protocol_behavior": the PROXY protocol is not supported`},
+		"PROXY protocol":      {`listener "tcp" { proxy_protocol_behavior = "always" }`, `proxy_protocol_behavior = "always": want use_always, allow_authorized or deny_unauthorized`},
 		"no proxy":            {`listener "tcp" { x_forwarded_for_authorized_addrs = "10.0.0.0/8, lb" }`, `x_forwarded_for_authorized_addrs: error parsing address "lb"`},
 		"hops":                {`listener "tcp" { x_forwarded_for_hop_skips = -1 }`, `x_forwarded_for_hop_skips cannot be negative but set to -1`},
 		"two addresses":       {`listener "tcp" { address = "{{ print \"10.0.0.1 10.0.0.2\" }}:8200" }`, `want one address`},

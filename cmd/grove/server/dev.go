@@ -101,7 +101,7 @@ func newDevCluster(f *serverFlags, env *process.Env) (*devCluster, error) {
 	if level == "" {
 		level = "error" // keep the banner visible
 	}
-	log, err := newLogger(env, level, f.logFormat)
+	log, err := newLogger(env.Stderr, level, f.logFormat)
 	return &devCluster{flags: f, env: env, host: host, port: port, log: log, key: rand.Text() + rand.Text(), multiplier: env.DevMultiplier}, err
 }
 

@@ -2,27 +2,32 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/extauthz"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // listenerConfig is one listener.
 type listenerConfig struct {
-	address     string
-	tls         *listenerTLS // nil: plain HTTP
-	timeouts    timeouts
-	connections connectionLimits
-	proxies     httpapi.Proxies
-	extAuthz    *extAuthzOptions // nil for a listener of the API
+	address       string
+	tls           *listenerTLS // nil: plain HTTP
+	timeouts      timeouts
+	connections   connectionLimits
+	proxies       httpapi.Proxies
+	proxyProtocol proxyProtocol
+	requests      request.Listener
+	extAuthz      *extAuthzOptions // nil for a listener of the API
 }
 
 // Defaults of the API's HTTP servers.
@@ -50,7 +55,8 @@ func (in *instance) listen(cs []listenerConfig) ([]net.Listener, error) {
 			in.addrs = append(in.addrs, l.Addr().String())
 		}
 		limited := limitListener(l, c.connections, c.tls == nil && c.extAuthz == nil, in.log)
-		limited.proxies, l = c.proxies, limited
+		limited.proxies.Addresses = slices.Concat(c.proxies.Addresses, c.proxyProtocol.balancers())
+		l = c.proxyProtocol.wrap(limited, cmp.Or(c.timeouts.ReadHeader, readHeaderTimeout))
 		if c.tls != nil {
 			l = tls.NewListener(l, c.tls.config())
 			in.tlsListeners = append(in.tlsListeners, c.tls)
@@ -65,6 +71,7 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 	s := &http.Server{
 		Handler: h, ReadHeaderTimeout: cmp.Or(t.ReadHeader, readHeaderTimeout), ReadTimeout: cmp.Or(t.Read, readTimeout),
 		WriteTimeout: cmp.Or(t.Write, writeTimeout), IdleTimeout: cmp.Or(t.Idle, idleTimeout),
+		BaseContext:    func(net.Listener) context.Context { return c.requests.Context() },
 		MaxHeaderBytes: maxHeaderBytes, ErrorLog: in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	if c.extAuthz != nil {

@@ -35,12 +35,13 @@ type instance struct {
 	done                      chan struct{} // closed by stop
 	running                   sync.WaitGroup
 	transferLeadership, leave bool
+	initializes               bool // runs initialize blocks
 }
 
 // startNode binds the listeners, opens the node and serves the API. Binding first detects a busy
 // port before any data changes, and provides the address to advertise.
 func startNode(c nodeConfig) (*instance, error) {
-	in := &instance{log: c.api.Logger, transferLeadership: c.transferLeadership, leave: c.leave, failed: make(chan error, len(c.listeners)+1), done: make(chan struct{})}
+	in := &instance{log: c.api.Logger, transferLeadership: c.transferLeadership, leave: c.leave, failed: make(chan error, len(c.listeners)+2), done: make(chan struct{})}
 	fitFileLimit(c.listeners, raiseFileLimit(), in.log)
 	ls, err := in.listen(c.listeners)
 	if err != nil {
@@ -64,6 +65,7 @@ func startNode(c nodeConfig) (*instance, error) {
 		closeAll()
 		return nil, errors.Join(err, in.node.Close())
 	}
+	handler = in.startInitializer(c.initializer, handler)
 	for i, l := range ls {
 		in.serve(l, handler, c.listeners[i])
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cmd/grove/selfinit"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 	"github.com/tokengrove/grove/engine/audit"
 	table "github.com/tokengrove/grove/fsm/audit"
@@ -26,7 +27,8 @@ type nodeConfig struct {
 	stdout    io.Writer // for audit devices; nil: discarded
 	// permissions restrict audit devices that are enabled through the API; nil allows everything.
 	permissions  *audit.Permissions
-	auditDevices []table.Device // declared in the configuration
+	initializer  *selfinit.Initializer // nil unless the node may have to create a cluster
+	auditDevices []table.Device        // declared in the configuration
 	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
 	// the cluster.
 	transferLeadership, leave bool
@@ -75,7 +77,10 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", l.Address, err)
 		}
-		n.listeners = append(n.listeners, listenerConfig{address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies, extAuthz: l.ExtAuthz})
+		n.listeners = append(n.listeners, listenerConfig{
+			address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies, extAuthz: l.ExtAuthz,
+			proxyProtocol: l.ProxyProtocol, requests: l.Requests,
+		})
 	}
 	n.cluster.ClusterAddr, err = c.clusterBind()
 	if err != nil {

@@ -23,9 +23,6 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.refuseUnsupported(); err != nil {
-				return err
-			}
 			if err := c.Seal.validate(); err != nil {
 				return err
 			}
@@ -33,10 +30,13 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if _, err := c.initializePlan(); err != nil {
+				return err
+			}
 			if err := nc.cluster.Validate(); err != nil {
 				return fmt.Errorf("configuration: %w", err)
 			}
-			if _, err := newLogger(env, c.LogLevel, c.LogFormat); err != nil {
+			if _, err := newLogger(env.Stderr, c.LogLevel, c.LogFormat); err != nil {
 				return err
 			}
 			for _, w := range append(warnings, c.review(time.Now())...) {

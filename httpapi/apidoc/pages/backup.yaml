@@ -11,6 +11,8 @@ parameters:
 routes:
   - route: GET sys/storage/raft/snapshot
     summary: Downloads a snapshot with every write that was acknowledged before the request.
+    permission: A rule that names exactly this path needs no `sudo`, unless its policy was last
+      written before the upgrade to release 0.4.0.
     content: [application/octet-stream]
     response: The body is the file. The header `X-Grove-Index` has its log index, and
       `X-Grove-Snapshot-Id` its name.
@@ -63,23 +65,51 @@ routes:
         or the key service does not unwrap its seal key.
 
   - route: POST sys/storage/raft/snapshot-auto/config/{name}
-    summary: Creates or replaces a schedule, by which the leader saves snapshots on its own machine.
+    summary: Creates or replaces a schedule, by which the leader saves snapshots in S3 or on its own
+      machine.
     description: The first snapshot is taken at once. Each file is verified before the oldest is
-      deleted.
+      deleted. The parameters that start with `aws_` apply only to `aws-s3`, which needs cluster
+      version 5.
     parameters:
       interval: (required) The time between two snapshots.
-      storage_type: (required) It must be `local`.
-      path_prefix: (required) The absolute path of the folder. Use a shared folder to keep the files
-        of all leaders in one place.
+      storage_type: (required) Either `local`, or `aws-s3` for S3 and compatible stores.
+      path_prefix: The folder in the bucket, or for `local` the absolute path of a folder, which is
+        required. Use a shared folder to keep the files of all leaders in one place.
       file_prefix: (default vault-snapshot) The start of the file names.
       retain: (default 1) The number of files to keep.
       local_max_space: (default 0) The number of bytes that the kept files may take. 0 means no
-        limit.
+        limit. It applies only to `local`.
+      aws_s3_bucket: The name of the bucket, which must exist. It is required for `aws-s3`.
+      aws_s3_region: (default us-east-1) The region of the bucket.
+      aws_access_key_id: The ID of an access key. Without it, the leader uses the AWS credentials of
+        its environment, or the role of its pod, container or machine.
+      aws_secret_access_key: (secret) The secret of that key, which is stored encrypted. If it is
+        omitted, a schedule keeps its secret as long as the key ID and the endpoint stay the same.
+      aws_session_token: (secret) The session token of temporary credentials.
+      aws_s3_endpoint: The host and port, or the URL, of a store other than AWS.
+      aws_s3_disable_tls: Uses plain HTTP for an endpoint without a scheme.
+      aws_s3_ca_cert: The authorities of the endpoint in PEM format, instead of those of the system.
+      aws_s3_force_path_style: Puts the bucket into the path instead of the host name. Most stores
+        other than AWS get this form anyway.
+      aws_s3_server_side_encryption: Asks S3 to encrypt the objects with its own key.
+      aws_s3_enable_kms: Asks S3 to encrypt the objects with a key in KMS instead.
+      aws_s3_kms_key: The ID or ARN of that key. By default, it is the key that AWS manages for S3.
     example: {interval: 24h, retain: 7, storage_type: local, path_prefix: /var/backups/grove}
 
   - route: GET sys/storage/raft/snapshot-auto/config/{name}
     summary: Reads a schedule.
     echo: true
+    data:
+      aws_s3_bucket: (string; optional) Only for `aws-s3`.
+      aws_s3_region: (string; optional) Only for `aws-s3`.
+      aws_access_key_id: (string; optional) Only for `aws-s3`.
+      aws_s3_endpoint: (string; optional) Only for `aws-s3`.
+      aws_s3_disable_tls: (boolean; optional) Only for `aws-s3`.
+      aws_s3_ca_cert: (string; optional) Only for `aws-s3`.
+      aws_s3_force_path_style: (boolean; optional) Only for `aws-s3`.
+      aws_s3_server_side_encryption: (boolean; optional) Only for `aws-s3`.
+      aws_s3_enable_kms: (boolean; optional) Only for `aws-s3`.
+      aws_s3_kms_key: (string; optional) Only for `aws-s3`.
 
   - route: LIST sys/storage/raft/snapshot-auto/config
     summary: Lists the schedules.
@@ -96,8 +126,8 @@ routes:
       last_snapshot_error: (string) The reason if the last attempt has failed.
       last_snapshot_start: (string) The start of the last successful snapshot.
       last_snapshot_end: (string) Its end.
-      last_snapshot_url: (string) Its file, as a `file://` URL.
-      last_snapshot_node: (string) The ID of the node that has the file.
+      last_snapshot_url: (string) Its file, as a `file://` or `s3://` URL.
+      last_snapshot_node: (string) The ID of the node that has saved it.
       last_snapshot_index: (integer) Its log index.
       snapshot_start: (string) The start of the last attempt.
       snapshot_url: (string) The file of the last attempt.

@@ -88,6 +88,9 @@ routes:
       leader_id: (string) The ID of the leader, or an empty text if there is none.
       leader_api_address: (string) The API address of the leader.
       leader_cluster_address: (string) The address at which other nodes reach the leader.
+      initialize_candidate: (string; optional) The name of this node in the election of the one that
+        runs the `initialize` blocks. Only a node with such blocks and without a cluster has it.
+      initialize_vote: (string; optional) The name that this node votes for, or an empty text.
 
   - route: GET sys/storage/raft/configuration
     summary: Lists the members of the cluster, and tells which of them vote.

@@ -1,0 +1,142 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/s3"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// Keys encrypts data with the keyring of the cluster.
+type Keys interface {
+	Seal(plain, context []byte) ([]byte, error)
+	Open(sealed, context []byte) ([]byte, error)
+}
+
+// uploadScheduledSnapshot saves a snapshot in the data directory, uploads and verifies it, and then
+// deletes the objects beyond the retention. It lists them first, so an outage costs no snapshot.
+func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
+	bucket, err := svc.openBucket(s)
+	if err != nil {
+		return err
+	}
+	defer bucket.Close()
+	folder, tag := strings.TrimLeft(strings.TrimRight(s.PathPrefix, "/")+"/", "/"), svc.scheduleTag(s)
+	objects, err := bucket.List(ctx, folder+s.FilePrefix+"-")
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(svc.cfg.DataDir, SpoolPattern)
+	if err != nil {
+		return err
+	}
+	defer closeAndRemove(f)
+	if err := svc.saveAndVerify(ctx, f, &quotaWriter{ctx: ctx, file: f}, run); err != nil {
+		return err
+	}
+	st, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	key := folder + fileName(s, run, tag)
+	if err := bucket.Upload(ctx, key, io.NewSectionReader(f, 0, st.Size())); err != nil {
+		return err
+	}
+	run.File = bucket.URL(key)
+	objects = slices.DeleteFunc(objects, func(o s3.Object) bool { return !isOwnFile(strings.TrimPrefix(o.Key, folder), s, tag) })
+	svc.deleteOldObjects(ctx, bucket, objects, int(s.Retain)-1)
+	return nil
+}
+
+// deleteOldObjects deletes all but the newest keep objects. The next snapshot continues after an
+// error.
+func (svc *Service) deleteOldObjects(ctx context.Context, bucket *s3.Bucket, objects []s3.Object, keep int) {
+	slices.SortFunc(objects, func(a, b s3.Object) int { return strings.Compare(a.Key, b.Key) })
+	for _, old := range objects[:max(0, len(objects)-keep)] {
+		if err := bucket.Delete(ctx, old.Key); err != nil {
+			svc.cfg.Logger.Warn("failed to delete an old automatic snapshot", "error", err)
+			return
+		}
+	}
+}
+
+func (svc *Service) openBucket(s fsm.Schedule) (*s3.Bucket, error) {
+	c := s3.Config{Target: *s.S3, Getenv: os.Getenv}
+	if s.S3.AccessKeyID != "" {
+		secret, err := svc.cfg.Keys.Open(s.S3.Secret, fsm.S3SecretContext(s.Name))
+		if err != nil {
+			return nil, fmt.Errorf("aws_secret_access_key cannot be decrypted, so write the schedule again with it: %w", err)
+		}
+		c.SecretKey, c.SessionToken, _ = strings.Cut(string(secret), "\n")
+	}
+	return s3.Open(c)
+}
+
+// s3Secret is the secret of a schedule in both forms.
+type s3Secret struct{ sealed, plain []byte }
+
+// openS3Secrets returns the secrets that this node can decrypt, by the name of their schedule.
+func (svc *Service) openS3Secrets() map[string]s3Secret {
+	secrets := map[string]s3Secret{}
+	for _, s := range svc.schedules() {
+		if s.S3 == nil || s.S3.AccessKeyID == "" {
+			continue
+		}
+		if plain, err := svc.cfg.Keys.Open(s.S3.Secret, fsm.S3SecretContext(s.Name)); err == nil {
+			secrets[s.Name] = s3Secret{s.S3.Secret, plain}
+		}
+	}
+	return secrets
+}
+
+// resealTimeout covers the time in which the leader adds a data key under its own seal key.
+const resealTimeout = 5 * time.Second
+
+// resealS3Secrets encrypts the secrets again that a restore has made unreadable: it keeps the
+// schedules, but the snapshot of another cluster replaces the keyring.
+func (svc *Service) resealS3Secrets(ctx context.Context, secrets map[string]s3Secret) {
+	ctx, cancel := context.WithTimeout(ctx, resealTimeout)
+	defer cancel()
+	for _, s := range svc.schedules() {
+		secret, ok := secrets[s.Name]
+		if !ok || s.S3 == nil || !slices.Equal(s.S3.Secret, secret.sealed) {
+			continue
+		}
+		if _, err := svc.cfg.Keys.Open(secret.sealed, fsm.S3SecretContext(s.Name)); err == nil {
+			continue
+		}
+		err := svc.putS3Secret(ctx, s, secret.plain)
+		for err != nil && ctx.Err() == nil {
+			task.Sleep(ctx, restoreRetryInterval)
+			err = svc.putS3Secret(ctx, s, secret.plain)
+		}
+		if err != nil {
+			svc.cfg.Logger.Error("failed to keep the S3 credentials of a schedule through the restore: write the schedule again", "name", s.Name, "error", err)
+		}
+	}
+}
+
+func (svc *Service) putS3Secret(ctx context.Context, s fsm.Schedule, plain []byte) (err error) {
+	target := *s.S3
+	if target.Secret, err = svc.cfg.Keys.Seal(plain, fsm.S3SecretContext(s.Name)); err != nil {
+		return err
+	}
+	s.S3 = &target
+	r, err := svc.cfg.Node.Propose(ctx, &fsm.PutSchedule{Schedule: s})
+	if err != nil {
+		return err
+	}
+	return r.Err()
+}
+
+func (svc *Service) schedules() (all []fsm.Schedule) {
+	svc.cfg.Replica.View(func(m *fsm.Machine) { all = m.Maintenance().Schedules() })
+	return all
+}

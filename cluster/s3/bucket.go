@@ -1,0 +1,212 @@
+// Package s3 stores files in a bucket of S3 or of a compatible store.
+//
+// Contract: no call waits for ever on a store that has stopped answering. Upload succeeds only after
+// it has read the object back unchanged. Errors name the object and hold no credentials.
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/tokengrove/grove/fsm"
+)
+
+const (
+	awsEndpoint = "s3.amazonaws.com"
+	// requestTimeout bounds a call that moves no file. A transfer gets a second more for each
+	// minTransferRate bytes.
+	requestTimeout  = 30 * time.Second
+	minTransferRate = 256 << 10
+	attempts        = 3
+	// maxObjects bounds the memory of a listing.
+	maxObjects = 200_000
+)
+
+// Config describes a bucket.
+type Config struct {
+	// Target has the address and the access key ID. Its encrypted secret is not used.
+	Target                  fsm.S3Target
+	SecretKey, SessionToken string
+	// Getenv provides the credentials if the target has no access key ID; see ambientCredentials.
+	Getenv func(string) string
+}
+
+// Bucket is a client for one bucket.
+type Bucket struct {
+	name       string
+	client     *minio.Client
+	transport  *http.Transport
+	encryption encrypt.ServerSide // nil leaves it to the bucket
+}
+
+// Open returns a client. It sends nothing.
+func Open(c Config) (*Bucket, error) {
+	t := &c.Target
+	endpoint, err := endpointOf(t)
+	if err != nil {
+		return nil, err
+	}
+	b := &Bucket{name: t.Bucket}
+	if b.transport, err = newTransport(t.CACert); err != nil {
+		return nil, err
+	}
+	options := &minio.Options{Secure: endpoint.Scheme == "https", Region: t.Region, Transport: b.transport, MaxRetries: attempts}
+	if options.Creds = credentials.NewStaticV4(t.AccessKeyID, c.SecretKey, c.SessionToken); t.AccessKeyID == "" {
+		options.Creds = ambientCredentials(c.Getenv)
+	}
+	if t.PathStyle {
+		options.BucketLookup = minio.BucketLookupPath
+	}
+	if b.client, err = minio.New(endpoint.Host, options); err != nil {
+		return nil, fmt.Errorf("S3 endpoint %s: %w", endpoint, err)
+	}
+	b.client.SetS3EnableDualstack(false) // endpoints in a VPC serve the plain names
+	if t.Encrypt {
+		b.encryption = encrypt.NewSSE()
+	} else if t.KMS {
+		b.encryption, err = encrypt.NewSSEKMS(t.KMSKey, nil)
+	}
+	return b, err
+}
+
+func endpointOf(t *fsm.S3Target) (*url.URL, error) {
+	text := cmp.Or(t.Endpoint, awsEndpoint)
+	switch {
+	case strings.Contains(text, "://"):
+	case t.DisableTLS:
+		text = "http://" + text
+	default:
+		text = "https://" + text
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
+		return nil, errors.New("the S3 endpoint must be HOST[:PORT] or a URL without a path")
+	}
+	return u, nil
+}
+
+func newTransport(caPEM string) (*http.Transport, error) {
+	t := http.DefaultTransport.(*http.Transport).Clone()
+	t.TLSClientConfig, t.DisableCompression = &tls.Config{MinVersion: tls.VersionTLS12}, true
+	if caPEM != "" {
+		t.TLSClientConfig.RootCAs = x509.NewCertPool()
+		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(caPEM)) {
+			return nil, errors.New("the CA of the S3 endpoint has no certificate in PEM format")
+		}
+	}
+	return t, nil
+}
+
+// Close closes the connections.
+func (b *Bucket) Close() { b.transport.CloseIdleConnections() }
+
+// URL returns the location of an object.
+func (b *Bucket) URL(key string) string { return "s3://" + b.name + "/" + key }
+
+// Object is an entry of a listing.
+type Object struct {
+	Key  string
+	Size int64
+}
+
+// List returns the objects whose keys start with prefix and have no further slash.
+func (b *Bucket) List(ctx context.Context, prefix string) (all []Object, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
+		if err = o.Err; err == nil && len(all) == maxObjects {
+			err = fmt.Errorf("it has more than %d objects", maxObjects)
+		}
+		if err != nil {
+			break
+		}
+		all = append(all, Object{o.Key, o.Size})
+	}
+	// The iterator ends without an error when its context does.
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return nil, b.failure("listing", prefix, err)
+	}
+	return all, nil
+}
+
+// Upload stores the content of file, and verifies the object. It deletes an object that it could not
+// verify, so that nobody takes it for a backup.
+func (b *Bucket) Upload(ctx context.Context, key string, file *io.SectionReader) error {
+	want := sha256.New()
+	if _, err := io.Copy(want, io.NewSectionReader(file, 0, file.Size())); err != nil {
+		return err
+	}
+	putCtx, cancel := context.WithTimeout(ctx, transferTimeout(file.Size()))
+	defer cancel()
+	// Content-MD5 protects the payload. All stores accept it, and buckets with object lock need it.
+	options := minio.PutObjectOptions{ServerSideEncryption: b.encryption, SendContentMd5: true, DisableContentSha256: true}
+	if _, err := b.client.PutObject(putCtx, b.name, key, io.NewSectionReader(file, 0, file.Size()), file.Size(), options); err != nil {
+		return b.failure("uploading", key, err)
+	}
+	got := sha256.New()
+	err := b.Download(ctx, key, func(r io.Reader, _ int64) error {
+		_, err := io.Copy(got, io.LimitReader(r, file.Size()+1))
+		return err
+	})
+	if err == nil && !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
+		err = fmt.Errorf("%s differs from what was uploaded", b.URL(key))
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("verifying the upload: %w", err), b.Delete(ctx, key))
+	}
+	return nil
+}
+
+// Download passes the content of an object and its size to read.
+func (b *Bucket) Download(ctx context.Context, key string, read func(r io.Reader, size int64) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(requestTimeout, func() { cancel(context.DeadlineExceeded) })
+	defer timer.Stop()
+	body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
+	if err == nil {
+		defer body.Close()
+		timer.Reset(transferTimeout(info.Size))
+		err = read(body, info.Size)
+	}
+	if err != nil {
+		return b.failure("reading", key, cmp.Or(context.Cause(ctx), err))
+	}
+	return nil
+}
+
+// Delete deletes an object. A missing one is no error.
+func (b *Bucket) Delete(ctx context.Context, key string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := b.client.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{}); err != nil {
+		return b.failure("deleting", key, err)
+	}
+	return nil
+}
+
+func transferTimeout(size int64) time.Duration {
+	return requestTimeout + time.Duration(max(0, size)/minTransferRate)*time.Second
+}
+
+func (b *Bucket) failure(action, key string, err error) error {
+	if code := minio.ToErrorResponse(err).Code; code != "" {
+		return fmt.Errorf("%s %s: %s: %w", action, b.URL(key), code, err)
+	}
+	return fmt.Errorf("%s %s: %w", action, b.URL(key), err)
+}
