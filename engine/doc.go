@@ -76,6 +76,12 @@
 // request must be able to continue from the first write. Work that is due without a request belongs
 // in Periodic.
 //
+// # How to add an engine without leases
+//
+// Implement SecretsEngine, and list it in Engines.Leaseless of package httpapi. Any path may have
+// the operation Patch, and may list in pages with PageFields and Request.ListPage. KV is not an
+// engine of this package; package httpapi/kvapi gives the reasons.
+//
 // # Shared decisions
 //
 //   - A method does not see entities. It reports an alias and groups, and Apply finds the entity.

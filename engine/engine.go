@@ -37,6 +37,7 @@ const (
 	Write  Operation = 2
 	Delete Operation = 3
 	List   Operation = 4
+	Patch  Operation = 5 // Client.Sent holds the JSON merge patch; see MergePatch
 )
 
 // Handler answers one operation. It may change the state through rq.Storage and its Response only.

@@ -22,6 +22,7 @@ func (m *Machine) listAreas() []area {
 		&m.settings,
 		&m.mounts,
 		&m.identities,
+		&m.secrets,
 		&m.lockouts,
 		&m.mfa,
 		&m.cubbyholes,

@@ -68,6 +68,7 @@ import (
 //   - SealVersion: the keyring may hold the wrapped seal key, and RotateSealKey replaces the seal key.
 //   - SnapshotReadVersion: the rule for saving snapshots may have the capability policy.SudoRead.
 //   - S3Version: a schedule of automatic snapshots may have a bucket.
+//   - SecretsVersion: KV mounts hold secrets. The storage of a mount may exceed storage.MaxBytes.
 const ClusterVersion = 5
 
 // FilterVersion is the cluster version that commands with a token filter need.

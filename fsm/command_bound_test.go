@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -186,6 +187,20 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindPutMemoryBudget, func(c *largeState) Command { return &PutMemoryBudget{Caller: c.as(c.root)} }},
 	{KindPutSetting, func(c *largeState) Command {
 		return &PutSetting{Caller: c.as(c.root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
+	}},
+	{KindWriteSecret, func(c *largeState) Command { return c.fillSecrets().writeSecret("other") }},
+	{KindChangeSecretVersions, func(c *largeState) Command {
+		return &ChangeSecretVersions{Caller: c.as(c.root), Path: secretAt("long"), Action: kv.Destroy, Versions: countFrom(1, MaxChangedVersions)}
+	}},
+	{KindPutSecretMetadata, func(c *largeState) Command {
+		return &PutSecretMetadata{Caller: c.as(c.root), Path: secretAt("long"), Exists: true}
+	}},
+	{KindConfigureSecrets, func(c *largeState) Command { return &ConfigureSecrets{Caller: c.as(c.root), Path: secretAt("")} }},
+	{KindDeleteSecret, func(c *largeState) Command { return &DeleteSecret{Caller: c.as(c.root), Path: secretAt("long")} }},
+	{KindCopySecrets, func(c *largeState) Command { return c.moveSecrets("big/", "moved/") }},
+	{KindDeleteSecrets, func(c *largeState) Command { return c.deleteSecrets("moved/") }},
+	{KindReplaceUnusedMount, func(c *largeState) Command {
+		return &ReplaceUnusedMount{Unused: "none/", Enable: EnableMount{Caller: c.as(c.root), Mount: mount.Mount{Path: "none/", Type: "t", UUID: "n", Accessor: "n"}}}
 	}},
 	{KindWriteCubbyhole, func(c *largeState) Command {
 		return &WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")}

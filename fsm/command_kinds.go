@@ -96,6 +96,15 @@ const (
 
 	KindSettleTokens Kind = 190
 
+	KindWriteSecret          Kind = 200
+	KindChangeSecretVersions Kind = 201
+	KindDeleteSecret         Kind = 202
+	KindPutSecretMetadata    Kind = 203
+	KindConfigureSecrets     Kind = 204
+	KindDeleteSecrets        Kind = 205
+	KindCopySecrets          Kind = 206
+	KindReplaceUnusedMount   Kind = 207
+
 	KindPutEntity         Kind = 230
 	KindDeleteEntities    Kind = 231
 	KindMergeEntities     Kind = 232
@@ -209,6 +218,15 @@ var commandTypes = map[Kind]func() Command{
 	KindPutMemoryBudget:    func() Command { return new(PutMemoryBudget) },
 
 	KindSettleTokens: func() Command { return new(SettleTokens) },
+
+	KindWriteSecret:          func() Command { return new(WriteSecret) },
+	KindChangeSecretVersions: func() Command { return new(ChangeSecretVersions) },
+	KindDeleteSecret:         func() Command { return new(DeleteSecret) },
+	KindPutSecretMetadata:    func() Command { return new(PutSecretMetadata) },
+	KindConfigureSecrets:     func() Command { return new(ConfigureSecrets) },
+	KindDeleteSecrets:        func() Command { return new(DeleteSecrets) },
+	KindCopySecrets:          func() Command { return new(CopySecrets) },
+	KindReplaceUnusedMount:   func() Command { return new(ReplaceUnusedMount) },
 
 	KindPutEntity:         func() Command { return new(PutEntity) },
 	KindDeleteEntities:    func() Command { return new(DeleteEntities) },

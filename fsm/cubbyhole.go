@@ -175,7 +175,7 @@ func (h *CubbyholeStore) check(*Machine) error {
 		if creator, ok := creatorOf(s); ok {
 			wrapped[creator] += sizeOf(s)
 		}
-		if err := checkStore(s, h.meta.index); err != nil {
+		if err := checkStore(s, h.meta); err != nil {
 			wrong = errors.Join(wrong, fmt.Errorf("cubbyhole of %s: %w", t, err))
 		}
 		switch {

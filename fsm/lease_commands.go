@@ -135,7 +135,7 @@ func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
 	if expires <= x.at {
 		return refuse(Invalid, refusal.PastMaxTTL)
 	}
-	after, err := c.Step.storageAfterWrites(m.mounts.stores.At(c.Step.UUID), x.index)
+	after, err := c.Step.storageAfterWrites(m.mounts.stores.At(c.Step.UUID), &m.meta)
 	if err != nil {
 		return refuseFor(Invalid, err)
 	}

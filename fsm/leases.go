@@ -55,7 +55,7 @@ func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *apply
 	case d.TTL <= 0 || d.MaxTTL < d.TTL:
 		return refuse(Invalid, refusal.InvalidLeaseTTL, d.TTL, d.MaxTTL)
 	}
-	after, err := step.storageAfterWrites(ls.mounts.stores.At(step.UUID), x.index)
+	after, err := step.storageAfterWrites(ls.mounts.stores.At(step.UUID), ls.meta)
 	if err != nil {
 		return refuseFor(Invalid, err)
 	}

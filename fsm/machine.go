@@ -29,6 +29,7 @@ type Machine struct {
 	settings     settingTable
 	mounts       MountTable
 	identities   identityArea
+	secrets      Secrets
 	lockouts     Lockouts
 	mfa          MFA
 	cubbyholes   CubbyholeStore

@@ -130,6 +130,7 @@ var growthKinds = []struct {
 	{"stored entries", "mount_storage", func(b *budgetFixture) Command {
 		return b.transact("db/", Write{Kind: WritePut, Key: b.name(), Value: make([]byte, 100)})
 	}},
+	{"secrets", "secrets", func(b *budgetFixture) Command { return b.mountKV().writeSecret(b.name()) }},
 	{"policies", "policies", func(b *budgetFixture) Command {
 		rule := policy.Rule{Path: b.name(), AllowedParameters: map[string][]string{"k": {`"v"`}}}
 		return &PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: b.name(), Text: b.name(), Rules: []policy.Rule{rule, {Path: b.name()}}}}

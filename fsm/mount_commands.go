@@ -3,6 +3,7 @@ package fsm
 import (
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
@@ -99,8 +100,8 @@ func (c *TuneMount) apply(m *Machine, _ *applyContext) Result {
 }
 
 // DisableMount removes a mount. In the same step it revokes the tokens that were issued below its
-// path, with their descendants, and the leases, and deletes the storage and failed logins. A
-// missing mount is no error.
+// path, with their descendants, and the leases, and deletes the storage, secrets and failed
+// logins. A missing mount is no error.
 type DisableMount struct {
 	Caller Caller `cbor:"1,keyasint"`
 	Path   string `cbor:"2,keyasint"`
@@ -122,6 +123,7 @@ func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
 	m.mounts.remove(&mt, m.leases.table.OfMount(mt.UUID) > 0)
 	m.lockouts.failures.ClearMount(mt.UUID)
 	m.identities.store.RemoveMount(mt.Accessor, m.identities.nextStamp())
+	m.secrets.setTable(mt.UUID, kv.Table{})
 	r := m.rules.bumpEpoch(mountKey(c.Path))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.Path, "/"))
 	return r

@@ -169,7 +169,7 @@ func (t *MountTable) check(*Machine) error {
 		known[uuid] = true
 	}
 	for uuid, s := range t.stores.All {
-		if err := checkStore(s, t.meta.index); err != nil || !known[uuid] || s.Len() == 0 {
+		if err := checkStore(s, t.meta); err != nil || !known[uuid] || s.Len() == 0 {
 			return fmt.Errorf("storage of mount %q, known %v, with %d entries: %w", uuid, known[uuid], s.Len(), err)
 		}
 	}
@@ -181,8 +181,13 @@ func (t *MountTable) check(*Machine) error {
 	)
 }
 
-func checkStore(s storage.Store, index uint64) error {
-	size := 0
+// exceedsMountLimit reports whether a storage is larger than the cluster version allows.
+func (md *metadata) exceedsMountLimit(s storage.Store) bool {
+	return md.version < SecretsVersion && s.Bytes() > storage.MaxBytes
+}
+
+func checkStore(s storage.Store, md *metadata) error {
+	size, index := 0, md.index
 	var wrong error
 	s.Walk("", func(key string, e storage.Entry) bool {
 		size += len(key) + len(e.Value)
@@ -191,7 +196,7 @@ func checkStore(s storage.Store, index uint64) error {
 		}
 		return true
 	})
-	if size != s.Bytes() || size > storage.MaxBytes {
+	if size != s.Bytes() || md.exceedsMountLimit(s) {
 		wrong = errors.Join(wrong, fmt.Errorf("%d bytes, counted %d, at most %d", size, s.Bytes(), storage.MaxBytes))
 	}
 	return wrong

@@ -114,7 +114,7 @@ func (c *Transact) growth(m *Machine) growth {
 // nothing; apply reports them.
 func (c *Transact) storageChange(m *Machine) (before, after storage.Store) {
 	before = m.mounts.stores.At(c.UUID)
-	after, err := c.storageAfterWrites(before, m.meta.index)
+	after, err := c.storageAfterWrites(before, &m.meta)
 	if err != nil {
 		return before, before
 	}
@@ -126,7 +126,7 @@ func (c *Transact) apply(m *Machine, x *applyContext) Result {
 	if c.Login != nil && c.Renew != nil {
 		return refuse(Invalid, refusal.SeveralEffects)
 	}
-	after, err := c.storageAfterWrites(m.mounts.stores.At(c.UUID), x.index)
+	after, err := c.storageAfterWrites(m.mounts.stores.At(c.UUID), &m.meta)
 	if err != nil {
 		return refuseFor(Invalid, err)
 	}
@@ -144,7 +144,7 @@ func (c *Transact) apply(m *Machine, x *applyContext) Result {
 }
 
 // storageAfterWrites returns the storage after all writes, or an error if a bound is exceeded.
-func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.Store, error) {
+func (c *Transact) storageAfterWrites(s storage.Store, md *metadata) (storage.Store, error) {
 	if max(len(c.Reads), len(c.Listed), len(c.Writes)) > MaxTransactItems {
 		return s, refusal.New(refusal.TooManyTransactionItems, MaxTransactItems)
 	}
@@ -159,7 +159,7 @@ func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.St
 			if len(w.Value) > storage.MaxValue {
 				return s, refusal.New(refusal.StorageValueTooLarge, storage.MaxValue, w.Key, len(w.Value))
 			}
-			s = s.Put(w.Key, storage.Entry{Value: w.Value, Version: index})
+			s = s.Put(w.Key, storage.Entry{Value: w.Value, Version: md.index})
 			size += len(w.Key) + len(w.Value)
 		case WriteDelete:
 			s = s.Delete(w.Key)
@@ -172,7 +172,7 @@ func (c *Transact) storageAfterWrites(s storage.Store, index uint64) (storage.St
 	switch {
 	case size > MaxTransactBytes:
 		return s, refusal.New(refusal.TransactionTooLarge, MaxTransactBytes, size)
-	case size > 0 && s.Bytes() > storage.MaxBytes:
+	case size > 0 && md.exceedsMountLimit(s):
 		return s, refusal.New(refusal.StorageFull, storage.MaxBytes)
 	}
 	return s, nil

@@ -135,6 +135,10 @@ func TestTransactFullMount(t *testing.T) {
 	b.mustApply(b.transaction(mt, put("x", "fits")))
 	b.mustApply(b.transaction(mt, Write{Kind: WriteDeletePrefix, Key: "0/"}))
 	b.mustApply(b.transaction(mt, put("room", "again")))
+
+	b.upgradeCluster() // from now on, only the memory budget counts
+	b.m.mounts.setStorage(mt.UUID, full)
+	b.mustApply(b.transaction(mt, put("x", string(shared)), put("y", string(shared))))
 }
 
 // TestTransactOnce checks that only one of two conflicting transactions applies, even in one entry.

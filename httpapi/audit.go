@@ -143,6 +143,9 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 		ID: rq.ID(), Mount: auditedMount(rq.Node, &mt), Namespace: &audit.Namespace{ID: "root"},
 		Operation: auditOperation(rq.Op), Path: rq.Path,
 	}
+	if t.route != nil && t.route.PlainFields != nil {
+		r.PlainRequest = t.route.PlainFields
+	}
 	if t.check != nil {
 		r.Request.Data, r.PlainRequest = t.check.AuditData()
 	}

@@ -80,10 +80,14 @@ type Config struct {
 
 // Engines lists the auth methods and secrets engines that can be mounted.
 type Engines struct {
-	Methods  map[string]engine.Method      // by type
-	Secrets  map[string]engine.LeaseEngine // by type
-	Sealer   engine.Sealer
-	Lockouts map[string]mount.Lockout // defaults for mounts, by type of auth method
+	Methods   map[string]engine.Method        // by type
+	Secrets   map[string]engine.LeaseEngine   // by type
+	Leaseless map[string]engine.SecretsEngine // by type; both KV versions are always added
+	Sealer    engine.Sealer
+	Lockouts  map[string]mount.Lockout // defaults for mounts, by type of auth method
+	// SampleMount is the path of the KV mount that a development server provides, or "". While that
+	// mount is empty, an engine of another type may take its place.
+	SampleMount string
 }
 
 // defaultSystemTTL is Vault's default of both TTLs.

@@ -54,7 +54,7 @@ func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
 	case !rt.Reads(rq.Op):
 		// Apply checks the caller of a write. An engine may call another system before that, which
 		// a node with an old state must not do for a revoked token.
-		if rq.Mount == nil || ro.cluster.Status().StateAge <= defaultStaleAge {
+		if rq.Mount == nil || rq.Mount.Engine.Match != nil || ro.cluster.Status().StateAge <= defaultStaleAge {
 			return nil
 		}
 	case rt != nil && rt.WithoutQuorum:

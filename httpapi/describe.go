@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"context"
 	"slices"
 
 	"github.com/tokengrove/grove/httpapi/apidoc"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -15,7 +17,10 @@ import (
 
 // Describe returns the description of the API that New serves with the given engines.
 func Describe(e Engines) (*apidoc.Catalog, error) {
-	engines := mounts.Compile(e.Methods, e.Secrets, "", metric.New(func(func(metric.Metric)) {}))
+	metrics := metric.New(func(func(metric.Metric)) {})
+	engines := mounts.Compile(e.Methods, e.Secrets, "", metrics)
+	mounts.AddLeaseless(&engines, e.Leaseless, metrics)
+	kvapi.New(context.Background()).Register(&engines, metrics)
 	return describeRoutes(routeTable(&clusterapi.API{}, &searchapi.API{}, nil), &engines)
 }
 

@@ -12,6 +12,7 @@
 //	helpapi      handlers for the OpenAPI document and ?help=1
 //	apidoc       the description of all routes, from which those and docs/reference are generated
 //	mounts       requests to mounted auth methods and secrets engines
+//	kvapi        handlers for KV mounts, and the encryption of their values
 //	request      Route, and the Context that handlers receive
 //	field, wire  request decoding and response encoding
 //	apierror     error responses

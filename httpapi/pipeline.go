@@ -54,6 +54,12 @@ func (p *pipeline) serve() (*wire.Response, error) {
 		}
 	}
 
+	if rt == nil {
+		if err := p.router.kv.Await(rq); err != nil {
+			return p.audit.recordResponse(nil, err)
+		}
+	}
+
 	isLogin := rt == nil && isLoginRequest(rq)
 	slots, err := p.acquireSlot(isLogin)
 	if err != nil {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 	"runtime/debug"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/identityapi"
+	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
@@ -37,7 +39,11 @@ type router struct {
 	// static holds the paths without variables, which avoids the linear search of patterns.
 	static   map[string]staticRoute
 	patterns *mux.Router
-	checks   http.Handler // sys/grove/authorize and the paths below it
+	// patternStarts holds the first segments of the patterns. Other paths go to mounted directly.
+	patternStarts []string
+	mounted       http.Handler // serves the paths of mounts
+	kv            *kvapi.API
+	checks        http.Handler // sys/grove/authorize and the paths below it
 }
 
 type staticRoute struct {
@@ -69,6 +75,15 @@ func New(cfg Config) (http.Handler, error) {
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots
 	node.Engines.Lockouts, node.Engines.LockoutWarned = cfg.Engines.Lockouts, new(sync.Map)
 
+	closing := context.Background()
+	if cfg.Events != nil {
+		closing = cfg.Events.Context()
+	}
+	mounts.AddLeaseless(&node.Engines, cfg.Engines.Leaseless, cluster.Metrics)
+	ro.kv = kvapi.New(closing)
+	ro.kv.Register(&node.Engines, cluster.Metrics)
+	node.Engines.SampleMount, cluster.SecretWaits = cfg.Engines.SampleMount, ro.kv.Waits
+
 	search := &searchapi.API{Events: cfg.Events}
 	routes := routeTable(cluster, search, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
@@ -79,6 +94,7 @@ func New(cfg Config) (http.Handler, error) {
 // routeTable returns all routes except those of mounted engines, in matching order.
 func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
 	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
+	routes = append(routes, kvapi.Routes()...)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
 	routes = append(routes, helpapi.Routes(describe, cluster.Version, slots)...)
 	routes = append(routes, explainapi.Route(routes))
@@ -94,9 +110,12 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 			h = ro.withPublicMetrics(h, *rt, metrics)
 		}
 		if literal, _, hasVariable := strings.Cut(path, "{"); hasVariable {
-			// A request to a mount passes all patterns, and a prefix refuses it faster than their regexps.
+			// A login passes all patterns, and a prefix refuses it faster than their regexps.
 			hasPrefix := func(r *http.Request, _ *mux.RouteMatch) bool { return strings.HasPrefix(r.URL.Path, literal) }
 			ro.patterns.MatcherFunc(hasPrefix).Path(path).Handler(h)
+			if start := "/v1/" + rt.Path[:strings.IndexAny(rt.Path, "/{")]; !slices.Contains(ro.patternStarts, start) {
+				ro.patternStarts = append(ro.patternStarts, start)
+			}
 		} else {
 			ro.static[path] = staticRoute{h, rt.Unauthenticated, rt.Streamed}
 		}
@@ -104,7 +123,8 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 			ro.static["/"+rt.Path] = ro.static[path]
 		}
 	}
-	ro.patterns.PathPrefix("/v1/").Handler(ro.routeHandler(nil, metrics))
+	ro.mounted = ro.routeHandler(nil, metrics)
+	ro.patterns.PathPrefix("/v1/").Handler(ro.mounted)
 	ro.checks = ro.checkHandler(metrics)
 	ro.patterns.NotFoundHandler = http.NotFoundHandler()
 }
@@ -142,11 +162,19 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path += "/"
 		next = ro.static[r.URL.Path]
 	}
-	if next.handler != nil {
+	switch {
+	case next.handler != nil:
 		next.handler.ServeHTTP(w, r)
-		return
+	case ro.matchesNoPattern(r.URL.Path):
+		ro.mounted.ServeHTTP(w, r)
+	default:
+		ro.patterns.ServeHTTP(w, r)
 	}
-	ro.patterns.ServeHTTP(w, r)
+}
+
+// matchesNoPattern reports whether a path of the API can skip the linear search of the patterns.
+func (ro *router) matchesNoPattern(path string) bool {
+	return strings.HasPrefix(path, "/v1/") && !slices.ContainsFunc(ro.patternStarts, func(start string) bool { return strings.HasPrefix(path, start) })
 }
 
 // recoverPanic turns a panic into a 500, unless the handler aborted the connection on purpose.

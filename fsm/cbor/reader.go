@@ -71,6 +71,9 @@ func (r *Reader) bytes(major byte) string {
 // Text reads a text.
 func (r *Reader) Text() string { return r.bytes(majorText) }
 
+// Bytes reads a byte string into new memory.
+func (r *Reader) Bytes() []byte { return []byte(r.bytes(majorBytes)) }
+
 // Hash reads a token hash.
 func (r *Reader) Hash(h *token.Hash) {
 	if s := r.bytes(majorBytes); len(s) == len(h) {

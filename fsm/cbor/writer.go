@@ -104,6 +104,14 @@ func (w *Writer) Text(k byte, s string) {
 	}
 }
 
+// Bytes appends a byte string.
+func (w *Writer) Bytes(k byte, b []byte) {
+	if len(b) > 0 {
+		w.key(k)
+		w.b = append(appendHead(w.b, majorBytes, uint64(len(b))), b...)
+	}
+}
+
 // Hash appends a token hash.
 func (w *Writer) Hash(k byte, h *token.Hash) {
 	if !h.IsZero() {

@@ -42,6 +42,23 @@ func (m Map[V]) Get(key string) (v V, ok bool) {
 	return v, false
 }
 
+// Floor returns the entry with the greatest key ≤ key, and the smallest key above key. Each result is
+// zero if there is no such entry.
+func (m Map[V]) Floor(key string) (floor string, v V, next string) {
+	var found *node[V]
+	for n := m.root; n != nil; {
+		if n.key <= key {
+			found, n = n, n.right
+		} else {
+			next, n = n.key, n.left
+		}
+	}
+	if found == nil {
+		return "", v, next
+	}
+	return found.key, found.value, next
+}
+
 // At returns the value at key, or the zero value.
 func (m Map[V]) At(key string) V {
 	v, _ := m.Get(key)
@@ -80,6 +97,13 @@ func (m Map[V]) Delete(key string) Map[V] {
 	}
 	before, rest := m.root.split(key)
 	_, after := rest.split(key + "\x00")
+	return Map[V]{merge(before, after)}
+}
+
+// DeleteRange returns a Map without the keys that are ≥ from and < to, in O(log n).
+func (m Map[V]) DeleteRange(from, to string) Map[V] {
+	before, rest := m.root.split(from)
+	_, after := rest.split(to)
 	return Map[V]{merge(before, after)}
 }
 

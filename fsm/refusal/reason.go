@@ -212,6 +212,23 @@ const (
 	ConfiguredBudgetRemedy      Reason = 937
 )
 
+// KV secrets.
+const (
+	SecretsUnsupported     Reason = 1000
+	SecretNameLength       Reason = 1001
+	InvalidSecretName      Reason = 1002
+	CASMismatch            Reason = 1003
+	CASRequired            Reason = 1004
+	UnboundSecret          Reason = 1005
+	TooManyVersions        Reason = 1006
+	MetadataCASRequired    Reason = 1007
+	MetadataCASOfNewSecret Reason = 1008
+	MetadataCASMismatch    Reason = 1009
+	MixedSelections        Reason = 1010
+	OverlappingSelections  Reason = 1011
+	SecretExists           Reason = 1012
+)
+
 // Entities and groups.
 const (
 	IdentityUnsupported      Reason = 1100

@@ -18,7 +18,7 @@ import (
 const (
 	MaxKey   = 1024      // bytes of a key
 	MaxValue = 1 << 20   // bytes of a value
-	MaxBytes = 256 << 20 // of all keys and values of one mount
+	MaxBytes = 256 << 20 // of all keys and values of one mount, below cluster version 5
 	// MaxListed bounds the names of one listing that a transaction relies on.
 	MaxListed = 1 << 16
 )

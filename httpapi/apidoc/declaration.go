@@ -15,11 +15,12 @@ const (
 	Get    = "GET"
 	List   = "LIST"
 	Post   = "POST"
+	Patch  = "PATCH"
 	Delete = "DELETE"
 	Head   = "HEAD"
 )
 
-var methods = map[acl.Operation]string{acl.Read: Get, acl.List: List, acl.Update: Post, acl.Delete: Delete, request.Head: Head}
+var methods = map[acl.Operation]string{acl.Read: Get, acl.List: List, acl.Update: Post, acl.Patch: Patch, acl.Delete: Delete, request.Head: Head}
 
 // declaration is an operation as its route table declares it.
 type declaration struct {
@@ -88,5 +89,5 @@ func (d *declaration) compile() *regexp.Regexp {
 // give all operations of a path the fields of its write, which the others accept and ignore.
 func (d *declaration) sharesWithPost(name string) bool {
 	_, ok := d.route.Ops[acl.Update].Fields[name]
-	return ok && d.method != Post
+	return ok && d.method != Post && d.method != Patch
 }

@@ -187,10 +187,10 @@ func (op *Operation) encode(c *Catalog) *encodedOperation {
 			list := &jsonSchema{Type: "string", Enum: []string{"true"}}
 			o.Parameters = append(o.Parameters, parameterObject{Name: "list", In: "query", Description: "Makes the request a list.", Required: true, Schema: list})
 		}
-		if op.Method == Post {
+		if op.HasBody() {
 			o.RequestBody = op.requestBodyObject()
 		}
-		if op.Method != Post || op.Body == File {
+		if !op.HasBody() || op.Body == File {
 			for _, p := range op.Parameters {
 				o.Parameters = append(o.Parameters, p.object("query"))
 			}
@@ -203,7 +203,7 @@ func (op *Operation) encode(c *Catalog) *encodedOperation {
 	return encoded
 }
 
-// requestBodyObject describes the body of a POST. It returns nil if there is none.
+// requestBodyObject describes the body of a POST or PATCH. It returns nil if there is none.
 func (op *Operation) requestBodyObject() *requestBodyObject {
 	mediaType, media := jsonMedia, mediaObject{Schema: bodySchema(op)}
 	if len(op.Example.Fields) > 0 {
@@ -212,6 +212,8 @@ func (op *Operation) requestBodyObject() *requestBodyObject {
 	switch {
 	case op.Body == File:
 		mediaType, media = "application/octet-stream", mediaObject{Schema: &jsonSchema{Type: "string", Format: "binary"}}
+	case op.Method == Patch:
+		mediaType = "application/merge-patch+json"
 	case op.Body == AnyObject:
 		media.Schema = &objectSchema
 	case op.Body == Form:

@@ -68,6 +68,9 @@ func (e *Example) Body() json.RawMessage {
 	return json.RawMessage("{" + strings.Join(members, ",") + "}")
 }
 
+// HasBody reports whether the method of the operation sends a body.
+func (op *Operation) HasBody() bool { return op.Method == Post || op.Method == Patch }
+
 // route returns the name of the operation in its page.
 func (op *Operation) route() string { return op.Method + " " + op.Path }
 

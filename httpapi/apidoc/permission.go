@@ -13,7 +13,7 @@ import (
 // Access is the way in which an operation checks its caller.
 type Access string
 
-// The kinds of access. The route tables tell only ByPolicy from Public.
+// The kinds of access. The route tables tell only ByPolicy, Public and AnyToken apart.
 const (
 	ByPolicy       Access = "policy"      // the policies of a token decide
 	Public         Access = "public"      // no token is needed
@@ -33,7 +33,7 @@ type Permission struct {
 	Further    string // sentences about further conditions
 }
 
-var capabilities = map[string]string{Get: "read", List: "list", Post: "update", Delete: "delete"}
+var capabilities = map[string]string{Get: "read", List: "list", Post: "update", Patch: "patch", Delete: "delete"}
 
 func (b *builder) permission(op *Operation, rt *request.Route) Permission {
 	p := Permission{
@@ -42,6 +42,8 @@ func (b *builder) permission(op *Operation, rt *request.Route) Permission {
 	}
 	if rt.Unauthenticated || rt.Login {
 		p.Access = Public
+	} else if rt.ChecksOwnRights {
+		p.Access = AnyToken
 	}
 	switch stated := op.source.Access; {
 	case stated == "":

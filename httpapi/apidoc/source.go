@@ -34,7 +34,7 @@ type pageSource struct {
 
 // routeSource describes one operation.
 type routeSource struct {
-	Route       string `yaml:"route"` // GET, LIST, POST, DELETE or HEAD, and the path
+	Route       string `yaml:"route"` // GET, LIST, POST, PATCH, DELETE or HEAD, and the path
 	Summary     string `yaml:"summary"`
 	Description string `yaml:"description"`
 	// Like names an earlier entry with the same parameters. If it has the same method, it also

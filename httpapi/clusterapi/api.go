@@ -25,6 +25,7 @@ type API struct {
 	Metrics         *metric.Registry
 	RootGeneration  RootGeneration
 	CertificateEnds func() map[string]time.Time // may be nil
+	SecretWaits     func() int                  // counts the waiting KV reads; may be nil
 	LoginRates      *limit.Rate                 // also limits root token generation
 
 	tokenMetrics tokenMetrics

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/metric"
@@ -54,6 +55,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 		}
 	}
 	gauge(metric.Leases, float64(f.Leases))
+	a.collectSecrets(n, gauge)
 	collectMemoryMetrics(n, yield)
 	gauge(metric.Restores, float64(f.Restores))
 	yield(metric.Metric{ID: metric.BlockingScans, Value: float64(f.FullScans)})
@@ -86,6 +88,16 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 		for _, path := range slices.Sorted(maps.Keys(failures)) {
 			yield(metric.Metric{ID: metric.AuditFailures, LabelValue: path, Value: float64(failures[path])})
 		}
+	}
+}
+
+func (a *API) collectSecrets(n *request.Node, gauge func(metric.ID, float64)) {
+	var u kv.Usage
+	n.Store.View(func(m *fsm.Machine) { u = m.Secrets().Usage() })
+	gauge(metric.Secrets, float64(u.Secrets))
+	gauge(metric.SecretVersions, float64(u.Versions))
+	if a.SecretWaits != nil {
+		gauge(metric.SecretWaits, float64(a.SecretWaits()))
 	}
 }
 

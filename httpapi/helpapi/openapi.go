@@ -41,15 +41,16 @@ func addMounts(rq *request.Context, d *apidoc.Document, known bool) {
 	generic := rq.Fields.Boolean("generic_mount_paths")
 	var types []string
 	for _, mt := range sysapi.VisibleMounts(rq, known) {
-		page := d.Catalog.PageOf(mt.Type)
+		kind := rq.Node.Engines.TypeName(&mt)
+		page := d.Catalog.PageOf(kind)
 		switch {
-		case page == nil, generic && slices.Contains(types, mt.Type):
+		case page == nil, generic && slices.Contains(types, kind):
 			continue
 		case len(types) == maxMounts:
 			d.Note = fmt.Sprintf("Only the first %d mounts are described; generic_mount_paths describes one of each type.", maxMounts)
 			return
 		}
-		types = append(types, mt.Type)
+		types = append(types, kind)
 		for _, e := range page.At(mt.Path) {
 			if generic {
 				e.MountVariable = notInVariable.ReplaceAllString(strings.TrimPrefix(mt.Path, "auth/"), "_") + "mount_path"

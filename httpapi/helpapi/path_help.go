@@ -73,7 +73,7 @@ func (a *api) readHelp(rq *request.Context) (*wire.Response, error) {
 // otherwise the built-in ones.
 func candidates(rq *request.Context, catalog *apidoc.Catalog, path string) []apidoc.Endpoint {
 	mt := rq.Node.MountOf(path + "/")
-	if page := catalog.PageOf(mt.Type); page != nil && sysapi.IsVisible(rq, &mt, true) {
+	if page := catalog.PageOf(rq.Node.Engines.TypeName(&mt)); page != nil && sysapi.IsVisible(rq, &mt, true) {
 		return page.At(mt.Path)
 	}
 	return catalog.Builtin()

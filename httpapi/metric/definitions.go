@@ -18,6 +18,9 @@ const (
 	TokensExpiring
 	Leases
 	Revocations
+	Secrets
+	SecretVersions
+	SecretWaits
 	Restores
 	BlockingScans
 	RaftLeader
@@ -77,7 +80,7 @@ var definitions = [numberOfIDs]Definition{
 	RequestDuration: {
 		Name: "grove_http_request_duration_seconds", Type: Histogram, Labels: []string{"route", "code"},
 		Help: "How long requests took, by route and status.",
-		Details: "`route` is the path up to its first variable, the type of the mount for a login method or lease engine, " +
+		Details: "`route` is the path up to its first variable, the type of the mount for a login method or secrets engine, " +
 			"or `none`. `code` is the status, or `other` for a rare one.",
 	},
 	Tokens: {
@@ -122,6 +125,18 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_revocations", Type: Gauge, Labels: []string{"state"},
 		Help:    "Ended leases whose external resources are not revoked yet.",
 		Details: "The state is `pending`, `retrying` or `parked`. A parked revocation needs an operator.",
+	},
+	Secrets: {
+		Name: "grove_kv_secrets", Type: Gauge,
+		Help: "Secrets in all KV mounts.",
+	},
+	SecretVersions: {
+		Name: "grove_kv_versions", Type: Gauge,
+		Help: "Versions of these secrets, including deleted and destroyed ones.",
+	},
+	SecretWaits: {
+		Name: "grove_kv_waits", Type: Gauge,
+		Help: "Requests that wait on this node for the next version of a secret.",
 	},
 	Restores: {
 		Name: "grove_restores", Type: Gauge,

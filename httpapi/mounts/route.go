@@ -37,6 +37,15 @@ func Compile(methods map[string]engine.Method, secrets map[string]engine.LeaseEn
 	return e
 }
 
+// AddLeaseless adds secrets engines without leases to e. A lease engine of the same type stays.
+func AddLeaseless(e *request.Engines, engines map[string]engine.SecretsEngine, r *metric.Registry) {
+	for name, s := range engines {
+		if e.Secrets[name] == nil {
+			e.Secrets[name] = &request.EngineType{Description: engine.Describe(s), Paths: compilePaths(s.Paths()), Timer: r.RouteTimer(name)}
+		}
+	}
+}
+
 func compilePaths(declared []engine.Path) (paths []request.EnginePath) {
 	for i := range declared {
 		pattern, names := compilePattern(&declared[i])
@@ -80,6 +89,9 @@ func routeOf(p *engine.Path) *request.Route {
 		case engine.Write:
 			o.Write = true
 			rt.Ops[acl.Update] = o
+		case engine.Patch:
+			o.Write = true
+			rt.Ops[acl.Patch] = o
 		case engine.Delete:
 			o.Write = true
 			rt.Ops[acl.Delete] = o
@@ -124,6 +136,9 @@ func FindRoute(rq *request.Context) *request.Route {
 func matchPath(rq *request.Context) *request.Route {
 	s := rq.Mount
 	rest := rq.Path[len(s.Entry.Path):]
+	if s.Engine.Match != nil {
+		return s.Engine.Match(rest)
+	}
 	for i := range s.Engine.Paths {
 		p := &s.Engine.Paths[i]
 		if m := p.Pattern.FindStringSubmatchIndex(rest); m != nil {

@@ -45,6 +45,7 @@ func engineRequest(rq *request.Context) *engine.Request {
 
 var engineOperations = map[acl.Operation]engine.Operation{
 	acl.Read: engine.Read, acl.Create: engine.Write, acl.Update: engine.Write, acl.Delete: engine.Delete, acl.List: engine.List,
+	acl.Patch: engine.Patch,
 }
 
 // runEngine runs an engine's handler and commits its result.
@@ -62,10 +63,12 @@ func runEngine(rq *request.Context, h engine.Handler) (*wire.Response, error) {
 	}
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, rs.Warnings...)
 	written := call.Storage.Written()
-	writes := written || rq.Op == acl.Update || rq.Op == acl.Create || rq.Op == acl.Delete
+	writes := written || rq.Op == acl.Update || rq.Op == acl.Create || rq.Op == acl.Delete || rq.Op == acl.Patch
 	switch {
 	case rs.Login != nil:
 		return finishLogin(rq, rs.Login)
+	case rs.Secret != nil && rq.Mount.Engine.Secrets == nil && rq.Mount.Engine.Method == nil:
+		return nil, errors.New("an engine without leases has returned a Secret")
 	case rs.Secret != nil:
 		return issueLease(rq, rs)
 	case rs.Then != nil:

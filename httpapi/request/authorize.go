@@ -38,6 +38,7 @@ func (rq *Context) Authorize(rt *Route) error {
 		return err
 	}
 	rq.Auth.Decision = rq.Node.compileACL(&rules).Allowed(rq.ACLRequest())
+	rq.Auth.Decision.Allowed = rq.Auth.Decision.Allowed || rt != nil && rt.ChecksOwnRights
 	rq.Auth.Evaluations++
 	if !rq.Auth.Decision.Allowed || (rt != nil && rt.Sudo && !rq.Auth.Decision.Sudo) {
 		return apierror.ErrPermissionDenied

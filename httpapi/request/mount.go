@@ -54,6 +54,7 @@ type Engines struct {
 	Sealer           engine.Sealer
 	CPUSlots         *limit.Concurrency // for expensive work such as password hashing
 	Version          string             // reported as the running plugin version
+	SampleMount      string             // see Engines.SampleMount in package httpapi
 
 	Lockouts      map[string]mount.Lockout // the user_lockout settings, by type of auth method
 	LockoutWarned *sync.Map                // UUIDs of mounts that were logged as overriding them
@@ -64,16 +65,38 @@ func (e *Engines) Of(mt *mount.Mount) *EngineType {
 	if mt.Auth() {
 		return e.Methods[mt.Type]
 	}
-	return e.Secrets[mt.Type]
+	return e.Secrets[e.TypeName(mt)]
+}
+
+// The names of the two KV versions among the types. The mounts of both have the type KVType.
+const (
+	KVType          = fsm.SecretsMountType
+	VersionedKVType = "kv-v2"
+)
+
+// IsVersionedKV reports whether a mount has KV version 2.
+func IsVersionedKV(mt *mount.Mount) bool {
+	return mt.Type == KVType && mt.Tuning.Options["version"] == "2"
+}
+
+// TypeName returns the name of the type that serves a mount.
+func (e *Engines) TypeName(mt *mount.Mount) string {
+	if IsVersionedKV(mt) && e.Secrets[KVType] != nil && e.Secrets[KVType].Match != nil {
+		return VersionedKVType
+	}
+	return mt.Type
 }
 
 // EngineType is an auth method or a secrets engine with its compiled routes.
 type EngineType struct {
 	Method      engine.Method      // nil for a secrets engine
-	Secrets     engine.LeaseEngine // nil for an auth method
+	Secrets     engine.LeaseEngine // nil for an auth method, and for an engine without leases
 	Description string
 	Paths       []EnginePath
 	Timer       *metric.RouteTimer // measures all requests to mounts of this type
+	// Match returns the route of a path below the mount, instead of the patterns of Paths. Only the
+	// KV types have it; their handlers run outside package engine, and call no other system.
+	Match func(path string) *Route
 }
 
 // EnginePath is one route of an engine.

@@ -44,6 +44,8 @@ func (rq *Context) responseMountType() string {
 		return "cubbyhole"
 	case strings.HasPrefix(rq.Path, "identity/"):
 		return "identity"
+	case rq.Mount != nil && rq.Mount.Entry.Type == KVType:
+		return KVType
 	}
 	return "token"
 }

@@ -25,9 +25,12 @@ type Route struct {
 	WithoutQuorum      bool // reads local state if no read barrier can be passed
 	Streamed           bool // the body of an update is a file that the handler reads
 	LargeList          bool // the response grows with the number of tokens
+	ChecksOwnRights    bool // needs a token but no policy for its path: the handler checks other paths
 
 	// SingleFields are the fields that a form must not repeat. They may contain any bytes.
 	SingleFields []string
+	// PlainFields are the fields of a request that audit devices record in clear.
+	PlainFields []string
 	// Canonicalize normalizes the path variables before the ACL check. It may be nil.
 	Canonicalize Canonicalizer
 	// Exists distinguishes create from update. It is nil where Vault has no existence check.

@@ -134,7 +134,7 @@ func enableAuth(rq *request.Context) (*wire.Response, error) {
 	return enableMount(rq, &authMounts, "auth_")
 }
 
-// enableSecret mounts a lease engine.
+// enableSecret mounts a secrets engine.
 func enableSecret(rq *request.Context) (*wire.Response, error) {
 	if strings.HasPrefix(mountPath(rq, &secretMounts), "auth/") {
 		return nil, apierror.BadRequest("login methods are enabled at sys/auth, and nothing else is mounted below auth/")
@@ -157,7 +157,7 @@ func mountType(rq *request.Context) string {
 
 // enableMount mounts an engine. The mount's accessor starts with accessor and the type.
 func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Response, error) {
-	kind := mountType(rq)
+	kind, options := mountType(rq), rq.Fields.Pairs("options")
 	switch {
 	case rq.Fields.Text("type") == "":
 		return nil, apierror.BadRequest("backend type must be specified as a string")
@@ -165,7 +165,13 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 		return nil, apierror.BadRequest("plugin_name must be provided for plugin backend")
 	case rq.Fields.Boolean("local") && !rq.Node.SupportsVersion(1):
 		return nil, apierror.BadRequest("local mounts are available once all servers run this release")
-	case rq.Fields.Pairs("options")["version"] != "":
+	case c == &secretMounts && isKV(&rq.Node.Engines, kind):
+		var err error
+		if options, err = kvOptions(rq, kind); err != nil {
+			return nil, err
+		}
+		kind = request.KVType
+	case options["version"] != "":
 		return nil, apierror.BadRequest(c.versionText, kind)
 	case c.types(&rq.Node.Engines)[kind] == nil:
 		return nil, apierror.BadRequest("plugin not found in the catalog: %s", kind)
@@ -177,7 +183,7 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 		Path: mountPath(rq, c), Type: kind, Accessor: accessor + kind + "_" + hex.EncodeToString(suffix[:]),
 		UUID: m.UUID(), Description: rq.Fields.Text("description"), TokenType: "default-service",
 		Local:  mount.Local(rq.Fields.Boolean("local")),
-		Tuning: mount.Tuning{Options: rq.Fields.Pairs("options"), SealWrap: rq.Fields.Boolean("seal_wrap"), ExternalEntropy: rq.Fields.Boolean("external_entropy_access")},
+		Tuning: mount.Tuning{Options: options, SealWrap: rq.Fields.Boolean("seal_wrap"), ExternalEntropy: rq.Fields.Boolean("external_entropy_access")},
 	}
 	if m.Err != nil {
 		return nil, m.Err
@@ -186,7 +192,7 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 	if err := configureMount(rq, &mt); err != nil {
 		return nil, err
 	}
-	_, err := rq.Propose(&fsm.EnableMount{Caller: rq.CommandCaller(), Mount: mt})
+	_, err := rq.Propose(enableCommand(rq, &mt))
 	return nil, err
 }
 

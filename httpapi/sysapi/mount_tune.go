@@ -94,7 +94,11 @@ func tuneMount(rq *request.Context, c *mountClass) (*wire.Response, error) {
 		return nil, err
 	}
 	mt.Tuning.Lockout = mounts.LockoutWithDefaults(rq.Node, &mt)
+	wasVersioned := request.IsVersionedKV(&mt)
 	if err := tune(&mt, rq.Fields); err != nil {
+		return nil, err
+	}
+	if err := checkKVUpgrade(rq, wasVersioned, &mt); err != nil {
 		return nil, err
 	}
 	if mt.MaxTTL != 0 && mt.DefaultTTL > mt.MaxTTL {

@@ -155,6 +155,8 @@ func (w *jsonWriter) envelope(e *envelope) {
 	switch d := e.Data.(type) {
 	case nil:
 		w.null()
+	case Encoded:
+		w.b = append(w.b, d...)
 	case *TokenData:
 		w.token(d)
 	case interface{ write(*jsonWriter) }:

@@ -89,6 +89,12 @@ func (e envelope) flatten(data map[string]any) map[string]any {
 	return out
 }
 
+// Encoded is data that is valid JSON already.
+type Encoded []byte
+
+// MarshalJSON implements json.Marshaler.
+func (e Encoded) MarshalJSON() ([]byte, error) { return e, nil }
+
 // keyList is the data of a list response.
 type keyList[T ~string] struct {
 	Keys []T `json:"keys"`

@@ -16,6 +16,18 @@ import (
 // constant makes a placeholder stand for one value, in requests and in responses.
 func (l *lab) constant(name, value string) { l.standIns[name] = value }
 
+// folderRights are the rights for each secret that the routes of KV folders need.
+const folderRights = `
+path "secret/data/*"     { capabilities = ["create", "read"] }
+path "secret/metadata/*" { capabilities = ["read", "list", "delete"] }`
+
+func prepareKVFolders(l *lab) {
+	l.mount("secret/", "kv-v2")
+	for _, name := range []string{"db", "db", "mail/smtp"} {
+		l.asRoot("POST secret/data/shop/"+name, object{"data": object{"password": "correct-horse"}})
+	}
+}
+
 func prepareAppRole(l *lab) {
 	generate := func() response { return l.asRoot("POST auth/approle/role/deploy/secret-id", nil) }
 	l.values["<secret ID>"] = func() string { return generate().at("data", "secret_id") }

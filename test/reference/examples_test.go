@@ -174,7 +174,7 @@ func (l *lab) run(e apidoc.Endpoint) response {
 	case e.Body == apidoc.Form:
 		body = l.form(e.Example.Fields)
 		header.Set("Content-Type", "application/x-www-form-urlencoded")
-	case e.Method == apidoc.Post:
+	case e.HasBody():
 		body = l.fill(string(e.Example.Body()), inJSON)
 	default:
 		path += "?" + l.form(e.Example.Fields)

@@ -19,12 +19,14 @@ var fixtures = map[string]func(*lab){
 	"identity": prepareIdentity, "search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
+	"kv-folders":     prepareKVFolders,
 	"engine-webhook": func(l *lab) { l.standIns["https://ci.example.com"] = l.receiver(http.StatusOK) },
 }
 
 // furtherRules holds the further permissions that the reference states in words, by route.
 var furtherRules = map[string]string{
 	"POST sys/grove/explain": `path "sys/policies/acl/shop" { capabilities = ["read"] }`,
+	"POST sys/grove/kv/copy": folderRights, "POST sys/grove/kv/move": folderRights, "POST sys/grove/kv/delete": folderRights,
 }
 
 func newLab(t *testing.T, n *node, root string) *lab {

@@ -125,11 +125,11 @@ func indexPage(c *apidoc.Catalog, others []*page) *page {
 	for _, routes := range c.Pages {
 		section := "The API"
 		if routes.Mount != "" {
-			section = "Login methods and lease engines"
+			section = "Login methods and secrets engines"
 		}
 		sections[section] = append(sections[section], []string{fmt.Sprintf("[%s](%s.md)", routes.Title, routes.Name), routes.Summary})
 	}
-	for _, section := range []string{"The program", "The API", "Login methods and lease engines"} {
+	for _, section := range []string{"The program", "The API", "Login methods and secrets engines"} {
 		p.heading(2, section)
 		p.table([]string{"page", "content"}, sections[section])
 	}

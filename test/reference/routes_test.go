@@ -182,7 +182,7 @@ func curl(e apidoc.Endpoint) string {
 	switch e.Method {
 	case apidoc.Head:
 		first += " --head"
-	case apidoc.Post, apidoc.List, apidoc.Delete:
+	case apidoc.Post, apidoc.Patch, apidoc.List, apidoc.Delete:
 		first += " -X " + e.Method
 	}
 	if sendsToken(e) {
@@ -208,9 +208,9 @@ func curlData(e apidoc.Endpoint) (words []string) {
 		return []string{"-o FILE"}
 	case len(fields) == 0:
 		return nil
-	case e.Method == apidoc.Post && e.Body != apidoc.Form:
+	case e.HasBody() && e.Body != apidoc.Form:
 		return []string{curlJSON(e.Example.Body())}
-	case e.Method != apidoc.Post:
+	case !e.HasBody():
 		words = []string{"-G"}
 	}
 	for _, f := range fields {

@@ -25,6 +25,8 @@ type serverFlags struct {
 	devRoot   string
 	devListen string
 	devData   string
+	devKVv1   bool
+	devNoKV   bool
 	config    []string
 	logLevel  string
 	logFormat string
@@ -44,6 +46,8 @@ func NewCommand(env *process.Env) *cobra.Command {
 	fl.IntVar(&f.devNodes, "dev-nodes", 1, "number of nodes in a development cluster: 1, 3 or 5")
 	fl.StringVar(&f.devRoot, "dev-root-token-id", "", "root token of a development cluster, also VAULT_DEV_ROOT_TOKEN_ID (default a random one)")
 	fl.StringVar(&f.devListen, "dev-listen-address", "", "API address of the first node; each further node adds 10 to the port; also VAULT_DEV_LISTEN_ADDRESS (default 127.0.0.1:8200)")
+	fl.BoolVar(&f.devKVv1, "dev-kv-v1", false, "mount secret/ of a new development cluster with KV version 1 instead of 2")
+	fl.BoolVar(&f.devNoKV, "dev-no-kv", false, "do not mount secret/ in a new development cluster")
 	fl.Bool("dev-no-store-token", false, "ignored, accepted for Vault compatibility: the root token is never stored")
 	fl.StringVar(&f.devData, "dev-data", "", "keep the state of a development cluster in this folder")
 	fl.StringArrayVar(&f.config, "config", nil, "configuration file (HCL or JSON) or directory of such files; repeatable")

@@ -140,6 +140,9 @@ func (d *devCluster) nodeConfig(i int) nodeConfig {
 		cluster: cluster.Config{DataDir: filepath.Join(d.dir, name), NodeID: name, Multiplier: d.multiplier, Logger: log, Join: cluster.Join{Key: d.key}},
 		api:     httpapi.Config{Logger: log, Genesis: httpapi.Genesis{ClusterName: "grove-dev", RootTokenID: d.flags.devRoot}},
 	}
+	if !d.flags.devNoKV {
+		c.api.Engines.SampleMount = devSecrets + "/"
+	}
 	c.cluster.Advertise.Version = d.env.Version
 	c.listeners = []listenerConfig{{address: net.JoinHostPort(d.host, strconv.Itoa(api))}}
 	// All peers are in this process, so the cluster port uses loopback instead of a wildcard host.
@@ -168,7 +171,7 @@ func (d *devCluster) initialize(ctx context.Context) error {
 		return err
 	}
 	d.root, _ = a.Fields["root_token"].(string)
-	return nil
+	return d.mountSecrets(ctx)
 }
 
 // checkRoot verifies the root token. A cluster in -dev-data keeps the root token of its first

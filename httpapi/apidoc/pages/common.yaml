@@ -21,6 +21,9 @@ pages:
   - auth-kubernetes
   - auth-ldap
   - auth-userpass
+  - engine-kv-v2
+  - engine-kv
+  - kv-folders
   - engine-database
   - engine-webhook
 

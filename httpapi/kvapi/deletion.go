@@ -1,0 +1,61 @@
+package kvapi
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+func deleteCurrentVersion(rq *request.Context) (*wire.Response, error) {
+	_, err := rq.Propose(&fsm.ChangeSecretVersions{Caller: callerOf(rq), Path: pathOf(rq), Action: kv.Delete})
+	return nil, err
+}
+
+// changeVersions returns the handler that applies an action to the versions that a request names.
+func changeVersions(action kv.Action) request.Handler {
+	return func(rq *request.Context) (*wire.Response, error) {
+		if mentionsDryRun(rq) {
+			return nil, apierror.BadRequest("this operation has no dry run, and nothing was done")
+		}
+		numbers, err := versionNumbers(rq.Fields.Strings("versions"), action)
+		if err != nil {
+			return nil, err
+		}
+		_, err = rq.Propose(&fsm.ChangeSecretVersions{Caller: callerOf(rq), Path: pathOf(rq), Action: action, Versions: numbers})
+		return nil, err
+	}
+}
+
+// mentionsDryRun reports whether the body or the query has dry_run in any spelling.
+func mentionsDryRun(rq *request.Context) bool {
+	isDryRun := func(name string) bool { return strings.HasPrefix(name, "dry") }
+	return slices.ContainsFunc(rq.Outcome.IgnoredFields, isDryRun) || strings.Contains(rq.Input.HTTP.URL.RawQuery, "dry")
+}
+
+// versionNumbers parses the field versions. A number below 1 names no version, as in Vault.
+func versionNumbers(texts []string, action kv.Action) ([]uint64, error) {
+	switch {
+	case len(texts) == 0 && action == kv.Destroy:
+		return nil, apierror.BadRequest("no version number provided")
+	case len(texts) == 0:
+		return nil, apierror.BadRequest("No version number provided")
+	case len(texts) > fsm.MaxChangedVersions:
+		return nil, apierror.BadRequest("one request may name at most %d versions", fsm.MaxChangedVersions)
+	}
+	numbers := make([]uint64, len(texts))
+	for i, text := range texts {
+		n, err := strconv.ParseInt(field.PlainInteger(text), 10, 64)
+		if err != nil {
+			return nil, apierror.BadRequest("Field validation failed: error converting input for field \"versions\": %.40q is not a whole number", text)
+		}
+		numbers[i] = uint64(max(n, 0))
+	}
+	return numbers, nil
+}

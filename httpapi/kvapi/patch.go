@@ -1,0 +1,133 @@
+package kvapi
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"net/http"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// patchTimeout limits the time for which a patch waits for its turn and repeats.
+const patchTimeout = 20 * time.Second
+
+var errPatchOvertaken = apierror.New(http.StatusServiceUnavailable, "other writes of this secret overtook the patch for 20s, and nothing was done: try again")
+
+// patchTurns lets one patch of each secret run on a node. If all ran at once, each round would
+// apply one and replicate the others in vain.
+type patchTurns struct {
+	seed  maphash.Seed
+	turns [256]chan struct{} // secrets share them by the hash of their path
+}
+
+func newPatchTurns() *patchTurns {
+	p := &patchTurns{seed: maphash.MakeSeed()}
+	for i := range p.turns {
+		p.turns[i] = make(chan struct{}, 1)
+	}
+	return p
+}
+
+// patchAttempt merges a patch into the secret s of t, and proposes the result.
+type patchAttempt func(t kv.Table, s *kv.Secret) (*wire.Response, error)
+
+// run calls attempt on the newest state, and again for as long as other writes of the secret make it
+// stale. Any other cause of staleness is left to the pipeline, which authorizes the request anew.
+func (p *patchTurns) run(rq *request.Context, attempt patchAttempt) (*wire.Response, error) {
+	if !rq.State.BarrierPassed {
+		return nil, apierror.ErrStale // a 404 of a lagging replica, or to a revoked token, must not be final
+	}
+	ctx, cancel := context.WithTimeout(rq.Ctx, patchTimeout)
+	defer cancel()
+	path := pathOf(rq)
+	turn := p.turns[maphash.Comparable(p.seed, path)%uint64(len(p.turns))]
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return nil, errPatchOvertaken
+	}
+	for previous := (kv.Secret{}); ctx.Err() == nil; {
+		t, err := tableOf(rq)
+		if err != nil {
+			return nil, err
+		}
+		s, exists := t.Secret(path.Name)
+		switch {
+		case !exists:
+			return nil, apierror.ErrNotFound
+		case s == previous:
+			return nil, apierror.ErrStale
+		}
+		rs, err := attempt(t, &s)
+		if !errors.Is(err, apierror.ErrStale) {
+			_ = rq.Node.Store.WaitIndex(ctx, rq.Outcome.Index) // only spares the next patch a stale attempt
+			return rs, err
+		}
+		if err := rq.Barrier(); err != nil {
+			return nil, err
+		}
+		previous = s
+	}
+	return nil, errPatchOvertaken
+}
+
+// patchData adds a version that is the current one with a JSON merge patch applied.
+func (a *API) patchData(rq *request.Context) (*wire.Response, error) {
+	patch, cas, err := decodeWrite(rq)
+	if err != nil {
+		return nil, err
+	}
+	p := pathOf(rq)
+	return a.patches.run(rq, func(t kv.Table, s *kv.Secret) (*wire.Response, error) {
+		v, _ := t.Version(p.Name, s.Current)
+		if s.Current == 0 {
+			return nil, apierror.ErrNotFound
+		} else if !v.Readable(rq.State.Now) {
+			return refuseDeleted(rq, t, &p, s, &v)
+		}
+		c, err := patchedWrite(rq, &p, &v, patch)
+		if err != nil {
+			return nil, err
+		}
+		c.CAS = cas
+		r, err := rq.Propose(c)
+		return showWritten(rq, &r, err)
+	})
+}
+
+// patchedWrite returns the command that stores the successor of v.
+func patchedWrite(rq *request.Context, p *fsm.SecretPath, v *kv.Version, patch map[string]any) (*fsm.WriteSecret, error) {
+	value, err := openForResponse(rq, p, v)
+	if err != nil {
+		return nil, err
+	}
+	data, err := decode(rq, value)
+	if err != nil {
+		return nil, err
+	}
+	c, err := newWrite(rq, engine.MergePatch(data, patch), v.Number+1, 1)
+	if err != nil {
+		return nil, err
+	}
+	c.Exists, c.Patched = true, []byte(v.Binding)
+	return c, nil
+}
+
+// refuseDeleted answers the patch of a deleted or destroyed version with a 404 that describes it.
+func refuseDeleted(rq *request.Context, t kv.Table, p *fsm.SecretPath, s *kv.Secret, v *kv.Version) (*wire.Response, error) {
+	custom, err := openCustomMetadata(rq.Node, t, p, s)
+	if err != nil {
+		return nil, err
+	}
+	rs := dataResponse(wire.Encoded(appendVersionInfo(nil, v, custom)))
+	rs.Status = http.StatusNotFound
+	return rq.Prerender(rs)
+}

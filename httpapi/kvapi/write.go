@@ -1,0 +1,103 @@
+package kvapi
+
+import (
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var writeFields = engine.Fields{"data": engine.Object, "options": engine.Object}
+
+// The number of versions for which a write carries bindings: in its first attempt, and at most. The
+// latter exceeds the number of requests that a cluster runs at once by default.
+const (
+	minBindings = 4
+	maxBindings = 8192
+)
+
+// maxActor bounds the display name that a version stores, in bytes.
+const maxActor = 128
+
+// writeData adds a version.
+func writeData(rq *request.Context) (*wire.Response, error) {
+	data, cas, err := decodeWrite(rq)
+	if err != nil {
+		return nil, err
+	}
+	first, count := uint64(cas), 1 // with check-and-set, only the version after the expected one can result
+	if cas == 0 {
+		t, err := tableOf(rq)
+		if err != nil {
+			return nil, err
+		}
+		s, _ := t.Secret(pathOf(rq).Name)
+		first, count = s.Current+1, min(minBindings<<(3*min(rq.Auth.Evaluations-1, 4)), maxBindings)
+	}
+	c, err := newWrite(rq, data, first, count)
+	if err != nil {
+		return nil, err
+	}
+	c.CAS = cas
+	r, err := rq.Propose(c)
+	return showWritten(rq, &r, err)
+}
+
+// decodeWrite returns the fields of a write or a patch, and refuses a response that cannot be wrapped.
+func decodeWrite(rq *request.Context) (data map[string]any, cas fsm.CheckAndSet, err error) {
+	if rq.Input.Data["data"] == nil {
+		return nil, 0, apierror.BadRequest("no data provided")
+	}
+	if options := rq.Fields.Object("options"); len(options) > 0 {
+		v, _, _, err := field.Decode(engine.Fields{"cas": engine.Integer}, options, nil)
+		if err != nil {
+			return nil, 0, apierror.BadRequest("error parsing check-and-set parameter: options.cas must be a whole number")
+		}
+		cas = checkAndSet(v, "cas")
+	}
+	return rq.Fields.Object("data"), cas, rq.CheckWrapAfterEffect()
+}
+
+// checkAndSet converts a field that holds an expected version. No version matches a negative number.
+func checkAndSet(v engine.Values, name string) fsm.CheckAndSet {
+	if !v.Has(name) {
+		return 0
+	}
+	return fsm.ExpectVersion(min(uint64(v.Integer(name)), 1<<63))
+}
+
+// newWrite returns the command that stores data as one of count versions from first on.
+func newWrite(rq *request.Context, data map[string]any, first uint64, count int) (*fsm.WriteSecret, error) {
+	sealed, key, err := seal(rq.Node, data)
+	if err != nil {
+		return nil, err
+	}
+	actor := rq.Identity(&rq.Caller, rq.Input.Token).DisplayName
+	c := &fsm.WriteSecret{
+		Caller: callerOf(rq), Path: pathOf(rq), Sealed: sealed, First: first, Exists: rq.Auth.TargetExists,
+		Accessor: rq.Caller.Accessor, Actor: strings.ToValidUTF8(actor[:min(len(actor), maxActor)], ""),
+	}
+	c.Bindings = key.appendBindings(make([]byte, 0, count*kv.BindingBytes), &c.Path, first, count)
+	return c, nil
+}
+
+// showWritten renders the result of a write or a patch.
+func showWritten(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	if err != nil {
+		return nil, err
+	}
+	v, sealed := r.WrittenSecret()
+	custom := null
+	if p := pathOf(rq); sealed.Sealed != "" {
+		// The write has happened, so metadata that this node cannot open must not make it look failed.
+		if value, _, err := open(rq.Node, &p, &sealed); err == nil {
+			custom = value
+		}
+	}
+	return dataResponse(wire.Encoded(appendVersionInfo(make([]byte, 0, versionInfoBytes+len(custom)), &v, custom))), nil
+}
