@@ -151,6 +151,9 @@ func (m *model) stepBatch(o *fsm.ByBatch) outcome {
 	c := mustCommand(fsm.Item{Kind: o.Inner, Body: o.Body})
 	// A batch token always counts as just used.
 	caller := &modelToken{rec: o.Token.Record(token.Hash{}), parent: m.accessors[o.Token.Parent], lastUsed: m.at}
+	if caller.parent != nil && m.stage == raised {
+		caller.rec.Login.Entity = caller.parent.rec.Login.Entity
+	}
 	if m.stale(c, caller, callerOf(c).Epoch) || m.suspended(c, caller) || !m.preconditionsHold(c) {
 		return outcome{stale: true, uses: -1}
 	}

@@ -51,6 +51,8 @@ func (r *run) compareState() error {
 		r.model.audits.compare(r.machine.Audit()),
 		r.model.mounts.compare(r.machine),
 		r.model.leases.compare(r.machine, r.model.at),
+		r.model.identities.compare(r.machine.Identities()),
+		r.model.compareRefusals(r.machine),
 		r.model.compareBatches(r.machine),
 		r.model.compareFilter(state, filterTexts[int(r.index)%len(filters)]),
 		r.model.compareNotice(state, r.machine.Notices()),

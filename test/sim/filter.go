@@ -209,7 +209,7 @@ func (m *model) inLockedTree(n *modelToken) bool {
 
 // suspended reports whether a lock on the caller prevents c.
 func (m *model) suspended(c fsm.Command, caller *modelToken) bool {
-	return c.Kind() != fsm.KindDeleteLock && len(m.locksOf(caller)) > 0
+	return m.identities.refusesToken(caller) || c.Kind() != fsm.KindDeleteLock && len(m.locksOf(caller)) > 0
 }
 
 // dueExpiries returns the deadlines that the notice has to announce, oldest token first.

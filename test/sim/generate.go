@@ -79,6 +79,9 @@ func (g *generator) caller() fsm.Caller {
 	}
 	if g.r.IntN(25) == 0 {
 		c.Epoch -= min(c.Epoch, uint64(1+g.r.IntN(10)))
+		if g.raised {
+			c.Epoch = max(c.Epoch, g.m.identities.written) // outdatedUse makes earlier ones
+		}
 	}
 	return c
 }
@@ -117,6 +120,9 @@ func (g *generator) command() fsm.Command {
 }
 
 func (g *generator) plain() fsm.Command {
+	if g.r.IntN(6) == 0 {
+		return g.identityCommand()
+	}
 	switch n := g.r.IntN(108); {
 	case n < 4:
 		return g.wrapCommand()

@@ -10,18 +10,19 @@ import (
 
 // model is the naive machine.
 type model struct {
-	at        token.Instant
-	stage     stage
-	tokens    map[token.Hash]*modelToken // the latest token with each hash
-	accessors map[token.Accessor]*modelToken
-	all       []*modelToken
-	requests  []*idempotentRequest
-	config    configModel
-	audits    auditModel
-	mounts    mountModel
-	leases    leaseModel
-	batches   batchModel
-	filters   filterModel
+	at         token.Instant
+	stage      stage
+	tokens     map[token.Hash]*modelToken // the latest token with each hash
+	accessors  map[token.Accessor]*modelToken
+	all        []*modelToken
+	requests   []*idempotentRequest
+	config     configModel
+	audits     auditModel
+	mounts     mountModel
+	leases     leaseModel
+	batches    batchModel
+	filters    filterModel
+	identities identityModel
 }
 
 // stage is the lifecycle stage of the cluster.
@@ -35,7 +36,7 @@ const (
 func newModel() *model {
 	return &model{
 		tokens: map[token.Hash]*modelToken{}, accessors: map[token.Accessor]*modelToken{},
-		config: newConfigModel(),
+		config: newConfigModel(), identities: newIdentityModel(),
 		audits: newAuditModel(), mounts: newMountModel(),
 		filters: filterModel{locks: map[string]fsm.Lock{}},
 	}
@@ -95,7 +96,7 @@ func (m *model) stepPlain(c fsm.Command) outcome {
 
 // stale reports whether anything that the command relied on has changed since epoch.
 func (m *model) stale(c fsm.Command, caller *modelToken, epoch uint64) bool {
-	if m.config.anyChanged(caller.rec.Policies, epoch) || m.config.changed[auditChanged] > epoch {
+	if m.config.anyChanged(caller.rec.Policies, epoch) || m.config.changed[auditChanged] > epoch || m.entityChanged(caller, epoch) {
 		return true
 	}
 	if tune, ok := c.(*fsm.TuneMount); ok && m.config.changed["mount "+tune.Mount.Path] > epoch {
@@ -135,8 +136,14 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.initialize(c)
 	case *fsm.SetClusterVersion:
 		m.stage = raised
+		m.inheritEntities()
 	case *fsm.CreateToken:
-		return m.create(c, caller)
+		return m.createWithEntity(c, caller)
+	case *fsm.EntityLogin:
+		return m.entityLogin(c)
+	case *fsm.PutEntity, *fsm.DeleteEntities, *fsm.MergeEntities, *fsm.PutEntityAlias, *fsm.DeleteEntityAlias,
+		*fsm.PutGroup, *fsm.DeleteGroup, *fsm.PutGroupAlias, *fsm.DeleteGroupAlias:
+		return m.applyIdentity(c), nil
 	case *fsm.RenewToken:
 		return m.renew(c)
 	case *fsm.RevokeToken:
@@ -213,6 +220,10 @@ func (m *model) preconditionsHold(c fsm.Command) bool {
 		return m.readsCurrent(c)
 	case *fsm.BatchLogin:
 		return m.readsCurrent(&c.Transact)
+	case *fsm.EntityLogin:
+		return m.readsCurrent(&c.Transact) && !m.claimOutdated(&c.Claim)
+	case *fsm.PutEntity, *fsm.PutEntityAlias:
+		return !m.identities.conflicts(c)
 	case *fsm.AddKey:
 		return int(c.Key.Term) == len(m.batches.keys)+1
 	case *fsm.RotateSealKey:

@@ -74,7 +74,7 @@ func (g *generator) transact(path, uuid string) fsm.Command {
 		g.count++
 		c.Login = &fsm.Login{Alias: []string{"amy", "bob", ""}[g.r.IntN(3)], Token: token.Record{
 			Hash: hashOf(g.count), Accessor: accessorOf(g.count), Type: token.Service, Path: path + "login", TTL: g.seconds(1, 60), Renewable: true,
-			Policies: []string{"default"}, Login: token.Login{Mount: uuid, Entity: "e", Data: "d"},
+			Policies: []string{"default"}, Login: token.Login{Mount: uuid, Entity: oneOf(g, derivedIDs).String(), Data: "d"},
 		}}
 	}
 	return c
@@ -189,11 +189,13 @@ func (m *model) applyMount(c fsm.Command) fsm.Code {
 		}
 		m.config.markChanged("mount " + c.Mount.Path)
 	case *fsm.DisableMount:
-		if _, ok := m.mounts.uuid[c.Path]; ok {
+		if uuid, ok := m.mounts.uuid[c.Path]; ok {
 			m.leases.revokeBelow(c.Path, false)
 			m.mounts.remove(c.Path)
 			m.revokeTokensBelow(c.Path)
 			m.config.markChanged("mount " + c.Path)
+			m.identities.deleteGroupAliases(func(g *modelGroup) bool { return g.aliasMount == "auth_"+uuid })
+			m.identities.noteChanges(m.config.epoch)
 		}
 	case *fsm.MoveMount:
 		uuid, ok := m.mounts.uuid[c.From]

@@ -109,6 +109,9 @@ func (r *run) step() error {
 		}
 		g.Items = append(g.Items, it)
 		want = append(want, r.model.step(c).copied())
+		if r.model.identities.loggedIn {
+			break
+		}
 	}
 	r.model.leases.endEntry(r.model.at)
 	groups := []fsm.Group{g}
@@ -123,6 +126,9 @@ func (r *run) step() error {
 		if err := compare(want[i%len(want)], got[i]); err != nil {
 			return fmt.Errorf("command %d (%T): %w", i, mustCommand(g.Items[i%len(want)]), err)
 		}
+	}
+	if err := r.model.endLogin(r.machine.Epoch()); err != nil {
+		return err
 	}
 	return r.compareState()
 }

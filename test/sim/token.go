@@ -17,6 +17,7 @@ type modelToken struct {
 	revoked   bool
 	usedUp    bool // the token ended with its last use
 	lastUsed  token.Instant
+	epoch     uint64 // at its creation
 	cubbyhole map[string]string
 }
 
@@ -43,6 +44,7 @@ func (m *model) find(t fsm.Target) *modelToken {
 
 func (m *model) add(n *modelToken) {
 	m.tokens[n.rec.Hash], m.accessors[n.rec.Accessor] = n, n
+	n.epoch = m.config.epoch
 	m.all = append(m.all, n)
 }
 
