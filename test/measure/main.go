@@ -36,6 +36,7 @@ var experiments = []experiment{
 	{"failover", performancePage, measureFailover},
 	{"many-tokens", performancePage, measureManyTokens},
 	{"locks", performancePage, measureLocks},
+	{"identities", performancePage, measureIdentities},
 	{"idle", performancePage, measureIdle},
 	{"peer", "README.md", measurePeer},
 	{"previous", "", measurePrevious},

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"runtime"
+	"runtime/debug"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/snapshot"
+)
+
+// Each entity is a member of one team, and each team of one department. Every group has one of
+// groupPolicies policies.
+const (
+	teamsPerDepartment = 9
+	groupPolicies      = 20
+)
+
+func groupPolicy(i int) string { return fmt.Sprint("shared-", i%groupPolicies) }
+
+// addIdentities adds the entities and groups to a backup of the cluster and restores it, because
+// three million requests would take minutes. It returns the heap that they need after a restore.
+func (c *userCluster) addIdentities(ctx context.Context, entities, groups int) (heap uint64, err error) {
+	empty, err := c.snapshotRequest(ctx, http.MethodGet, nil)
+	if err != nil {
+		return 0, err
+	}
+	full, err := populate(empty, entities, groups)
+	if err != nil {
+		return 0, err
+	}
+	before := liveHeap()
+	m, err := snapshot.Read(snapshot.Unpack(bytes.NewReader(full)))
+	if err != nil {
+		return 0, err
+	}
+	heap = liveHeap() - before
+	if n := m.Identities().Len(); n != entities {
+		return 0, fmt.Errorf("the backup has %d entities, want %d", n, entities)
+	}
+	debug.FreeOSMemory()
+	if _, err := c.snapshotRequest(ctx, http.MethodPost, full); err != nil {
+		return 0, err
+	}
+	return heap, c.AwaitVoters(ctx, len(c.Nodes))
+}
+
+func liveHeap() uint64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC() // the second collection empties the pools
+	runtime.ReadMemStats(&stats)
+	return stats.HeapAlloc
+}
+
+// snapshotRequest saves or restores a backup.
+func (c *userCluster) snapshotRequest(ctx context.Context, method string, backup []byte) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, cmp.Or(c.Leader(ctx), c.Nodes[0]).URL+"/v1/sys/storage/raft/snapshot", bytes.NewReader(backup))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("X-Vault-Token", c.Root)
+	r, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(r.Body)
+	if err == nil && r.StatusCode >= http.StatusMultipleChoices {
+		err = fmt.Errorf("%s of a backup: %s: %s", method, r.Status, body)
+	}
+	return body, err
+}
+
+// populator writes to the identities of a state that no node runs. It keeps the first error.
+type populator struct {
+	store  *identity.Store
+	stamp  identity.Stamp
+	random io.Reader
+	err    error
+}
+
+// populate returns a backup with the entities and groups.
+func populate(backup []byte, entities, groups int) ([]byte, error) {
+	m, err := snapshot.Read(snapshot.Unpack(bytes.NewReader(backup)))
+	if err != nil {
+		return nil, err
+	}
+	p := &populator{store: m.Identities(), stamp: identity.Stamp{At: m.Now(0), Epoch: m.Epoch()}, random: rand.NewChaCha8([32]byte{})}
+	p.addGroups(groups, p.addEntities(m.MountTable(), entities))
+	if p.err != nil {
+		return nil, p.err
+	}
+	var out bytes.Buffer
+	err = snapshot.Pack(&out, time.Now(), func(w io.Writer) error { return snapshot.Write(w, m.Freeze()) })
+	return out.Bytes(), err
+}
+
+func (p *populator) newID() identity.ID {
+	id, err := identity.NewID(p.random)
+	p.err = cmp.Or(p.err, err)
+	return id
+}
+
+// addEntities adds entities that have metadata, and an alias with a user's name at each login method.
+func (p *populator) addEntities(mounts *fsm.MountTable, n int) []identity.ID {
+	approle, _ := mounts.Get("auth/approle/")
+	userpass, _ := mounts.Get("auth/userpass/")
+	ids := make([]identity.ID, n)
+	for i := range ids {
+		ids[i] = p.newID()
+		name := userName(i)
+		metadata := map[string]string{"email": name + "@example.com"}
+		p.err = cmp.Or(p.err,
+			p.store.PutEntity(&identity.EntityChange{ID: ids[i], Create: true, Name: &name, Metadata: &metadata}, p.stamp),
+			p.store.PutAlias(&identity.AliasChange{ID: p.newID(), Create: true, Mount: approle.Accessor, Name: name, Entity: ids[i]}, p.stamp),
+			p.store.PutAlias(&identity.AliasChange{ID: p.newID(), Create: true, Mount: userpass.Accessor, Name: name, Entity: ids[i]}, p.stamp),
+		)
+	}
+	return ids
+}
+
+// addGroups adds teams, and a department after every teamsPerDepartment of them. Neighbouring
+// entities are in different teams.
+func (p *populator) addGroups(n int, entities []identity.ID) {
+	teams := n - n/(teamsPerDepartment+1)
+	var department []identity.ID
+	for i, team := 0, 0; i < n; i++ {
+		change := identity.GroupChange{ID: p.newID(), Create: true, Policies: &[]string{groupPolicy(i)}}
+		if len(department) == teamsPerDepartment {
+			change.Subgroups, department = new(department), nil
+		} else {
+			var members []identity.ID
+			for e := team; e < len(entities); e += teams {
+				members = append(members, entities[e])
+			}
+			change.Members, department, team = &members, append(department, change.ID), team+1
+		}
+		p.err = cmp.Or(p.err, p.store.PutGroup(&change, p.stamp))
+	}
+}
