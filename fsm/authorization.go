@@ -101,7 +101,9 @@ func (m *Machine) decisionStale(c Command, epoch uint64, login token.Login, poli
 	if m.rules.changes.changedSince(auditKey, epoch) {
 		return true // the proposing node knew other audit devices
 	}
-	if policies(func(p string) bool { return m.rules.changes.changedSince(policyKey(p), epoch) }) {
+	if policies(func(p string) bool {
+		return m.rules.policyChanged(p, epoch)
+	}) {
 		return true
 	}
 	if m.identities.callerChanged(login, epoch, policies) {
@@ -116,7 +118,7 @@ func (r *Rules) PoliciesChanged(names []string, epoch uint64) bool {
 	if epoch == r.epoch {
 		return false
 	}
-	return epoch < r.changes.floor || epoch > r.epoch || slices.ContainsFunc(names, func(p string) bool { return r.changes.changedSince(policyKey(p), epoch) })
+	return epoch < r.changes.floor || epoch > r.epoch || slices.ContainsFunc(names, func(p string) bool { return r.policyChanged(p, epoch) })
 }
 
 // readsChanged reports whether state that c depends on has changed since the proposer read it.

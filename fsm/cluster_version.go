@@ -69,6 +69,8 @@ import (
 //   - SnapshotReadVersion: the rule for saving snapshots may have the capability policy.SudoRead.
 //   - S3Version: a schedule of automatic snapshots may have a bucket.
 //   - SecretsVersion: KV mounts hold secrets. The storage of a mount may exceed storage.MaxBytes.
+//   - TemplatesVersion: a policy may record that its templates are active. A change of a mount that
+//     they name makes the decisions of its tokens stale.
 const ClusterVersion = 5
 
 // FilterVersion is the cluster version that commands with a token filter need.

@@ -45,6 +45,9 @@ func (t *MountTable) Get(path string) (mount.Mount, bool) { return t.byPath.Get(
 // All returns all mounts, sorted by path.
 func (t *MountTable) All() []mount.Mount { return t.byPath.Values() }
 
+// ByPath returns an immutable copy of the mounts, by their paths.
+func (t *MountTable) ByPath() ordered.Map[mount.Mount] { return t.byPath }
+
 func (t *MountTable) mountByUUID(uuid string) mount.Mount {
 	for _, mt := range t.byPath.All {
 		if mt.UUID == uuid {

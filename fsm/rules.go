@@ -77,13 +77,17 @@ func (r *Rules) memory() []memoryCount {
 
 // Estimated memory of policies and roles without their texts, including the record of the last change.
 const (
-	policyBytes = 320
-	ruleBytes   = 96
-	roleBytes   = 576
+	policyBytes    = 320
+	ruleBytes      = 96
+	templatesBytes = 32
+	roleBytes      = 576
 )
 
 func policyFootprint(p policy.Policy) int {
 	n := policyBytes + footprint.Texts(p.Name, p.Name, p.Text)
+	if p.Templates != nil {
+		n += templatesBytes + footprint.Lists(p.Templates.Mounts)
+	}
 	for i := range p.Rules {
 		r := &p.Rules[i]
 		n += ruleBytes + footprint.Texts(r.Path) + footprint.Lists(r.RequiredParameters) +
@@ -130,6 +134,6 @@ func (f frozenRules) portable() frozenArea { return frozenRules{policies: f.poli
 
 func (f frozenRules) compare(c *restoreComparison) {
 	present := frozenOf[frozenRules](c.present)
-	compareByName(&c.changes, "policy", f.policies.Values(), present.policies.Values(), func(p policy.Policy) (string, string) { return p.Name, p.Text })
+	compareByName(&c.changes, "policy", f.policies.Values(), present.policies.Values(), func(p policy.Policy) (string, string) { return p.Name, fmt.Sprint(p.Templates, p.Text) })
 	compareByName(&c.changes, "token_role", f.roles.Values(), present.roles.Values(), func(r role.Role) (string, string) { return r.Name, encoded(r) })
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/selector"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -27,10 +28,13 @@ type Role struct {
 	ClientID string        `json:"client_id"`
 	Template string        `json:"template"`
 	TTL      time.Duration `json:"ttl"`
+	// EntitySelectors says that identity.entity.id, name and metadata stand for fields of the entity.
+	// Otherwise they stand for fields of the token, as in the releases without entities.
+	EntitySelectors bool `json:"entity_selectors,omitempty"`
 }
 
 var (
-	reservedClaims = []string{"iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash"}
+	reservedClaims = []string{"iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash", AccessorClaim}
 	placeholder    = regexp.MustCompile(`\{\{[^{}"]*\}\}`)
 	// entityParameters maps Vault's parameters to the fields of the token.
 	entityParameters = map[string]string{
@@ -70,18 +74,23 @@ func (r *Role) Validate(k *Key) error {
 	return err
 }
 
-// Claims returns the claims of an identity token for rec.
+// Claims returns the claims of an identity token for a token without an entity.
 func (r *Role) Claims(rec *token.Record, issuer string, now, expiry token.Instant) (map[string]any, error) {
+	return r.ClaimsWithEntity(rec, noEntity{}, issuer, now, expiry)
+}
+
+// ClaimsWithEntity returns the claims of an identity token for rec, whose entity is e.
+func (r *Role) ClaimsWithEntity(rec *token.Record, e Entity, issuer string, now, expiry token.Instant) (map[string]any, error) {
 	var failure error
 	size := 0
 	text := placeholder.ReplaceAllStringFunc(r.Template, func(p string) string {
 		if failure != nil {
 			return ""
 		}
-		value, err := parameter(strings.Trim(p, "{} "), rec, now.Time())
+		value, err := r.parameter(strings.Trim(p, "{} "), rec, e, now.Time())
 		encoded, _ := json.Marshal(value) // strings and numbers cannot fail
 		if failure, size = err, size+len(encoded); size > maxClaimBytes {
-			failure = engine.Invalid("the template inserts more than %d bytes: select fewer fields of the token", maxClaimBytes)
+			failure = engine.Invalid("the template inserts more than %d bytes: select fewer fields of the token and its entity", maxClaimBytes)
 		}
 		return string(encoded)
 	})
@@ -95,6 +104,7 @@ func (r *Role) Claims(rec *token.Record, issuer string, now, expiry token.Instan
 	for name, value := range custom { // order: a copy
 		claims[name] = value
 	}
+	delete(claims, AccessorClaim) // a stored template may be older than that name
 	return claims, err
 }
 
@@ -106,7 +116,10 @@ func parseClaims(text string) (claims map[string]json.RawMessage, err error) {
 }
 
 // parameter returns the value of a template parameter. Missing values are empty, never null.
-func parameter(name string, rec *token.Record, now time.Time) (any, error) {
+func (r *Role) parameter(name string, rec *token.Record, e Entity, now time.Time) (any, error) {
+	if s, ok := selector.Parse(name); ok && (r.EntitySelectors || !hasTokenMeaning(&s)) {
+		return entityValue(e, &s), nil
+	}
 	switch cmp.Or(entityParameters[name], name) {
 	case "token.accessor":
 		return rec.Accessor, nil
@@ -134,7 +147,9 @@ func parameter(name string, rec *token.Record, now time.Time) (any, error) {
 		}
 	}
 	return nil, engine.Invalid("unknown template parameter %q: use token.accessor, token.display_name, token.path, token.role, "+
-		"token.policies, token.meta, token.meta.KEY, time.now, time.now.plus.DURATION or time.now.minus.DURATION", name)
+		"token.policies, token.meta, token.meta.KEY, time.now, time.now.plus.DURATION, time.now.minus.DURATION, "+
+		"identity.entity.groups.ids, identity.entity.groups.names, or id, name, metadata or metadata.KEY after identity.entity, "+
+		"identity.entity.aliases.MOUNT, identity.groups.ids.ID or identity.groups.names.NAME", name)
 }
 
 // parseOffset parses "plus.DURATION" or "minus.DURATION". A duration is in Go's syntax, or in that of

@@ -5,7 +5,11 @@
 // so that every replica holds equal bytes.
 package policy
 
-import "time"
+import (
+	"slices"
+	"strings"
+	"time"
+)
 
 // The names of the built-in policies.
 const (
@@ -40,7 +44,7 @@ const SudoRead Capability = 1 << 16
 // Rule is one path stanza of a policy.
 type Rule struct {
 	// Path is the pattern without a leading slash and, for globs, without the trailing "*". A
-	// pattern with "{{" is an identity template, and matches nothing without an identity.
+	// pattern with "{{" is an identity template; see Policy.Templates.
 	Path string `cbor:"1,keyasint"`
 	// Glob says that Path is a prefix.
 	Glob bool `cbor:"2,keyasint,omitempty"`
@@ -60,4 +64,31 @@ type Policy struct {
 	Name  string `cbor:"1,keyasint"`
 	Text  string `cbor:"2,keyasint,omitempty"`
 	Rules []Rule `cbor:"3,keyasint,omitempty"`
+	// Templates is nil if the policy was written before cluster version 5, or has no templates.
+	Templates *Templates `cbor:"4,keyasint,omitempty"`
 }
+
+// Templates says how the templates of a policy take effect.
+type Templates struct {
+	// AllowSlashes says that a value may span several segments of a path.
+	AllowSlashes bool `cbor:"1,keyasint,omitempty"`
+	// Mounts lists the paths by which the templates name login methods. A change of one of these
+	// mounts changes the meaning of the policy.
+	Mounts []string `cbor:"2,keyasint,omitempty"`
+}
+
+// IsTemplate reports whether the path of r has selectors.
+func (r *Rule) IsTemplate() bool { return strings.Contains(r.Path, "{{") }
+
+// HasTemplates reports whether a rule of p is a template.
+func (p *Policy) HasTemplates() bool {
+	return slices.ContainsFunc(p.Rules, func(r Rule) bool { return r.IsTemplate() })
+}
+
+// HasInactiveTemplates reports whether p has templates that match nothing until it is written again.
+func (p *Policy) HasInactiveTemplates() bool { return !p.TemplatesActive() && p.HasTemplates() }
+
+// TemplatesActive reports whether the templates of p take effect. Those that an earlier release has
+// stored matched nothing, and an upgrade must not grant access. The default policy is the
+// exception, because every cluster has stored its templates for a token's own entity.
+func (p *Policy) TemplatesActive() bool { return p.Templates != nil || p.Name == Default }

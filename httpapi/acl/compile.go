@@ -13,12 +13,13 @@ type ACL struct {
 	root   bool
 	layers []*layer // the rules of all layers for one pattern merge; see Combine
 
-	upperCase bool // see HasUpperCase
+	upperCase   bool     // see HasUpperCase
+	readsGroups bool     // see ReadsGroups
+	identity    Identity // see For
 }
 
 // permission is the merged rule of all policies for one pattern.
 type permission struct {
-	pattern                string
 	bits                   policy.Capability
 	minWrapTTL, maxWrapTTL time.Duration
 	allowed                constraints
@@ -45,14 +46,19 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 			a.root = true
 		}
 		for j := range ps[i].Rules {
-			r := lowerPathFrom(&ps[i].Rules[j], anyCase)
+			r := &ps[i].Rules[j]
+			if r.IsTemplate() {
+				if ps[i].TemplatesActive() {
+					t := newTemplate(&ps[i], r, anyCase)
+					l.templates, a.readsGroups = append(l.templates, t), a.readsGroups || t.readsGroups()
+				}
+				continue
+			}
+			r = lowerPathFrom(r, anyCase)
 			a.upperCase = a.upperCase || strings.ToLower(r.Path) != r.Path
-			switch {
-			// a template never matches, because Grove has no identities
-			case strings.Contains(r.Path, "{{"):
-			case r.Segments || r.Glob:
+			if r.Segments || r.Glob {
 				mergeRule(wild, patternText(r), r)
-			default:
+			} else {
 				mergeRule(plain, r.Path, r)
 			}
 		}
@@ -60,26 +66,39 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 	for path, d := range plain {
 		l.exact[path] = d.permission()
 	}
-	l.wild = newWildcards(wild)
+	patterns := make(map[string]pattern, len(wild))
+	for text, d := range wild {
+		patterns[text] = newPattern(&d.Rule, d.permission())
+	}
+	l.wild = newWildcards(patterns)
 	return a
 }
 
 // lowerPathFrom lowercases r's path, starting at segment index from. 0 disables this.
 func lowerPathFrom(r *policy.Rule, from int) *policy.Rule {
-	at := 0
-	for range from {
-		next := strings.IndexByte(r.Path[at:], '/')
-		if next < 0 {
-			return r
-		}
-		at += next + 1
-	}
-	if from == 0 || strings.ToLower(r.Path[at:]) == r.Path[at:] {
+	lower := lowerFrom(r.Path, from)
+	if lower == r.Path {
 		return r
 	}
 	out := *r
-	out.Path = r.Path[:at] + strings.ToLower(r.Path[at:])
+	out.Path = lower
 	return &out
+}
+
+// lowerFrom is lowerPathFrom for the text of a pattern.
+func lowerFrom(path string, from int) string {
+	at := 0
+	for range from {
+		next := strings.IndexByte(path[at:], '/')
+		if next < 0 {
+			return path
+		}
+		at += next + 1
+	}
+	if from == 0 || strings.ToLower(path[at:]) == path[at:] {
+		return path
+	}
+	return path[:at] + strings.ToLower(path[at:])
 }
 
 // patternText returns the pattern of r as written in the policy.
@@ -97,15 +116,14 @@ type permissionBuilder struct {
 }
 
 func mergeRule(into map[string]*permissionBuilder, pattern string, r *policy.Rule) {
-	d := into[pattern]
-	switch {
-	case d == nil:
-		d = &permissionBuilder{Rule: policy.Rule{Path: r.Path, Glob: r.Glob, Segments: r.Segments}}
-		into[pattern] = d
-	case d.Capabilities&policy.Deny != 0:
-		return
+	if into[pattern] == nil {
+		into[pattern] = &permissionBuilder{Rule: policy.Rule{Path: r.Path, Glob: r.Glob, Segments: r.Segments}}
 	}
-	if r.Capabilities&policy.Deny != 0 {
+	into[pattern].add(r)
+}
+
+func (d *permissionBuilder) add(r *policy.Rule) {
+	if (d.Capabilities|r.Capabilities)&policy.Deny != 0 {
 		*d = permissionBuilder{Rule: policy.Rule{Path: r.Path, Glob: r.Glob, Segments: r.Segments, Capabilities: policy.Deny}}
 		return
 	}
@@ -149,6 +167,5 @@ func (d *permissionBuilder) permission() *permission {
 	return &permission{
 		bits: d.Capabilities, minWrapTTL: d.MinWrappingTTL, maxWrapTTL: d.MaxWrappingTTL,
 		allowed: newConstraints(d.allowed), denied: newConstraints(d.denied), required: d.RequiredParameters,
-		pattern: patternText(&d.Rule),
 	}
 }

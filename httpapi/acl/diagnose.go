@@ -29,7 +29,7 @@ type Diagnostic struct {
 const maxDiagnostics = 50
 
 // Diagnose locates the problems of a policy: first errors, then warnings, each in the order of the
-// text. The result has an error exactly if Parse or Review refuses the text, except that a text
+// text. The result has an error exactly if Parse refuses the text, except that a text
 // above maxDecodeCost only gets a warning.
 func Diagnose(text string) []Diagnostic {
 	errs, warnings, tooCostly := diagnoseItems(text)
@@ -85,11 +85,7 @@ func diagnoseStanza(item *ast.ObjectItem) (all []Diagnostic) {
 	if err != nil {
 		return []Diagnostic{errorAt(locateError(item, body, err), err.Error())}
 	}
-	warning, err := reviewRule(&r)
-	if err != nil {
-		return []Diagnostic{errorAt(firstToken(item), err.Error())}
-	}
-	for _, message := range append(ignoredKeys(item), warning) {
+	for _, message := range append(ignoredKeys(item), reviewRule(&r)) {
 		if message != "" {
 			all = append(all, warningAt(firstToken(item), message))
 		}

@@ -20,7 +20,7 @@ var diagnosed = []struct {
 	{"duration", "path \"a\" {\n min_wrapping_ttl = \"x\"\n}", []string{"2:2+16 error parsing min_wrapping_ttl"}},
 	{"two keys", "\npath \"a\" {\n min_wrapping_ttl = 2\n max_wrapping_ttl = 1\n}", []string{"2:6+3 max_wrapping_ttl cannot"}},
 	{"repeated key", "path \"a\" {\n policy = \"read\"\n policy = \"read\"\n}", []string{"3:2+1 The argument"}},
-	{"deny on a template", "\npath \"{{a}}\" { policy = \"deny\" }", []string{`2:6+7 path "{{a}}": a deny`}},
+	{"deny with an unknown selector", "\npath \"{{a}}\" { policy = \"deny\" }", []string{`2:6+7 path "{{a}}" denies every value`}},
 	{"missing comma", "path \"a\" {\n capabilities = [\"read\" \"list\"]\n}", []string{"2:25+1 error parsing list"}},
 	{"missing brace", "path \"a\" {\n policy = \"read\"\n\n", []string{"2:16+1 object expected closing }"}},
 	{"warning", `path "v1/a" {}`, []string{`1:6+6 path "v1/a" never matches`}},
@@ -78,8 +78,8 @@ func TestMessagesAreBounded(t *testing.T) {
 		t.Errorf("got %d warnings, %d bytes and %v, want 101 short warnings", len(warnings), size, err)
 	}
 	text = repeatedPath(110, `{"policy":"deny"}`)
-	if _, err := Review(&mustParse(t, text)[0]); err == nil || Diagnose(text)[0].Warning {
-		t.Error("got no error for a deny on a template after many warnings")
+	if _, err := Review(&mustParse(t, text)[0]); err == nil {
+		t.Error("got no error for a deny on an inactive template after many warnings")
 	}
 }
 
@@ -91,6 +91,7 @@ func FuzzDiagnose(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := Parse("", text)
 		if err == nil {
+			Activate(&p, false)
 			_, err = Review(&p)
 		}
 		got := Diagnose(text)

@@ -8,6 +8,11 @@
 // Invariants: exactly one permission decides about a path. It merges the rules that all policies
 // have for the same pattern. The order of the policies does not matter.
 //
+// Templates stay unexpanded in a compiled ACL, so all entities share it. ACL.For binds the values of
+// one entity, and the ACL then decides as if they were written into the patterns. A value is never
+// a wildcard. A grant with a missing or unsafe value matches nothing. Such a deny matches every
+// path that some value would match, and overrides all other rules.
+//
 // The rules are those of Vault 1.21 with three later security fixes:
 //   - A deny below a listed folder also applies to LIST of the folder with its slash.
 //   - The most specific rule that grants list wins among those that no deny outranks.

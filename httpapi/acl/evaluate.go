@@ -62,8 +62,8 @@ type Decision struct {
 	Sudo    bool // the path has the sudo capability, or Root is set, or the operation is Help
 }
 
-// Allowed authorizes r. It does not allocate unless the rule has parameter constraints, or merges
-// the rules of several layers.
+// Allowed authorizes r. It does not allocate unless the rule has parameter constraints or merges
+// several rules, or a template for the path has a "+" or denies without a value.
 func (a *ACL) Allowed(r Request) Decision {
 	if a.root {
 		return Decision{Allowed: true, Root: true, Sudo: true}
@@ -105,17 +105,35 @@ func (p *permission) capabilities() []string {
 
 // permissionFor returns the permission that applies to path, or nil if there is none.
 func (a *ACL) permissionFor(path string, list bool) *permission {
+	return a.ruleFor(path, list).permission
+}
+
+// ruleFor is permissionFor with the deciding pattern.
+func (a *ACL) ruleFor(path string, list bool) match {
 	path = strings.TrimLeft(path, "/")
-	if p := a.exactPermission(path); p != nil {
-		return p
+	bare, folder := strings.CutSuffix(path, "/")
+	folder = folder && list
+	var buffer [4]match
+	templates := a.appendTemplateMatches(buffer[:0], path)
+	withSlash := len(templates)
+	if folder {
+		templates = a.appendTemplateMatches(templates, bare)
 	}
-	if bare, ok := strings.CutSuffix(path, "/"); ok && list {
-		if p := a.exactPermission(bare); p != nil {
-			return p
+	for i := range templates {
+		if templates[i].incomplete {
+			return templates[i]
 		}
-		return a.findList(path)
 	}
-	return a.findWildcard(path)
+	if m := a.findExact(path, templates[:withSlash]); m.permission != nil {
+		return m
+	}
+	if !folder {
+		return a.findWildcard(path, templates)
+	}
+	if m := a.findExact(bare, templates[withSlash:]); m.permission != nil {
+		return m
+	}
+	return a.findList(path, [2][]match{templates[:withSlash], templates[withSlash:]})
 }
 
 // allowsWrapTTL reports whether the wrapping TTL of r is within the bounds. Merged bounds may
@@ -131,14 +149,15 @@ func (p *permission) allowsWrapTTL(r *Request) bool {
 // interfaces expect. Prefixes have no "*" at the end. Patterns with "+" are omitted, as in Vault.
 func (a *ACL) Resultant() (exact, prefixes map[string]any) {
 	exact, prefixes = map[string]any{}, map[string]any{}
-	for _, l := range a.layers {
+	e := a.expand()
+	for _, l := range e.layers {
 		for path := range l.exact { // order: fills a map
-			exact[path] = a.exactPermission(path).resultant()
+			exact[path] = e.onPath(path, e.exactPermission(path)).resultant()
 		}
 		for _, h := range l.wild {
 			for i := range h.patterns {
 				if p := &h.patterns[i]; p.prefixOnly {
-					prefixes[h.text] = a.wildcardPermission(h.text, p).resultant()
+					prefixes[h.text] = e.onPrefix(h.text, e.wildcardPermission(h.text, p)).resultant()
 				}
 			}
 		}
@@ -175,19 +194,20 @@ func (a *ACL) GrantsBelow(prefix string) bool {
 	if p := a.permissionFor(prefix, false); p != nil && p.grants() {
 		return true
 	}
-	return slices.ContainsFunc(a.layers, func(l *layer) bool { return a.layerGrantsBelow(l, prefix) })
+	e := a.expand()
+	return e.onPrefix(prefix, nil) == nil && slices.ContainsFunc(e.layers, func(l *layer) bool { return e.layerGrantsBelow(l, prefix) })
 }
 
 // layerGrantsBelow is GrantsBelow for the patterns of one layer, which other layers may deny.
-func (a *ACL) layerGrantsBelow(l *layer, prefix string) bool {
+func (e expansion) layerGrantsBelow(l *layer, prefix string) bool {
 	for path := range l.exact { // order: the result does not depend on it
-		if strings.HasPrefix(path, prefix) && a.exactPermission(path).grants() {
+		if strings.HasPrefix(path, prefix) && e.onPath(path, e.exactPermission(path)).grants() {
 			return true
 		}
 	}
 	for _, h := range l.wild {
 		for i := range h.patterns {
-			if p := &h.patterns[i]; p.grants() && p.matchesBelow(h.text, prefix) && a.wildcardPermission(h.text, p).grants() {
+			if p := &h.patterns[i]; p.grants() && p.matchesBelow(h.text, prefix) && e.onPrefix(h.text, e.wildcardPermission(h.text, p)).grants() {
 				return true
 			}
 		}
@@ -204,7 +224,7 @@ func (p *pattern) matchesBelow(head, prefix string) bool {
 	if p.prefixOnly {
 		return strings.HasPrefix(head, prefix)
 	}
-	want := strings.Split(head[:p.tailStart]+p.tail, "/")
+	want := strings.Split(p.text, "/")
 	for i, have := range strings.Split(strings.TrimSuffix(prefix, "/"), "/") {
 		switch {
 		case i == len(want)-1:

@@ -1,7 +1,9 @@
 package acl
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/hcl/hcl/ast"
 
@@ -17,6 +19,7 @@ const (
 	Granted           Reason = "granted"
 	NoRule            Reason = "no_rule"
 	DenyRule          Reason = "deny"
+	DenyWithoutValue  Reason = "deny_without_value"
 	MissingCapability Reason = "missing_capability"
 	WrongWrapping     Reason = "wrapping"
 	WrongParameters   Reason = "parameters"
@@ -27,6 +30,8 @@ type Explanation struct {
 	Decision
 	Reason Reason
 	Rules  []MatchedRule // the deciding rules come first
+	// Warnings describe the templates that might match the path, but have no value or no effect.
+	Warnings []string
 }
 
 // MatchedRule is a rule whose pattern matches the path of a request.
@@ -44,16 +49,22 @@ type MatchedRule struct {
 // Explain decides r with ACL.Allowed and finds the rules behind the decision. For anyCase, see
 // CompileCaseInsensitive.
 func Explain(ps []policy.Policy, anyCase int, r Request) Explanation {
-	a := CompileCaseInsensitive(ps, anyCase)
+	return ExplainFor(nil, ps, anyCase, r)
+}
+
+// ExplainFor is Explain with the values of id in the templates.
+func ExplainFor(id Identity, ps []policy.Policy, anyCase int, r Request) Explanation {
+	a := CompileCaseInsensitive(ps, anyCase).For(id)
 	e := Explanation{Decision: a.Allowed(r), Reason: RootPolicy, Rules: []MatchedRule{}}
 	if e.Root {
 		return e
 	}
-	deciding := a.permissionFor(r.Path, r.Op == List)
+	deciding := a.ruleFor(r.Path, r.Op == List)
 	e.Reason = deciding.reason(&r, e.Allowed)
 	var overruled []MatchedRule
 	for i := range ps {
-		for _, m := range matchedRules(&ps[i], anyCase, &r, deciding) {
+		e.Warnings = append(e.Warnings, templateWarnings(&ps[i], anyCase, id, r.Path)...)
+		for _, m := range matchedRules(&ps[i], anyCase, id, &r, &deciding) {
 			if m.Decides {
 				e.Rules = append(e.Rules, m)
 			} else {
@@ -62,15 +73,18 @@ func Explain(ps []policy.Policy, anyCase int, r Request) Explanation {
 		}
 	}
 	e.Rules = append(e.Rules, overruled...)
+	e.Warnings = e.Warnings[:min(len(e.Warnings), maxWarnings)]
 	return e
 }
 
-func (p *permission) reason(r *Request, allowed bool) Reason {
+func (p *match) reason(r *Request, allowed bool) Reason {
 	switch {
 	case allowed:
 		return Granted
-	case p == nil:
+	case p.permission == nil:
 		return NoRule
+	case p.incomplete:
+		return DenyWithoutValue
 	case p.bits&policy.Deny != 0:
 		return DenyRule
 	case p.bits&r.Op.bit() == 0:
@@ -83,17 +97,18 @@ func (p *permission) reason(r *Request, allowed bool) Reason {
 
 // matchedRules returns the rules of p that match the path of r. It compiles each rule into an ACL
 // of its own, so that explanations and real requests use the same matching code.
-func matchedRules(p *policy.Policy, anyCase int, r *Request, deciding *permission) (all []MatchedRule) {
+func matchedRules(p *policy.Policy, anyCase int, id Identity, r *Request, deciding *match) (all []MatchedRule) {
 	var items []*ast.ObjectItem
 	for i := range p.Rules {
-		alone := CompileCaseInsensitive([]policy.Policy{{Rules: p.Rules[i : i+1]}}, anyCase)
-		own := alone.permissionFor(r.Path, r.Op == List)
-		if own == nil {
+		alone := CompileCaseInsensitive([]policy.Policy{{Name: p.Name, Rules: p.Rules[i : i+1], Templates: p.Templates}}, anyCase)
+		own := alone.For(id).ruleFor(r.Path, r.Op == List)
+		if own.permission == nil {
 			continue
 		}
 		m := MatchedRule{
 			Policy: p.Name, Pattern: patternText(&p.Rules[i]), Capabilities: []string{}, Conditional: own.conditional(),
-			Decides: deciding != nil && own.pattern == deciding.pattern && own.bits&policy.Deny == deciding.bits&policy.Deny,
+			Decides: deciding.permission != nil && own.text == deciding.text && own.glob == deciding.glob &&
+				own.incomplete == deciding.incomplete && own.bits&policy.Deny == deciding.bits&policy.Deny,
 		}
 		if own.bits != 0 {
 			m.Capabilities = own.capabilities()
@@ -107,6 +122,32 @@ func matchedRules(p *policy.Policy, anyCase int, r *Request, deciding *permissio
 		all = append(all, m)
 	}
 	return all
+}
+
+// templateWarnings describes the templates of p that other values would match with path, if they
+// lack a value or the policy is from an earlier release.
+func templateWarnings(p *policy.Policy, anyCase int, id Identity, path string) (warnings []string) {
+	for i := range p.Rules {
+		r := &p.Rules[i]
+		if !r.IsTemplate() {
+			continue
+		}
+		t := newTemplate(p, r, anyCase)
+		if text, _ := t.expand(nil, nil); !matchesIncomplete(string(text), t.glob, strings.TrimLeft(path, "/")) {
+			continue
+		}
+		if !p.TemplatesActive() {
+			return []string{InactiveTemplatesWarning(p.Name)}
+		}
+		_, names := splitTemplate(r.Path)
+		for j, name := range names {
+			if t.value(j, id) == "" {
+				warnings = append(warnings, fmt.Sprintf("policy %q, path %q: the token has no value for %q, or an unsafe one",
+					p.Name, shorten(patternText(r)), shorten(name)))
+			}
+		}
+	}
+	return warnings
 }
 
 // Conditional reports whether a deciding rule restricts parameters or wrapping.

@@ -22,7 +22,7 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 	if c == policy.List && !strings.HasSuffix(path, "/") {
 		path += "/"
 	}
-	p := a.permissionFor(path, c == policy.List)
+	p := a.ruleFor(path, c == policy.List)
 	if !p.grantsAlways(c) {
 		return false
 	}
@@ -33,11 +33,11 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 	if !hasSlash {
 		other += "/"
 	}
-	otherRule := a.permissionFor(other, false)
+	otherRule := a.ruleFor(other, false)
 	if otherRule.deniesExplicitly(other) {
 		return false
 	}
-	segments := globSegments(p.pattern)
+	segments := p.globSegments()
 	if segments == 0 || hasSlash && segments > strings.Count(path, "/") {
 		return true // the pattern matches only this spelling
 	}
@@ -46,17 +46,34 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 
 // deniesExplicitly reports whether p, which matches path, is a deny that names it. A glob names
 // only the path for which its "*" stands for nothing: narrower rules make exceptions to the rest.
-func (p *permission) deniesExplicitly(path string) bool {
-	if p == nil || p.bits&policy.Deny == 0 {
+func (p *pattern) deniesExplicitly(path string) bool {
+	if p.permission == nil || p.bits&policy.Deny == 0 {
 		return false
 	}
-	literal, glob := strings.CutSuffix(p.pattern, "*")
 	lastSegment := func(s string) string { return s[strings.LastIndexByte(s, '/')+1:] }
-	return !glob || strings.Count(literal, "/") == strings.Count(path, "/") && lastSegment(literal) == lastSegment(path)
+	return !p.glob || strings.Count(p.text, "/") == strings.Count(path, "/") && lastSegment(p.text) == lastSegment(path)
 }
 
-// HasUpperCase reports whether the path of a rule has an upper-case letter.
-func (a *ACL) HasUpperCase() bool { return a.upperCase }
+// HasUpperCase reports whether a rule that may match an external path has an upper-case letter. It
+// may also be true for other rules.
+func (a *ACL) HasUpperCase() bool {
+	if a.upperCase {
+		return true
+	}
+	var buffer [expansionBytes]byte
+	for _, l := range a.layers {
+		for i := range l.templates {
+			t := &l.templates[i]
+			if !strings.HasPrefix(t.prefix, ExternalPrefix) && !strings.HasPrefix(ExternalPrefix, t.prefix) {
+				continue
+			}
+			if text, _ := t.expand(buffer[:], a.identity); mayHaveUpperCase(text) {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 func (p *permission) grantsAlways(c policy.Capability) bool {
 	return p != nil && p.bits&c != 0 && p.bits&policy.Deny == 0 && !p.conditional()
@@ -67,9 +84,9 @@ func (p *permission) conditional() bool {
 }
 
 // globSegments returns the number of segments of a pattern that ends with "*", and 0 for others.
-func globSegments(pattern string) int {
-	if !strings.HasSuffix(pattern, "*") {
+func (p *pattern) globSegments() int {
+	if !p.glob {
 		return 0
 	}
-	return strings.Count(pattern, "/") + 1
+	return strings.Count(p.text, "/") + 1
 }

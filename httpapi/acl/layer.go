@@ -12,8 +12,9 @@ import (
 
 // layer holds the compiled rules of some policies. It is immutable, so many ACLs can share it.
 type layer struct {
-	exact map[string]*permission
-	wild  wildcards
+	exact     map[string]*permission
+	wild      wildcards
+	templates []template
 }
 
 // Combine returns the ACL of all policies of parts, which must be compiled for the same anyCase. It
@@ -22,15 +23,17 @@ func Combine(parts ...*ACL) *ACL {
 	a := &ACL{}
 	for _, part := range parts {
 		a.root, a.upperCase = a.root || part.root, a.upperCase || part.upperCase
+		a.readsGroups = a.readsGroups || part.readsGroups
 		a.layers = append(a.layers, part.layers...)
 	}
 	return a
 }
 
-// Estimated memory of a compiled rule without its texts, and of a decoded value of a parameter for
-// each byte of its JSON text. A short text such as {"":0} decodes to a whole map.
+// Estimated memory of a compiled rule without its texts, of a selector, and of a decoded value of a
+// parameter for each byte of its JSON text. A short text such as {"":0} decodes to a whole map.
 const (
 	compiledRuleBytes = 320
+	selectorBytes     = 160
 	decodedJSONFactor = 64
 )
 
@@ -40,6 +43,7 @@ func Footprint(p *policy.Policy) (n int) {
 		r := &p.Rules[i]
 		n += compiledRuleBytes + footprint.Texts(r.Path, r.Path) + footprint.Lists(r.RequiredParameters) +
 			footprint.Map(r.AllowedParameters, decodedFootprint) + footprint.Map(r.DeniedParameters, decodedFootprint)
+		n += selectorBytes * strings.Count(r.Path, "{{")
 	}
 	return n
 }
@@ -64,14 +68,27 @@ func (a *ACL) exactPermission(path string) (p *permission) {
 	return p
 }
 
-// findWildcard returns the permission of the first pattern that matches path, nil if none does.
-func (a *ACL) findWildcard(path string) *permission {
-	var best match
+// findExact returns the merged rule for exactly that path, given the matches of templates with it.
+func (a *ACL) findExact(path string, templates []match) match {
+	p := a.exactPermission(path)
+	for i := range templates {
+		if templates[i].head == exactHead {
+			p = p.merge(templates[i].permission)
+		}
+	}
+	return exactMatch(path, p)
+}
+
+// findWildcard returns the first pattern that matches path, given the matches of templates with it.
+func (a *ACL) findWildcard(path string, templates []match) (best match) {
+	for _, m := range templates {
+		best = best.orHigher(m)
+	}
 	for _, l := range a.layers {
 		c := l.wild.walk(path)
 		best = best.orHigher(c.nextMatch())
 	}
-	return best.permission
+	return best
 }
 
 // orHigher returns the match of higher priority. Matches of the same pattern are merged. Each may
@@ -88,13 +105,17 @@ func (m match) orHigher(other match) match {
 	return m
 }
 
-// wildcardMatches yields the matches of all layers as one matchIterator for all their rules would.
-func (a *ACL) wildcardMatches(path string, yield func(match) bool) {
+// wildcardMatches yields the matches of all layers and those of templates, as one matchIterator for
+// all their rules would.
+func (a *ACL) wildcardMatches(path string, templates []match, yield func(match) bool) {
 	type cursor struct {
 		matchIterator
 		current match
 	}
 	cursors := make([]cursor, 0, 4)
+	for _, m := range templates {
+		cursors = append(cursors, cursor{matchIterator{head: -1}, m})
+	}
 	for _, l := range a.layers {
 		c := cursor{matchIterator: l.wild.walk(path)}
 		c.current = c.nextMatch()
@@ -105,10 +126,10 @@ func (a *ACL) wildcardMatches(path string, yield func(match) bool) {
 		for i := range cursors {
 			best = best.orHigher(cursors[i].current)
 		}
-		if best.permission == nil || !(plain && best.source.prefixOnly) && !yield(best) {
+		if best.permission == nil || !(plain && best.prefixOnly) && !yield(best) {
 			return
 		}
-		plain = plain || best.source.prefixOnly
+		plain = plain || best.prefixOnly
 		for i := range cursors {
 			if c := &cursors[i]; c.current.permission != nil && !c.current.ranksBelow(best) {
 				c.current = c.nextMatch()
@@ -143,7 +164,7 @@ func (p *permission) merge(q *permission) *permission {
 		return p
 	}
 	merged := &permission{
-		pattern: p.pattern, bits: p.bits | q.bits,
+		bits:       p.bits | q.bits,
 		minWrapTTL: shorterBound(p.minWrapTTL, q.minWrapTTL), maxWrapTTL: shorterBound(p.maxWrapTTL, q.maxWrapTTL),
 		allowed: mergeParameters(maps.Clone(p.allowed), q.allowed), denied: mergeParameters(maps.Clone(p.denied), q.denied),
 		required: slices.Clone(p.required),

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/ast"
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/tokengrove/grove/engine/selector"
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
@@ -18,16 +20,22 @@ var ignoredStanzaKeys = []string{"control_group", "mfa_methods", "subscribe_even
 // maxWarnings is the number of warnings after which Review only looks for errors.
 const maxWarnings = 100
 
-// Review returns a warning for each part of a policy that has no effect. It returns an error for a
-// deny that would never apply, because ignoring it would leave the path open.
+// Review returns a warning for each part of a policy that has no effect, or probably another one
+// than its author wants. It returns an error for a deny in a template that is not active, because
+// ignoring it would leave the path open.
 func Review(p *policy.Policy) (warnings []string, err error) {
 	if len(p.Rules) == 0 {
 		return []string{"this policy has no path: it grants nothing"}, nil
 	}
 	for i := range p.Rules {
-		warning, err := reviewRule(&p.Rules[i])
-		if err != nil {
-			return nil, err
+		r := &p.Rules[i]
+		warning := reviewRule(r)
+		if r.IsTemplate() && p.Templates == nil {
+			path := shorten(patternText(r))
+			if r.Capabilities == policy.Deny {
+				return nil, fmt.Errorf("path %q: a deny on a template would not apply: finish the upgrade of all servers first", path)
+			}
+			warning = fmt.Sprintf("path %q is a template and does not match yet: finish the upgrade of all servers, and write the policy again", path)
 		}
 		if warning != "" && len(warnings) <= maxWarnings {
 			warnings = append(warnings, warning)
@@ -42,18 +50,39 @@ func Review(p *policy.Policy) (warnings []string, err error) {
 	return warnings, nil
 }
 
-func reviewRule(r *policy.Rule) (warning string, err error) {
-	path := shorten(patternText(r))
-	switch template := strings.Contains(r.Path, "{{"); {
-	case template && r.Capabilities == policy.Deny:
-		return "", fmt.Errorf("path %q: a deny on a template would never apply, because Grove has no identities: deny a path without {{…}}", path)
-	case template:
-		return fmt.Sprintf("path %q never matches: Grove has no identities to fill in its template", path), nil
+// InactiveTemplatesWarning is the warning for a policy whose templates an earlier release stored.
+func InactiveTemplatesWarning(name string) string {
+	return fmt.Sprintf("policy %q is from a release without identities, so its templates match nothing: review it, and write it again to activate them", name)
+}
+
+// reviewRule returns a warning about r, or "".
+func reviewRule(r *policy.Rule) string {
+	texts, names := splitTemplate(r.Path)
+	why := cmp.Or(unreachableReason(strings.Join(texts, "value")), templateProblem(r, texts, names))
+	if why == "" {
+		return ""
 	}
-	if why := unreachableReason(r.Path); why != "" {
-		return fmt.Sprintf("path %q %s", path, why), nil
+	return fmt.Sprintf("path %q %s", shorten(patternText(r)), why)
+}
+
+// templateProblem returns the likely mistake in the template of r, or "". texts and names are the
+// results of splitTemplate.
+func templateProblem(r *policy.Rule, texts, names []string) string {
+	for _, name := range names {
+		if s, _ := selector.Parse(name); !s.IsText() {
+			effect := "never matches"
+			if r.Capabilities == policy.Deny {
+				effect = "denies every value"
+			}
+			return fmt.Sprintf("%s: %q is not a selector for policies: use identity.entity.FIELD, identity.entity.aliases.MOUNT.FIELD, "+
+				"identity.groups.ids.ID.FIELD or identity.groups.names.NAME.FIELD, where FIELD is id, name or metadata.KEY, "+
+				"and for an alias also custom_metadata.KEY", effect, shorten(name))
+		}
 	}
-	return "", nil
+	if len(names) > 0 && r.Glob && texts[len(names)] == "" && r.Capabilities != policy.Deny {
+		return "also matches the paths of longer values, such as those of bobby for bob: put a slash before the *"
+	}
+	return ""
 }
 
 // unreachableReason returns the reason that the intended requests do not have this path, or "".

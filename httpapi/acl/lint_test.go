@@ -40,7 +40,23 @@ func TestReview(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q", text, got, err, want)
 		}
 	}
-	if _, err := Review(&mustParse(t, `path "a/{{identity.entity.id}}" { capabilities = ["deny"] }`)[0]); err == nil || !strings.Contains(err.Error(), "would never apply") {
+	if _, err := Review(&mustParse(t, `path "a/{{identity.entity.id}}" { capabilities = ["deny"] }`)[0]); err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
 		t.Errorf("a deny on a template: %v", err)
+	}
+}
+
+func TestReviewOfActiveTemplates(t *testing.T) {
+	for line, want := range map[string]string{
+		"a/<a>/* read":                        "",
+		"a/<a>* deny":                         "",
+		"a/<a>* read":                         "longer values",
+		"v1/<a> read":                         "start after /v1/",
+		"a/{{identity.entity.nam}} read":      "never matches",
+		"a/{{identity.entity.metadata}} deny": "denies every value",
+	} {
+		got, err := Review(&activePolicies(t, false, rules(line))[0])
+		if err != nil || (want == "") != (len(got) == 0) || !strings.Contains(strings.Join(got, ""), want) {
+			t.Errorf("%s: got %q, %v, want %q", line, got, err, want)
+		}
 	}
 }

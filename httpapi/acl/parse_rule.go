@@ -124,9 +124,13 @@ func parsePattern(path string) (policy.Rule, error) {
 	case strings.Contains(r.Path, "+*"):
 		return r, withPath(r.Path, errors.New("invalid use of wildcards ('+*' is forbidden)"))
 	}
-	r.Segments = r.Path == "+" || strings.Contains(r.Path, "/+") || strings.HasPrefix(r.Path, "+/")
+	r.Segments = hasSegments(r.Path)
 	r.Path, r.Glob = strings.CutSuffix(r.Path, "*")
 	return r, nil
+}
+
+func hasSegments(path string) bool {
+	return path == "+" || strings.Contains(path, "/+") || strings.HasPrefix(path, "+/")
 }
 
 // capabilityList returns the names of the capabilities, followed by those of a deprecated `policy`.

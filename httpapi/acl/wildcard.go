@@ -2,6 +2,7 @@ package acl
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -25,26 +26,22 @@ type literalPrefix struct {
 	patterns      []pattern
 }
 
-// pattern is a pattern without its literal prefix.
+// pattern is a pattern with its permission.
 type pattern struct {
-	prefixOnly bool // "prefix*": matches every path with the literal prefix
-	glob       bool // ends in "*"
-	// tail is the pattern from the segment of its first wildcard on, without a "*" at its end.
-	tail         string
-	tailStart    int // position in the path at which tail begins
-	plusSegments int // number of "+" segments
+	text         string // without a "*" at its end
+	prefixOnly   bool   // "prefix*": matches every path with the literal prefix
+	glob         bool   // ends in "*"
+	tailStart    int    // start of the segment with the first wildcard
+	plusSegments int    // number of "+" segments
 	*permission
 }
 
-// newWildcards groups the permissions of drafts, whose keys are the patterns as written.
-func newWildcards(drafts map[string]*permissionBuilder) wildcards {
+// newWildcards groups patterns, whose keys are the patterns as written.
+func newWildcards(patterns map[string]pattern) wildcards {
 	byHead := map[string][]pattern{}
-	for _, d := range drafts {
-		text := d.Path
-		if d.Segments {
-			text = d.Path[:strings.IndexByte(d.Path, '+')]
-		}
-		byHead[text] = append(byHead[text], newPattern(d, text))
+	for _, p := range patterns {
+		head := p.literalPrefix()
+		byHead[head] = append(byHead[head], p)
 	}
 	w := make(wildcards, 0, len(byHead))
 	for text, ps := range byHead {
@@ -63,11 +60,11 @@ func newWildcards(drafts map[string]*permissionBuilder) wildcards {
 	return w
 }
 
-func newPattern(d *permissionBuilder, head string) pattern {
-	p := pattern{prefixOnly: !d.Segments, glob: d.Glob, permission: d.permission()}
-	p.tailStart = strings.LastIndexByte(head, '/') + 1
-	p.tail = d.Path[p.tailStart:]
-	for segment := range strings.SplitSeq(d.Path, "/") {
+// newPattern returns the pattern of r, which has a wildcard.
+func newPattern(r *policy.Rule, of *permission) pattern {
+	p := pattern{text: r.Path, prefixOnly: !r.Segments, glob: r.Glob, permission: of}
+	p.tailStart = strings.LastIndexByte(p.literalPrefix(), '/') + 1
+	for segment := range strings.SplitSeq(r.Path, "/") {
 		if segment == "+" {
 			p.plusSegments++
 		}
@@ -75,8 +72,16 @@ func newPattern(d *permissionBuilder, head string) pattern {
 	return p
 }
 
+// literalPrefix returns the text before the first wildcard.
+func (p *pattern) literalPrefix() string {
+	if p.prefixOnly {
+		return p.text
+	}
+	return p.text[:strings.IndexByte(p.text, '+')]
+}
+
 // byPriority orders patterns with the same literal prefix: patterns without a "*" at the end first,
-// then fewer "+" segments, then the longer tail, then the greater text.
+// then fewer "+" segments, then the longer text, then the greater one.
 func byPriority(a, b pattern) int {
 	if a.glob != b.glob {
 		if b.glob {
@@ -84,7 +89,7 @@ func byPriority(a, b pattern) int {
 		}
 		return 1
 	}
-	return cmp.Or(cmp.Compare(a.plusSegments, b.plusSegments), cmp.Compare(len(b.tail), len(a.tail)), cmp.Compare(b.tail, a.tail))
+	return cmp.Or(cmp.Compare(a.plusSegments, b.plusSegments), cmp.Compare(len(b.text), len(a.text)), cmp.Compare(b.text, a.text))
 }
 
 // matches reports whether p matches path, which starts with the literal prefix of p.
@@ -92,7 +97,7 @@ func (p *pattern) matches(path string) bool {
 	if p.prefixOnly {
 		return true
 	}
-	tail, path := p.tail, path[p.tailStart:]
+	tail, path := p.text[p.tailStart:], path[p.tailStart:]
 	for {
 		want, tailRest, tailMore := strings.Cut(tail, "/")
 		have, pathRest, pathMore := strings.Cut(path, "/")
@@ -143,9 +148,18 @@ func commonPrefixLen(a, b string) int {
 
 // match is a matching pattern with its priority.
 type match struct {
-	*permission
-	head   int // length of the literal prefix
-	source *pattern
+	pattern
+	head int // length of the literal prefix; exactHead for a pattern without wildcards
+	// incomplete marks a deny with a missing or unsafe value. It overrides all other rules.
+	incomplete bool
+}
+
+// exactHead gives an exact path priority over all patterns with wildcards.
+const exactHead = math.MaxInt
+
+// exactMatch returns the match of a pattern without wildcards. p may be nil.
+func exactMatch(path string, p *permission) match {
+	return match{pattern: pattern{text: path, permission: p}, head: exactHead}
 }
 
 // ranksBelow reports whether other has priority over m. Both literal prefixes are prefixes of the
@@ -154,7 +168,7 @@ func (m match) ranksBelow(other match) bool {
 	if m.head != other.head {
 		return m.head < other.head
 	}
-	return byPriority(*m.source, *other.source) > 0
+	return byPriority(m.pattern, other.pattern) > 0
 }
 
 // nextMatch returns the next match, or one with a nil permission at the end.
@@ -168,21 +182,21 @@ func (c *matchIterator) nextMatch() match {
 				continue
 			}
 			c.plain = c.plain || p.prefixOnly
-			return match{permission: p.permission, head: len(h.text), source: p}
+			return match{pattern: *p, head: len(h.text)}
 		}
 		c.head, c.next = h.shorterPrefix, 0
 	}
 	return match{}
 }
 
-// findList returns the permission to list a folder, whose path ends in "/". Policies name folders
+// findList returns the rule for listing a folder, whose path ends in "/". Policies name folders
 // with and without that slash, so patterns for both forms count. The pattern of highest priority
 // that grants list wins, unless one of higher priority denies. If no pattern grants or denies list,
-// the one of highest priority wins.
-func (a *ACL) findList(path string) *permission {
+// the one of highest priority wins. templates has the matches of templates with each form.
+func (a *ACL) findList(path string, templates [2][]match) match {
 	var deny, list, best match
-	for _, form := range [2]string{path, strings.TrimSuffix(path, "/")} {
-		a.wildcardMatches(form, func(m match) bool {
+	for i, form := range [2]string{path, strings.TrimSuffix(path, "/")} {
+		a.wildcardMatches(form, templates[i], func(m match) bool {
 			keepBest(&best, m)
 			if m.bits&policy.Deny != 0 {
 				keepBest(&deny, m)
@@ -195,11 +209,11 @@ func (a *ACL) findList(path string) *permission {
 	}
 	switch {
 	case deny.permission != nil && (list.permission == nil || list.ranksBelow(deny)):
-		return deny.permission
+		return deny
 	case list.permission != nil:
-		return list.permission
+		return list
 	}
-	return best.permission
+	return best
 }
 
 // keepBest sets best to m if m has priority.

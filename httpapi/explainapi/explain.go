@@ -47,7 +47,7 @@ type Answer struct {
 
 var fields = engine.Fields{
 	"path": engine.Text, "capability": engine.Text, "parameters": engine.Object, "wrap_ttl": engine.Seconds,
-	"policies": engine.Strings, "accessor": engine.Text, "token": engine.Text,
+	"policies": engine.Strings, "accessor": engine.Text, "token": engine.Text, "entity_id": engine.Text,
 }
 
 // operations maps capabilities to operations. sudo has none.
@@ -75,7 +75,7 @@ func Route(others []request.Route) request.Route {
 
 func (e *explainer) explain(rq *request.Context) (*wire.Response, error) {
 	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
-		return nil, apierror.BadRequest("unknown field %.64q: want path, capability, parameters, wrap_ttl, and policies, accessor or token", unknown[0])
+		return nil, apierror.BadRequest("unknown field %.64q: want path, capability, parameters, wrap_ttl, entity_id, and policies, accessor or token", unknown[0])
 	}
 	if err := gatewayapi.CheckQuestion(rq.Fields.Text("capability"), rq.Fields.Text("path")); err != nil {
 		return nil, err
@@ -92,6 +92,7 @@ func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
 	asked, rt := e.route(rq)
 	x := s.policies.Explain(asked.Auth.CaseInsensitiveFrom, asked.ACLRequest())
 	a := &Answer{Allowed: x.Allowed, Reason: x.Reason, Path: asked.Path, Policies: s.policies.Names, Rules: x.Rules}
+	rq.Outcome.Warnings = append(rq.Outcome.Warnings, x.Warnings...)
 	if capability == "sudo" && x.Sudo && !x.Root {
 		a.Allowed, a.Reason = true, acl.Granted
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -15,7 +17,7 @@ import (
 )
 
 // subject is the token that a question is about. A question about a list of policies uses a token
-// record with only those policies.
+// record with only those policies, and perhaps an entity.
 type subject struct {
 	*request.InspectedToken
 	policies request.TokenPolicies
@@ -45,6 +47,8 @@ func findSubject(rq *request.Context) (*subject, error) {
 func findToken(rq *request.Context) (*request.InspectedToken, error) {
 	sent := slices.DeleteFunc([]string{"policies", "accessor", "token"}, func(name string) bool { return !rq.Fields.Has(name) })
 	switch {
+	case rq.Fields.Has("entity_id") && !slices.Equal(sent, []string{"policies"}):
+		return nil, apierror.BadRequest("entity_id needs policies, and neither accessor nor token")
 	case len(sent) == 0:
 		return &request.InspectedToken{Record: rq.Caller, Status: rq.Auth.Status}, nil
 	case len(sent) > 1:
@@ -54,7 +58,30 @@ func findToken(rq *request.Context) (*request.InspectedToken, error) {
 	case sent[0] == "token":
 		return lookUpToken(rq, "auth/token/lookup", "token")
 	}
-	return &request.InspectedToken{Record: token.Record{Policies: engine.ParsePolicies(rq.Fields.Strings("policies"))}}, nil
+	t := &request.InspectedToken{Record: token.Record{Policies: engine.ParsePolicies(rq.Fields.Strings("policies"))}}
+	if rq.Fields.Has("entity_id") {
+		return t, addEntity(rq, t, rq.Fields.Text("entity_id"))
+	}
+	return t, nil
+}
+
+// addEntity makes t a token of an entity, if the caller may read that entity.
+func addEntity(rq *request.Context, t *request.InspectedToken, id string) error {
+	if _, ok := identity.ParseID(id); !ok {
+		return apierror.BadRequest("entity_id %.64q: want the ID of an entity, in lower case", id)
+	}
+	if err := requireCapability(rq, "read", "identity/entity/id/"+id, nil); err != nil {
+		return err
+	}
+	var stored bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		_, stored = m.Identities().OfToken(id)
+		t.Record.Login.Entity, t.Status.Entity = id, m.Identities().Standing(id)
+	})
+	if !stored {
+		rq.Warn("no entity has the ID %s", id)
+	}
+	return nil
 }
 
 // lookUpToken finds the token in a field, if the caller could send that field to path.

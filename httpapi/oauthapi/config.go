@@ -1,22 +1,25 @@
 package oauthapi
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"net/url"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// Keys of the settings, whose values are plain text.
+// Keys of the settings.
 const (
-	issuerSetting = "oidc/issuer"
-	mountSetting  = "oidc/approle_mount"
+	issuerSetting = "oidc/issuer"        // a tokenConfig
+	mountSetting  = "oidc/approle_mount" // plain text
 )
 
 const maxIssuer = 512
@@ -24,7 +27,8 @@ const maxIssuer = 512
 func configRoutes() []request.Route {
 	return []request.Route{
 		{Path: identityPath + "config", Ops: request.Ops{
-			acl.Read: request.Read(readIssuer), acl.Update: request.Write(engine.Fields{"issuer": engine.Text}, writeIssuer),
+			acl.Read:   request.Read(readTokenConfig),
+			acl.Update: request.Write(engine.Fields{"issuer": engine.Text, "subject": engine.Text}, writeTokenConfig),
 		}},
 		{Path: oauthPath + "config", Sudo: true, Ops: request.Ops{
 			acl.Read: request.Read(readClientMount), acl.Update: request.Write(engine.Fields{"approle_mount": engine.Text}, writeClientMount),
@@ -37,28 +41,56 @@ func textSetting(rq *request.Context, key string) string {
 	return string(value)
 }
 
-func readIssuer(rq *request.Context) (*wire.Response, error) {
-	return identityData(map[string]any{"issuer": textSetting(rq, issuerSetting)}), nil
+// tokenConfig is the configuration of identity tokens. With the default subject, it is stored as
+// the plain issuer, which all releases read. Otherwise it is stored as JSON.
+type tokenConfig struct {
+	Issuer  string `json:"issuer"`
+	Subject string `json:"subject"`
 }
 
-func writeIssuer(rq *request.Context) (*wire.Response, error) {
-	if !rq.Fields.Has("issuer") {
+func loadTokenConfig(settings setting.Table) (c tokenConfig) {
+	value, _ := settings.Get(issuerSetting)
+	if !bytes.HasPrefix(value, []byte("{")) || json.Unmarshal(value, &c) != nil {
+		return tokenConfig{Issuer: string(value), Subject: accessorSubject}
+	}
+	return c
+}
+
+func readTokenConfig(rq *request.Context) (*wire.Response, error) {
+	c := loadTokenConfig(rq.Node.Settings())
+	return identityData(map[string]any{"issuer": c.Issuer, "subject": c.Subject}), nil
+}
+
+// writeTokenConfig changes the given fields.
+func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
+	if !rq.Fields.Has("issuer") && !rq.Fields.Has("subject") {
 		return nil, nil
 	}
-	issuer := rq.Fields.Text("issuer")
-	if issuer != "" {
-		u, err := url.Parse(issuer)
-		if err != nil || len(issuer) > maxIssuer || u.Hostname() == "" || issuer != "https://"+u.Host && issuer != "http://"+u.Host {
+	settings := rq.Node.Settings()
+	c := loadTokenConfig(settings)
+	engine.Set(rq.Fields, "issuer", &c.Issuer)
+	engine.Set(rq.Fields, "subject", &c.Subject)
+	if rq.Fields.Text("issuer") != "" {
+		u, err := url.Parse(c.Issuer)
+		if err != nil || len(c.Issuer) > maxIssuer || u.Hostname() == "" || c.Issuer != "https://"+u.Host && c.Issuer != "http://"+u.Host {
 			return nil, apierror.BadRequest("invalid issuer, which must include only a scheme, host, and optional port (e.g. https://example.com:8200)")
 		}
-		rq.Warn("verifiers must expect the issuer %s", issuer+issuerPath)
+		rq.Warn("verifiers must expect the issuer %s", c.Issuer+issuerPath)
 	}
-	return nil, rq.PutSetting(issuerSetting, []byte(issuer))
+	switch {
+	case c.Subject == accessorSubject:
+		return nil, rq.PutSetting(issuerSetting, []byte(c.Issuer), settings.Read(issuerSetting))
+	case c.Subject != entitySubject:
+		return nil, apierror.BadRequest("subject %.64q: want accessor or entity", c.Subject)
+	case !rq.Node.SupportsVersion(fsm.TemplatesVersion):
+		return nil, apierror.BadRequest("subject=entity needs cluster version %d: finish the upgrade of all servers first", fsm.TemplatesVersion)
+	}
+	return nil, save(rq, settings, issuerSetting, c)
 }
 
 // baseURL returns the configured issuer, or else the API address of the member with the lowest ID.
 func baseURL(rq *request.Context) (string, error) {
-	base := textSetting(rq, issuerSetting)
+	base := loadTokenConfig(rq.Node.Settings()).Issuer
 	if base != "" {
 		return base, nil
 	}

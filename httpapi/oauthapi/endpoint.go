@@ -85,8 +85,8 @@ func isActive(rq *request.Context, t *request.InspectedToken, address string) bo
 func describe(rq *request.Context, rec *token.Record) map[string]any {
 	claims := map[string]any{"token_type": "Bearer", "username": rec.DisplayName, "iat": rec.Created.Time().Unix()}
 	setScope(claims, rec.Policies)
-	if rec.Accessor != "" {
-		claims["sub"] = rec.Accessor
+	if subject := subjectOf(rq, rec); subject != "" {
+		claims["sub"] = subject
 	}
 	if deadline := earliestDeadline(rq, rec); deadline != 0 {
 		claims["exp"] = deadline.Time().Unix()

@@ -23,9 +23,6 @@ func (a *api) identityTokenRoutes() []request.Route {
 
 // issueIdentityToken signs a JWT for the caller. It expires no later than the caller.
 func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
-	if rq.Caller.Type == token.Batch {
-		return nil, apierror.BadRequest("a batch token has no accessor to be the subject: use a service token")
-	}
 	role, key, err := a.roleAndKey(rq)
 	if err != nil {
 		return nil, err
@@ -38,7 +35,7 @@ func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
 	if deadline := earliestDeadline(rq, &rq.Caller); deadline != 0 {
 		expiry = min(expiry, deadline)
 	}
-	claims, err := role.Claims(new(rq.Vouched(&rq.Caller, rq.Input.Token)), base+issuerPath, now, expiry)
+	claims, err := callerClaims(rq, role, base+issuerPath, expiry)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +80,7 @@ func (a *api) introspectIdentityToken(rq *request.Context) (*wire.Response, erro
 }
 
 // verifyIdentityToken returns the claims of the JWT in the field "token". It returns a refusal if
-// the JWT is invalid, or if its subject is dead or locked.
+// the JWT is invalid, or if its subject is dead, locked or disabled.
 func (a *api) verifyIdentityToken(rq *request.Context, audience string) (map[string]any, error) {
 	keys, err := a.cache.Keys(rq.Node.Settings())
 	if err != nil {
@@ -97,13 +94,8 @@ func (a *api) verifyIdentityToken(rq *request.Context, audience string) (map[str
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
-	accessor, _ := claims["sub"].(string)
-	subject, err := rq.InspectToken("", token.Accessor(accessor))
-	switch {
-	case subject == nil:
-		return nil, cmp.Or(err, apierror.BadRequest("the subject's token is revoked, expired or used up"))
-	case rq.Admit(&subject.Record, &subject.Status) != nil:
-		return nil, apierror.BadRequest("the subject's token is locked")
+	if err := checkSubject(rq, claims); err != nil {
+		return nil, err
 	}
 	return claims, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/idtoken"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -22,6 +23,9 @@ const (
 	defaultTTL = 5 * time.Minute
 )
 
+// selectorsOfToken starts the warnings about a role for which HasSelectorsOfToken holds.
+const selectorsOfToken = "In this role, identity.entity.id, name and metadata are the accessor, display name and metadata of the token"
+
 func roleRoutes() []request.Route {
 	fields := engine.Fields{"key": engine.Text, "template": engine.Text, "client_id": engine.Text, "ttl": engine.Seconds}
 	return collection(idtoken.RolePrefix, request.Ops{
@@ -33,6 +37,9 @@ func readRole(rq *request.Context) (*wire.Response, error) {
 	r, err := idtoken.Load[idtoken.Role](rq.Node.Settings(), idtoken.RolePrefix+rq.Fields.Text("name"))
 	if r == nil {
 		return nil, cmp.Or[error](err, apierror.ErrNotFound)
+	}
+	if r.HasSelectorsOfToken() && subjectKind(rq) == entitySubject {
+		rq.Warn("%s: write the template again to make them describe the entity", selectorsOfToken)
 	}
 	return identityData(map[string]any{"key": r.Key, "template": r.Template, "client_id": r.ClientID, "ttl": wire.Seconds(r.TTL)}), nil
 }
@@ -51,6 +58,9 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	if decoded, err := base64.StdEncoding.DecodeString(r.Template); err == nil {
 		r.Template = string(decoded)
 	}
+	if err := chooseSelectors(rq, r); err != nil {
+		return nil, err
+	}
 	if r.Key == "" {
 		return nil, apierror.BadRequest("the key parameter is required")
 	}
@@ -62,6 +72,21 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	return nil, save(rq, settings, idtoken.RolePrefix+rq.Fields.Text("name"), r, idtoken.KeyPrefix+r.Key)
+}
+
+// chooseSelectors fixes the meaning of the selectors in a template that is being written. It
+// follows the subject, so that no claim changes when a script writes the same role after an upgrade.
+func chooseSelectors(rq *request.Context, r *idtoken.Role) error {
+	if !rq.Fields.Has("template") {
+		return nil
+	}
+	if r.NeedsEntities() && !rq.Node.SupportsVersion(fsm.TemplatesVersion) {
+		return apierror.BadRequest("template: aliases and groups need cluster version %d: finish the upgrade of all servers first", fsm.TemplatesVersion)
+	}
+	if r.EntitySelectors = r.EntitySelectors || subjectKind(rq) == entitySubject; r.HasSelectorsOfToken() {
+		rq.Advise("%s. To make them describe the entity, set subject=entity in identity/oidc/config and write the template again", selectorsOfToken)
+	}
+	return nil
 }
 
 func deleteRole(rq *request.Context) (*wire.Response, error) {

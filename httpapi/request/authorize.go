@@ -23,7 +23,7 @@ func (rq *Context) Authorize(rt *Route) error {
 			return
 		}
 		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
-		rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom)
+		rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
 		rq.createOrUpdate(m, rt)
 	})
 	switch {
@@ -37,7 +37,7 @@ func (rq *Context) Authorize(rt *Route) error {
 	if err := rq.Admit(&rq.Caller, &rq.Auth.Status); err != nil && !(rt.Exempts(rq.Op, &rq.Auth.Status) && rq.State.BarrierPassed) {
 		return err
 	}
-	rq.Auth.Decision = rq.Node.compileACL(&rules).Allowed(rq.ACLRequest())
+	rq.Auth.Decision = rq.Node.compileACL(&rules).For(&rq.Auth.entity).Allowed(rq.ACLRequest())
 	rq.Auth.Decision.Allowed = rq.Auth.Decision.Allowed || rt != nil && rt.ChecksOwnRights
 	rq.Auth.Evaluations++
 	if !rq.Auth.Decision.Allowed || (rt != nil && rt.Sudo && !rq.Auth.Decision.Sudo) {

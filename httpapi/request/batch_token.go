@@ -84,3 +84,11 @@ func (rq *Context) CapBatchTTL(rec *token.Record) {
 		rec.TTL = fsm.MaxBatchTTL
 	}
 }
+
+// BatchParent returns the accessor of the caller's parent if the caller is a batch token with one.
+func (rq *Context) BatchParent() token.Accessor {
+	if rq.Auth.batch == nil {
+		return ""
+	}
+	return rq.Auth.batch.Parent
+}

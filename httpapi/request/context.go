@@ -65,6 +65,7 @@ type Authorization struct {
 	Status              fsm.TokenStatus // of the caller
 
 	batch    *fsm.BatchToken // the caller's decrypted batch token
+	entity   EntityValues    // for the templates of the caller's policies
 	hash     token.Hash      // cached hash of Input.Token
 	hashSalt token.Salt      // salt of hash; an empty replica has none yet
 }

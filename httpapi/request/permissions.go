@@ -32,10 +32,12 @@ type pendingACL struct {
 }
 
 // lookUpACL is the part of TokenACL that needs the state machine's lock. Authorize calls it in the
-// same view in which it finds the token.
-func (n *Node) lookUpACL(m *fsm.Machine, rec *token.Record, anyCase int) pendingACL {
+// same view in which it finds the token. It stores the values for the ACL's templates in values.
+func (n *Node) lookUpACL(m *fsm.Machine, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
 	names := effectivePolicies(m, rec)
-	if cached := n.acls.get(m, names, anyCase); cached != nil {
+	cached := n.acls.get(m, names, anyCase)
+	*values = entityValues(m, rec, cached == nil || cached.ReadsGroups())
+	if cached != nil {
 		return pendingACL{cached: cached}
 	}
 	return pendingACL{names: names, anyCase: anyCase, policies: loadPolicies(m, names)}
@@ -53,8 +55,12 @@ func (n *Node) compileACL(p *pendingACL) *acl.ACL {
 // TokenACL returns the ACL of a token. For anyCase, see acl.CompileCaseInsensitive.
 func (n *Node) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
 	var p pendingACL
-	n.Store.View(func(m *fsm.Machine) { p = n.lookUpACL(m, rec, anyCase) })
-	return n.compileACL(&p)
+	var values EntityValues
+	n.Store.View(func(m *fsm.Machine) { p = n.lookUpACL(m, rec, anyCase, &values) })
+	if values.id == "" {
+		return n.compileACL(&p)
+	}
+	return n.compileACL(&p).For(new(values))
 }
 
 // HasSudo reports whether a token has sudo on path.
@@ -73,6 +79,7 @@ func (n *Node) PolicyNames(rec *token.Record) (names []string) {
 type TokenPolicies struct {
 	Names    []string // includes policies that do not exist
 	existing []policy.Policy
+	values   EntityValues
 }
 
 // TokenPolicies returns the policies from which TokenACL compiles the ACL of a token.
@@ -80,6 +87,7 @@ func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
 	n.Store.View(func(m *fsm.Machine) {
 		p.Names = effectivePolicies(m, rec)
 		p.existing = loadPolicies(m, p.Names).list
+		p.values = entityValues(m, rec, true)
 	})
 	return p
 }
@@ -91,5 +99,5 @@ func (p TokenPolicies) Exists(name string) bool {
 
 // Explain decides r as the token's ACL does, and finds the rules behind the decision.
 func (p TokenPolicies) Explain(anyCase int, r acl.Request) acl.Explanation {
-	return acl.Explain(p.existing, anyCase, r)
+	return acl.ExplainFor(&p.values, p.existing, anyCase, r)
 }

@@ -15,8 +15,8 @@ import (
 )
 
 var (
-	policyFields    = engine.Fields{"policy": engine.Text}
-	oldPolicyFields = engine.Fields{"policy": engine.Text, "rules": engine.Text}
+	policyFields    = engine.Fields{"policy": engine.Text, allowSlashesField: engine.Boolean, allowWildcardsField: engine.Boolean}
+	oldPolicyFields = policyFields.With(engine.Fields{"rules": engine.Text})
 )
 
 func policyNames(rq *request.Context) []string {
@@ -32,10 +32,12 @@ func policyName(rq *request.Context) string {
 }
 
 func listPolicies(rq *request.Context) (*wire.Response, error) {
+	warnOfInactiveTemplates(rq)
 	return wire.List(policyNames(rq), "system")
 }
 
 func listOldPolicies(rq *request.Context) (*wire.Response, error) {
+	warnOfInactiveTemplates(rq)
 	names := policyNames(rq)
 	return &wire.Response{Data: map[string]any{"keys": names, "policies": names}, RepeatAtTopLevel: true, MountType: "system"}, nil
 }
@@ -57,12 +59,25 @@ func findPolicy(rq *request.Context) (policy.Policy, error) {
 	return p, nil
 }
 
+// showPolicy returns the data of a policy, with its text in the given field.
+func showPolicy(rq *request.Context, p *policy.Policy, textField string) map[string]any {
+	data := map[string]any{"name": p.Name, textField: p.Text}
+	if p.Templates != nil && p.Templates.AllowSlashes {
+		data[allowSlashesField] = true
+	}
+	if p.HasInactiveTemplates() {
+		data["inactive_templates"] = true
+		rq.Warn("%s", acl.InactiveTemplatesWarning(p.Name))
+	}
+	return data
+}
+
 func readPolicy(rq *request.Context) (*wire.Response, error) {
 	p, err := findPolicy(rq)
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: map[string]any{"name": p.Name, "policy": p.Text}, MountType: "system"}, nil
+	return &wire.Response{Data: showPolicy(rq, &p, "policy"), MountType: "system"}, nil
 }
 
 func readOldPolicy(rq *request.Context) (*wire.Response, error) {
@@ -70,7 +85,7 @@ func readOldPolicy(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: map[string]any{"name": p.Name, "rules": p.Text}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return &wire.Response{Data: showPolicy(rq, &p, "rules"), RepeatAtTopLevel: true, MountType: "system"}, nil
 }
 
 func writePolicy(rq *request.Context) (*wire.Response, error) {
@@ -107,13 +122,20 @@ func putPolicy(rq *request.Context, text string) (*wire.Response, error) {
 	case len(name) > request.MaxNameBytes:
 		return nil, apierror.BadRequest("field name: at most %d bytes are allowed", request.MaxNameBytes)
 	}
+	if err := activateTemplates(rq, &p); err != nil {
+		return nil, err
+	}
 	warnings, err := acl.Review(&p)
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, warnings...)
 	grantSnapshotRead(rq, &p)
+	old, _ := findPolicy(rq) // a missing policy has no templates
 	_, err = rq.Propose(&fsm.PutPolicy{Caller: rq.CommandCaller(), Policy: p})
+	if err == nil && old.HasInactiveTemplates() && p.Templates != nil {
+		rq.Advise("The templates of policy %s matched nothing until now, and apply from now on", request.QuoteName(name))
+	}
 	return nil, err
 }
 

@@ -59,6 +59,7 @@ var policyRoutes = []request.Route{
 		acl.Update: request.Write(policyFields, writePolicy),
 		acl.Delete: request.Write(policyFields, deletePolicy),
 	}},
+	{Path: "sys/grove/inactive-templates", Ops: request.Ops{acl.Read: request.Read(listInactiveTemplates)}},
 	{Path: "sys/policies/password" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listPasswordPolicies)}},
 	{Path: "sys/policies/password/" + nameVar + "/generate", Ops: request.Ops{acl.Read: request.Read(generatePassword)}},
 	{Path: "sys/policies/password/" + nameVar, Ops: request.Ops{

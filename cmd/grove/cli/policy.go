@@ -17,13 +17,27 @@ import (
 const policyPath = "sys/policies/acl/"
 
 func newPolicyList(env *process.Env) *cobra.Command {
-	return clientCommand(env, "list", "List the policies", cobra.NoArgs, func(s *session, _ []string) error {
+	var inactive bool
+	c := clientCommand(env, "list", "List the policies", cobra.NoArgs, func(s *session, _ []string) error {
+		if inactive {
+			return listInactiveTemplates(s)
+		}
 		a, err := s.list("listing policies", strings.TrimSuffix(policyPath, "/"), nil)
 		if err != nil {
 			return err
 		}
 		return s.print.List(a.Data()["keys"], "")
 	})
+	c.Flags().BoolVar(&inactive, "inactive-templates", false, "list only the policies whose templates match nothing until they are written again")
+	return c
+}
+
+func listInactiveTemplates(s *session) error {
+	a, err := s.get("listing policies", "sys/grove/inactive-templates")
+	if err != nil {
+		return err
+	}
+	return s.print.List(a.Data()["policies"], "")
 }
 
 func newPolicyRead(env *process.Env) *cobra.Command {
@@ -45,7 +59,8 @@ func newPolicyRead(env *process.Env) *cobra.Command {
 func policyName(arg string) string { return strings.ToLower(strings.TrimSpace(arg)) }
 
 func newPolicyWrite(env *process.Env) *cobra.Command {
-	return clientCommand(env, "write NAME FILE | -", "Write a policy", cobra.ExactArgs(2), func(s *session, args []string) error {
+	var allowSlashes bool
+	c := clientCommand(env, "write NAME FILE | -", "Write a policy", cobra.ExactArgs(2), func(s *session, args []string) error {
 		source, action := args[1], "uploading policy"
 		if source != "-" {
 			source, action = "@"+source, action+" from "+source
@@ -55,11 +70,17 @@ func newPolicyWrite(env *process.Env) *cobra.Command {
 			return fmt.Errorf("reading the policy: %w", err)
 		}
 		name := policyName(args[0])
-		if _, err := s.put(action, policyPath+name, map[string]any{"policy": text}); err != nil {
+		body := map[string]any{"policy": text}
+		if allowSlashes {
+			body["allow_slashes_in_identity_templates"] = true
+		}
+		if _, err := s.put(action, policyPath+name, body); err != nil {
 			return err
 		}
 		return s.printLine("Success! Uploaded policy: %s", name)
 	})
+	c.Flags().BoolVar(&allowSlashes, "allow-slashes", false, "let the values of templates contain slashes")
+	return c
 }
 
 func newPolicyDelete(env *process.Env) *cobra.Command {

@@ -65,7 +65,8 @@ routes:
       client_secret: (direct; type string) A secret ID of that client.
     plain:
       active: (boolean) Whether the token is valid. If it is not, the other fields are absent.
-      sub: (string; optional) The accessor. A batch token has none.
+      sub: (string; optional) The accessor, which a batch token lacks. If the `subject` of
+        `identity/oidc/config` is `entity`, it is the ID of the token's entity if there is one.
       username: (string; optional) The display name that Grove vouches for.
       scope: (string; optional) The policies, percent-encoded and separated by spaces.
       meta: (map of string; optional) The metadata that Grove vouches for.
@@ -97,18 +98,20 @@ routes:
     example: {token: <token>}
 
   - route: POST identity/oidc/config
-    summary: Sets the address by which clients and verifiers reach the cluster.
+    summary: Sets the issuer and the kind of subject of identity tokens.
     description: The issuer of identity tokens is this address followed by `/v1/identity/oidc`.
     parameters:
       issuer: The scheme, host and port, without a path. If it is empty, Grove uses the `api_addr`
         of the node with the lowest ID.
+      subject: (default accessor) With `entity`, the claim `sub` of identity tokens and
+        introspections is the ID of the token's entity, and not its accessor.
     status: 200
     may_be_empty: true
     response: A warning names the issuer that verifiers must expect.
     example: {issuer: "https://grove.example.com"}
 
   - route: GET identity/oidc/config
-    summary: Reads the address by which clients and verifiers reach the cluster.
+    summary: Reads the issuer and the kind of subject of identity tokens.
     echo: true
 
   - route: POST identity/oidc/key/{name}
@@ -160,7 +163,9 @@ routes:
       template: Further claims as a JSON object, as it is or in base64. A value can be
         `{{time.now}}`, `{{time.now.plus.1h}}`, `{{token.accessor}}`, `{{token.display_name}}`,
         `{{token.policies}}`, `{{token.path}}`, `{{token.role}}`, `{{token.meta}}` or
-        `{{token.meta.KEY}}`.
+        `{{token.meta.KEY}}`, or a selector such as `{{identity.entity.groups.names}}`. The entity's
+        own `id`, `name` and `metadata` need a template that is written while the `subject` is
+        `entity`. Otherwise they stand for the accessor, display name and metadata of the token.
     example: {key: main, client_id: shop, template: '{"policies": {{token.policies}}}'}
 
   - route: GET identity/oidc/role/{name}
@@ -177,7 +182,8 @@ routes:
 
   - route: GET identity/oidc/token/{name}
     summary: Issues an identity token that describes the calling token.
-    description: Its claim `sub` is the accessor of the caller. It has no limit on uses or networks.
+    description: Its claim `sub` is the accessor of the caller, or the ID of its entity if the
+      `subject` is `entity`. It has no limit on uses or networks.
     parameters:
       name: (example shop) The name of the role.
     data:
@@ -185,8 +191,8 @@ routes:
       client_id: (string) Its audience.
       ttl: (seconds) Its lifetime.
     errors:
-      400: The role does not exist, its key does not allow its client ID, or the caller is a batch
-        token.
+      400: The role does not exist, its key does not allow its client ID, or the caller lacks the
+        accessor or the entity that is to be the subject.
 
   - route: POST identity/oidc/introspect
     summary: Verifies an identity token, and checks that the token behind it is alive and not

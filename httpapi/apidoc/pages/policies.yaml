@@ -28,6 +28,10 @@ routes:
     parameters:
       policy: (required) The text of the policy in HCL or JSON, as it is or in base64. It has at
         most 1 MiB.
+      allow_slashes_in_identity_templates: Lets the value of a template span several segments. Each
+        write sets it anew.
+      allow_wildcards_in_identity_templates: (compat) It has no effect, because a value is never a
+        wildcard.
     errors:
       400: The text has a mistake, or the name is `root` or `response-wrapping`.
     example: {policy: 'path "app/shop/orders/*" { capabilities = ["read"] }'}
@@ -37,9 +41,19 @@ routes:
     data:
       name: (string) The name of the policy.
       policy: (string) Its text as it was written. That of `root` is empty.
+      allow_slashes_in_identity_templates: (boolean; optional) It is present if it is set.
+      inactive_templates: (boolean; optional) It is present if a release without identities stored
+        the policy, so that its templates match nothing.
 
   - route: LIST sys/policies/acl
     summary: Lists the policies.
+    description: A warning names policies with inactive templates.
+
+  - route: GET sys/grove/inactive-templates
+    summary: Lists the policies whose templates match nothing until they are written again.
+    description: These policies were written before all nodes ran a release with identities.
+    data:
+      policies: (list of string) Their names.
 
   - route: DELETE sys/policies/acl/{name}
     summary: Deletes a policy.
@@ -61,6 +75,8 @@ routes:
       capability: (required) One of `create`, `read`, `update`, `patch`, `delete`, `list` and
         `sudo`.
       policies: Asks about a token that has exactly these policies.
+      entity_id: Together with `policies`, asks about a token of this entity, which also has the
+        entity's policies and values. The caller must be allowed to read the entity.
       accessor: Asks about the token with this accessor.
       token: Asks about this token.
       parameters: The parameters of the request, for rules that restrict them.
@@ -68,7 +84,8 @@ routes:
     data:
       allowed: (boolean) Whether the request would be allowed.
       reason: (string) An allowed request has `granted`, `root`, or `public` for a route that checks
-        no policy. A refused one has `no_rule`, `deny`, `missing_capability`, `missing_sudo`,
+        no policy. A refused one has `no_rule`, `deny`, `deny_without_value` for a template that
+        denies and lacks a safe value, `missing_capability`, `missing_sudo`,
         `parameters`, `wrapping` or `locked`. Below `app/`, `conditional` means that a gateway
         cannot check the rule's conditions, and `other_spelling` that a rule forbids the path in
         another letter case or with a final slash.
@@ -151,6 +168,8 @@ routes:
     data:
       name: (string) The name of the policy.
       rules: (string) Its text.
+      allow_slashes_in_identity_templates: (boolean; optional) As at `sys/policies/acl/{name}`.
+      inactive_templates: (boolean; optional) As at `sys/policies/acl/{name}`.
 
   - route: GET sys/policy
     summary: Lists the policies at their older path.

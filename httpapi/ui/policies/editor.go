@@ -28,8 +28,9 @@ type editorPages struct {
 
 // editor is the data of edit.html.
 type editor struct {
-	Name, Text string
-	// Version is the digest of the stored text that the user started from; "" for a new policy.
+	Name string
+	storedPolicy
+	// Version is the digest of the stored policy that the user started from; "" for a new policy.
 	Version  string
 	Conflict string // the stored text, if it has changed since then
 	Problems []acl.Diagnostic
@@ -47,14 +48,22 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 func postedText(c *page.Context) string { return lineEnds.Replace(c.Form("policy")) }
 
-func version(text string) string {
-	return fmt.Sprintf("%x", sha256.Sum256([]byte(lineEnds.Replace(text))))
+func postedPolicy(c *page.Context) storedPolicy {
+	return storedPolicy{Text: postedText(c), AllowSlashes: c.Form("allow_slashes") != ""}
 }
 
-func showNew(c *page.Context) error { return (&editor{Text: example}).render(c) }
+// version returns a digest of p. Saving inactive templates unchanged activates them, so that counts
+// as a change.
+func (p storedPolicy) version() string {
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, p.AllowSlashes, p.Inactive, lineEnds.Replace(p.Text))))
+}
+
+func showNew(c *page.Context) error {
+	return (&editor{storedPolicy: storedPolicy{Text: example}}).render(c)
+}
 
 func (p *editorPages) create(c *page.Context) error {
-	e := &editor{Name: canonicalName(c.Form("name")), Text: postedText(c)}
+	e := &editor{Name: canonicalName(c.Form("name")), storedPolicy: postedPolicy(c)}
 	if e.NameErr = catalog.CheckFree(c, listPath, e.Name); e.NameErr != nil {
 		return e.render(c)
 	}
@@ -63,28 +72,28 @@ func (p *editorPages) create(c *page.Context) error {
 
 func (p *editorPages) showPolicy(c *page.Context) error {
 	name := canonicalName(c.Query("name"))
-	text, err := readText(c, name)
+	stored, err := readPolicy(c, name)
 	if err != nil {
 		return err
 	}
-	problems, _ := p.diagnoseInTurn(c, text) // the page is usable without them
-	return (&editor{Name: name, Text: text, Version: version(text), Problems: problems}).render(c)
+	problems, _ := p.diagnoseInTurn(c, stored.Text) // the page is usable without them
+	return (&editor{Name: name, storedPolicy: stored, Version: stored.version(), Problems: problems}).render(c)
 }
 
 // update saves a changed text, unless another operator has changed or deleted the policy meanwhile.
 func (p *editorPages) update(c *page.Context) error {
-	e := &editor{Name: canonicalName(c.Query("name")), Text: postedText(c), Version: c.Form("version")}
-	if version(e.Text) == e.Version {
+	e := &editor{Name: canonicalName(c.Query("name")), storedPolicy: postedPolicy(c), Version: c.Form("version")}
+	if e.version() == e.Version {
 		return c.RedirectWithFlash(policyURL(e.Name), "There were no changes to save.")
 	}
-	switch stored, err := readText(c, e.Name); {
+	switch stored, err := readPolicy(c, e.Name); {
 	case page.Status(err) == http.StatusNotFound:
 		e.Version = ""
 		e.Err = page.Errorf(http.StatusConflict, "The policy was deleted while you edited it. You can create it again.")
 	case err != nil:
 		e.Err = err
-	case version(stored) != e.Version:
-		e.Version, e.Conflict = version(stored), stored
+	case stored.version() != e.Version:
+		e.Version, e.Conflict = stored.version(), stored.Text
 		e.Err = page.Errorf(http.StatusConflict, "The policy was changed while you edited it. Compare the stored text below; saving again replaces it.")
 	default:
 		return p.save(c, e)
@@ -93,7 +102,7 @@ func (p *editorPages) update(c *page.Context) error {
 }
 
 func (p *editorPages) save(c *page.Context, e *editor) error {
-	if e.Err = c.Write(listPath.JoinNested(e.Name), map[string]string{"policy": e.Text}, nil); e.Err == nil {
+	if e.Err = c.Write(listPath.JoinNested(e.Name), e.storedPolicy, nil); e.Err == nil {
 		return c.RedirectWithFlash(policyURL(e.Name), "Saved policy "+e.Name+".")
 	}
 	if page.Status(e.Err) == http.StatusBadRequest {

@@ -23,6 +23,8 @@ var files embed.FS
 const (
 	listURL   = "/ui/policies"
 	testerURL = "/ui/policy-tester"
+
+	inactivePath = "sys/grove/inactive-templates"
 )
 
 var (
@@ -74,10 +76,30 @@ func policyURL(name string) string { return listURL + "/edit?name=" + url.QueryE
 // tokenFilter selects the tokens that have a policy.
 func tokenFilter(name string) string { return strconv.Quote(name) + " in policies" }
 
-func readText(c *page.Context, name string) (string, error) {
-	var data struct{ Policy string }
-	err := c.Read(listPath.JoinNested(name), nil, &data)
-	return data.Policy, err
+// storedPolicy is a policy as the API returns it.
+type storedPolicy struct {
+	Text         string `json:"policy"`
+	AllowSlashes bool   `json:"allow_slashes_in_identity_templates"`
+	Inactive     bool   `json:"inactive_templates,omitempty"`
+}
+
+func readPolicy(c *page.Context, name string) (p storedPolicy, err error) {
+	err = c.Read(listPath.JoinNested(name), nil, &p)
+	return p, err
+}
+
+// inactivePolicies returns the set of the policies with inactive templates. It is empty if the user
+// may not list them.
+func inactivePolicies(c *page.Context) map[string]bool {
+	var data struct{ Policies []string }
+	if c.Can(page.Need(inactivePath, "read")) {
+		_ = c.Read(page.Path(inactivePath), nil, &data) // the page is usable without them
+	}
+	set := map[string]bool{}
+	for _, name := range data.Policies {
+		set[name] = true
+	}
+	return set
 }
 
 func showList(c *page.Context) error {
@@ -88,8 +110,9 @@ func showList(c *page.Context) error {
 	can := c.CanEach(needTester, needTokens)
 	return c.Render(page.View{Template: "list", Title: "Policies", Data: struct {
 		Listing                       catalog.Listing
+		Inactive                      map[string]bool
 		CanCreate, CanTest, CanSearch bool
-	}{catalog.NewListing(c, names), catalog.CanCreate(c, listPath), can[0], can[1]}})
+	}{catalog.NewListing(c, names), inactivePolicies(c), catalog.CanCreate(c, listPath), can[0], can[1]}})
 }
 
 // deletion is the data of delete.html.
@@ -102,7 +125,7 @@ type deletion struct {
 
 func confirmDeletion(c *page.Context) error {
 	d := deletion{Name: canonicalName(c.Query("name"))}
-	if _, err := readText(c, d.Name); err != nil {
+	if _, err := readPolicy(c, d.Name); err != nil {
 		return err
 	}
 	if err := c.Read(page.Path("auth/token/lookup-self"), nil, &d.Self); err != nil {

@@ -22,6 +22,7 @@ var reasons = map[acl.Reason]string{
 	acl.Granted:              "The matching pattern with the highest priority grants this capability.",
 	acl.NoRule:               "No rule matches this path, and everything is denied by default.",
 	acl.DenyRule:             "A rule denies this path. A deny replaces all other rules with the same pattern.",
+	acl.DenyWithoutValue:     "A template denies this path, because the token has no safe value for it. Such a deny overrides all other rules.",
 	acl.MissingCapability:    "The matching pattern with the highest priority lacks this capability. Other patterns do not add to it.",
 	acl.WrongWrapping:        "The rule requires a wrapped response with a TTL within its bounds.",
 	acl.WrongParameters:      "The rule grants this capability, but not with these parameters.",

@@ -1,0 +1,79 @@
+package oauthapi
+
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/engine/idtoken"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// The values of the field "subject", which decides what the claim "sub" names.
+const (
+	accessorSubject = "accessor"
+	entitySubject   = "entity"
+)
+
+// subjectKind returns the configured subject.
+func subjectKind(rq *request.Context) string {
+	return loadTokenConfig(rq.Node.Settings()).Subject
+}
+
+// subjectOf returns the "sub" of a token in an introspection, "" if it has none.
+func subjectOf(rq *request.Context, rec *token.Record) string {
+	if rec.Login.Entity != "" && subjectKind(rq) == entitySubject {
+		return rq.Node.EntityValues(rec).ID()
+	}
+	return string(rec.Accessor)
+}
+
+// callerClaims returns the claims of an identity token for the caller.
+func callerClaims(rq *request.Context, role *idtoken.Role, issuer string, expiry token.Instant) (map[string]any, error) {
+	entity, ofEntity := rq.Node.EntityValues(&rq.Caller), subjectKind(rq) == entitySubject
+	switch {
+	case ofEntity && entity.ID() == "":
+		return nil, apierror.BadRequest("no entity associated with the request's token: use the token of a login, or one of its children")
+	case !ofEntity && rq.Caller.Type == token.Batch:
+		return nil, apierror.BadRequest("a batch token has no accessor to be the subject: use a service token")
+	}
+	claims, err := role.ClaimsWithEntity(new(rq.Vouched(&rq.Caller, rq.Input.Token)), entity, issuer, rq.State.Now, expiry)
+	if err == nil && ofEntity {
+		claims["sub"], claims[idtoken.AccessorClaim] = entity.ID(), cmp.Or(rq.Caller.Accessor, rq.BatchParent())
+	}
+	return claims, err
+}
+
+// checkSubject returns a refusal if the token or the entity behind verified claims may not be used.
+// The claims tell their kind of subject, because the configuration may have changed since.
+func checkSubject(rq *request.Context, claims map[string]any) error {
+	subject, _ := claims["sub"].(string)
+	accessor, ofEntity := claims[idtoken.AccessorClaim].(string)
+	if !ofEntity {
+		return checkToken(rq, token.Accessor(subject))
+	}
+	var standing identity.Standing
+	rq.Node.Store.View(func(m *fsm.Machine) { standing = m.Identities().Standing(subject) })
+	switch {
+	case standing != identity.Active:
+		return apierror.BadRequest("the subject's entity is disabled or deleted")
+	case accessor == "":
+		return nil
+	}
+	return checkToken(rq, token.Accessor(accessor))
+}
+
+func checkToken(rq *request.Context, accessor token.Accessor) error {
+	t, err := rq.InspectToken("", accessor)
+	switch {
+	case t == nil:
+		return cmp.Or(err, apierror.BadRequest("the subject's token is revoked, expired or used up"))
+	case t.Status.Entity != identity.Active:
+		return apierror.BadRequest("the entity of the subject's token is disabled or deleted")
+	case rq.Admit(&t.Record, &t.Status) != nil:
+		return apierror.BadRequest("the subject's token is locked")
+	}
+	return nil
+}
