@@ -21,16 +21,16 @@ func TestBackups(t *testing.T) {
 	}
 	u.post("/ui/backups/new", form).want(400, "want the name of a bucket", store.URL).wantNo(s3test.SecretKey)
 	form.Set("aws_s3_bucket", s3test.Bucket)
-	u.post("/ui/backups/new", form).want(303)
+	u.post("/ui/backups/new", form).want(200, "Saved the schedule <hourly>", "without TLS")
 	u.post("/ui/backups/new", form).want(400, "exists already")
 	poll.Until(t, "the page shows a snapshot", func() bool { return strings.Contains(u.get("/ui/backups").Body, "s3://backups/vault-snapshot-") })
 
 	const query = "?name=%3Chourly%3E"
 	u.get("/ui/backups/edit"+query).want(200, s3test.AccessKeyID).wantNo(s3test.SecretKey)
 	form.Del("aws_secret_access_key")
-	u.post("/ui/backups/edit"+query, form).want(303)
+	u.post("/ui/backups/edit"+query, form).want(200, "Saved the schedule")
 	s.signIn(s.tokenWithPolicy(`path "sys/metrics" { capabilities = ["read"] }`)).get("/ui/backups").want(403, "sudo")
 	u.get("/ui/backups/delete"+query).want(200, "The existing ones stay")
-	u.post("/ui/backups/delete"+query, url.Values{}).want(303)
+	u.post("/ui/backups/delete"+query, url.Values{}).want(200, "Deleted the schedule")
 	u.get("/ui/backups").want(200, "No scheduled backups")
 }

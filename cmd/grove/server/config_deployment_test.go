@@ -144,3 +144,15 @@ func TestInitializeRefused(t *testing.T) {
 		}
 	}
 }
+
+func FuzzInitializePlan(f *testing.F) {
+	f.Add(`initialize "a" { when = 1, request "r" "data" { o = [{ eval_source = ["env"] }, 1] } }`)
+	f.Add(`{"initialize": {"a": {"request": {"r": {"operation": {"eval_source": {}}, "path": {}}}}}}`)
+	f.Fuzz(func(_ *testing.T, text string) {
+		c := &config{}
+		if _, err := c.parse(text); err == nil {
+			c.Storage = &storageBlock{}
+			c.initializePlan() // must not panic
+		}
+	})
+}
