@@ -17,12 +17,38 @@ var descriptions = map[string]string{
 	"auth tune": "Change the settings of a login method. Omitted settings are unchanged. " +
 		"The path token stands for the tokens that `grove token create` issues.",
 
-	"secrets disable": "Disable a lease engine. All its leases end at once, and their resources are removed in the background.",
-	"secrets enable": "Enable a lease engine, which ties resources in other systems to tokens. TYPE is database or webhook. " +
+	"secrets disable": "Disable a secrets engine. A KV mount loses all its secrets for good. " +
+		"The leases of a lease engine end at once, and their resources are removed in the background.",
+	"secrets enable": "Enable a secrets engine. TYPE is kv or kv-v2 to store secrets, or database or webhook to tie resources in other systems to tokens. " +
 		"Its routes then lie below TYPE, or below the path that -path names.",
-	"secrets list": "List the lease engines and the built-in mounts, with their paths, types and accessors.",
-	"secrets move": "Move a lease engine to another path. It keeps its configuration, but all its leases are revoked. Policies are not rewritten.",
-	"secrets tune": "Change the settings of a lease engine. Omitted settings are unchanged.",
+	"secrets list": "List the secrets engines and the built-in mounts, with their paths, types and accessors.",
+	"secrets move": "Move a secrets engine to another path. It keeps its configuration and its secrets, but all its leases are revoked. Policies are not rewritten.",
+	"secrets tune": "Change the settings of a secrets engine. Omitted settings are unchanged.",
+
+	"kv copy": "Copy a secret, or with -recursive a folder, with all versions and settings in one atomic step. " +
+		"TO is the new path, in a mount of the same KV version. If any secret exists there or a right is missing, nothing is copied.",
+	"kv delete": "Delete the current version of a secret, or the versions in -versions. They can be undeleted. " +
+		"On a mount of KV version 1, the secret is gone for good.",
+	"kv destroy":           "Erase the values of versions of a secret. The history still lists the versions as destroyed.",
+	"kv enable-versioning": "Upgrade a KV mount to version 2. Each secret becomes its first version. The API paths change, so policies and clients must change too.",
+	"kv erase": "Erase a secret, or with -recursive a folder, with all versions and settings in one atomic step. This cannot be undone. " +
+		"Without -yes, the command shows the effect and asks first. Erasing all secrets of a mount with -yes also needs -expect.",
+	"kv get":             "Print a secret with the metadata of its version. With -field, print exactly one value, and no line break unless the output is a terminal.",
+	"kv list":            "List the names in a folder. The name of a folder ends with a slash. Without an argument, list the top of the mount in -mount.",
+	"kv metadata delete": "Erase a secret with all its versions and settings. This cannot be undone.",
+	"kv metadata get":    "Show the settings of a secret, and for each version its time, its state and the token that wrote it. The command shows no values.",
+	"kv metadata patch":  "Change settings of a secret that exists. Keys of the custom metadata that the command does not name are kept.",
+	"kv metadata put":    "Change settings of a secret. Omitted settings are unchanged, but -custom-metadata replaces all custom metadata.",
+	"kv move": "Move a secret, or with -recursive a folder, with all versions and settings in one atomic step. " +
+		"TO is the new path, in a mount of the same KV version. If any secret exists there or a right is missing, nothing is moved. Policies are not rewritten.",
+	"kv patch": "Write a new version that has the values of the current one, with the given changes. The secret must exist in a mount of KV version 2.",
+	"kv put": "Write a secret. The given values replace all earlier ones, and on a mount of KV version 2 they become a new version. " +
+		"A value from @FILE or - is stored byte for byte, with its final line break.",
+	"kv rollback": "Write the values of an earlier version as a new version. The command fails if another write comes between its read and its write.",
+	"kv scan":     "List the secrets at all depths below a folder, like `grove kv list -recursive`. Folders that the token may not list are left out, with a warning.",
+	"kv undelete": "Make deleted versions of a secret readable again. Destroyed versions do not come back.",
+	"kv wait": "Wait until the current version of a secret is not the one in -after-version, and print it like `grove kv get`. " +
+		"The command needs only the right to read the secret. It fails if the secret is erased or the token ends.",
 
 	"lease lookup": "Show when a lease was issued, when it ends, and whether it can be renewed.",
 	"lease renew":  "Extend a lease. The new lifetime counts from now, and cannot exceed the maximum of the lease's role or mount.",
@@ -76,6 +102,7 @@ var descriptions = map[string]string{
 		"If the browser of an oidc login runs elsewhere, listenaddress, callbackhost, callbackport and callbackmethod change the address that it returns to. " +
 		"For approle, write role_id and secret_id to auth/approle/login.",
 	"man":    "Write a manual page for each command into a folder, for packages.",
+	"patch":  "Send a PATCH to any path of the API, and print the response. KEY=VALUE become its body, a JSON merge patch.",
 	"read":   "Send a GET to any path of the API, and print the response. KEY=VALUE become its query.",
 	"status": "Show whether the node is initialized, its version, and the leader of its cluster. The command needs no token.",
 	"unwrap": "Exchange a wrapping token for the response that it stands for. This works only once. " +

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
@@ -18,6 +19,9 @@ import (
 // standard input. A lone "-" or @file supplies a JSON object. A repeated key becomes a list. Errors
 // omit the values, which may be secrets.
 func (s *session) parseFields(args []string) (map[string]any, error) {
+	if s.exactValues && countStdinArgs(args) > 1 {
+		return nil, errors.New("only one argument can read standard input")
+	}
 	out := map[string]any{}
 	for i, a := range args {
 		if a == "" {
@@ -40,6 +44,15 @@ func (s *session) parseFields(args []string) (map[string]any, error) {
 		out[k] = addValue(out[k], text)
 	}
 	return out, nil
+}
+
+func countStdinArgs(args []string) (n int) {
+	for _, a := range args {
+		if _, v, _ := strings.Cut(a, "="); a == "-" || v == "-" {
+			n++
+		}
+	}
+	return n
 }
 
 // isObjectFile reports whether an argument has the form @file. An argument that contains "=" is a
@@ -105,6 +118,23 @@ func (s *session) expand(v string) (string, error) {
 	return v, nil
 }
 
+// expandExactly is expand for the value of a secret: it keeps every byte, a byte order mark too.
+func (s *session) expandExactly(v string) (string, error) {
+	value, err := []byte(v), error(nil)
+	switch {
+	case v == "-":
+		value, err = io.ReadAll(io.LimitReader(s.env.Stdin, client.MaxResponseBytes))
+	case strings.HasPrefix(v, "@"):
+		value, err = os.ReadFile(v[1:])
+	case strings.HasPrefix(v, `\@`):
+		value = value[1:]
+	}
+	if err == nil && !utf8.Valid(value) {
+		err = errors.New("the value is not UTF-8, so JSON would change it: encode it with base64, or save it as UTF-8")
+	}
+	return string(value), err
+}
+
 // withoutPath removes the file name from an error. The name may be a secret that starts with "@".
 func withoutPath(err error) error {
 	var at *fs.PathError
@@ -127,14 +157,18 @@ func isCredential(name string) bool {
 
 // fieldValue expands the value of the n-th argument, k=v.
 func (s *session) fieldValue(n int, k, v string) (string, error) {
-	text, err := s.expand(v)
-	if err != nil && strings.HasPrefix(v, "@") {
+	expand := s.expand
+	if s.exactValues {
+		expand = s.expandExactly
+	}
+	text, err := expand(v)
+	if _, unreadable := errors.AsType[*fs.PathError](err); err != nil && strings.HasPrefix(v, "@") && (unreadable || !s.exactValues) {
 		return "", fmt.Errorf(`key=value argument %d: %s=@… names a file: %w. If the value itself begins with @, write %s=\@…`, n, k, withoutPath(err), k)
 	}
 	if err != nil {
 		return "", fmt.Errorf("key=value argument %d, %s: %w", n, k, err)
 	}
-	if text != v && isCredential(k) {
+	if text != v && isCredential(k) && !s.exactValues {
 		text = strings.TrimRight(text, "\r\n")
 	}
 	return text, nil

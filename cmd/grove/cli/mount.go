@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,7 +25,7 @@ type mountClass struct {
 
 var (
 	authClass   = mountClass{"sys/auth", "auth/", "auth method", "login method", "tokens"}
-	secretClass = mountClass{"sys/mounts", "", "secrets engine", "lease engine", "leases"}
+	secretClass = mountClass{"sys/mounts", "", "secrets engine", "secrets engine", "leases"}
 )
 
 func newMountList(env *process.Env, m mountClass) *cobra.Command {
@@ -70,6 +71,10 @@ func newMountEnable(env *process.Env, m mountClass) *cobra.Command {
 			return err
 		}
 		body := map[string]any{"type": kind, "description": f.description, "config": config}
+		if options, ok := config["options"]; ok { // tune has them among the settings, enable beside them
+			body["options"] = options
+			delete(config, "options")
+		}
 		for _, name := range []string{"local", "seal-wrap"} {
 			if on, err := c.Flags().GetBool(name); err == nil && on {
 				body[strings.ReplaceAll(name, "-", "_")] = true
@@ -133,7 +138,11 @@ func newMountMove(env *process.Env, m mountClass) *cobra.Command {
 }
 
 // mountFlags are the flags of enable and tune.
-type mountFlags struct{ path, description string }
+type mountFlags struct {
+	path, description string
+	options           map[string]string
+	version           int
+}
 
 // mountOptions are the tuning flags. Each API field has the flag's name with underscores for
 // dashes.
@@ -162,7 +171,7 @@ var lockoutOptions = []struct{ name, flag, use string }{
 func (f *mountFlags) register(c *cobra.Command, m mountClass) {
 	fl := c.Flags()
 	fl.StringVar(&f.description, "description", "", "description of the mount")
-	fl.StringToString("options", nil, "mount option as KEY=VALUE; may be repeated")
+	fl.StringToStringVar(&f.options, "options", nil, "mount option as KEY=VALUE; may be repeated")
 	for _, o := range mountOptions {
 		if o.list {
 			fl.StringArray(o.name, nil, o.use)
@@ -171,6 +180,7 @@ func (f *mountFlags) register(c *cobra.Command, m mountClass) {
 		}
 	}
 	if m.prefix != authClass.prefix {
+		fl.IntVar(&f.version, "version", 0, "version of a KV mount: 1 or 2")
 		return // user lockout applies to login methods only
 	}
 	for _, o := range lockoutOptions {
@@ -196,7 +206,14 @@ func (f *mountFlags) config(c *cobra.Command) (map[string]any, error) {
 		}
 		take(config, strings.ReplaceAll(o.name, "-", "_"), o.name, read)
 	}
-	take(config, "options", "options", func(flag string) (any, error) { return fl.GetStringToString(flag) })
+	options := map[string]string{}
+	maps.Copy(options, f.options)
+	if f.version != 0 {
+		options["version"] = strconv.Itoa(f.version)
+	}
+	if len(options) > 0 {
+		config["options"] = options
+	}
 	for _, o := range lockoutOptions {
 		take(lockout, o.name, o.flag, text)
 	}

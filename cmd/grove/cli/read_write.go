@@ -26,17 +26,26 @@ func newRead(env *process.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a, err := s.do(request{action: "reading " + path, method: http.MethodGet, path: path, query: query})
+		a, err := s.read(path, query)
 		if err != nil {
-			return replaceNotFound(err, "no value found at %s", path)
+			return err
 		}
 		return s.print.Response(a)
 	})
 }
 
 func newWrite(env *process.Env) *cobra.Command {
+	return writeCommand(env, http.MethodPut, "write", "Write to any path")
+}
+
+func newPatch(env *process.Env) *cobra.Command {
+	return writeCommand(env, http.MethodPatch, "patch", "Change some fields at any path")
+}
+
+// writeCommand returns a command that sends its arguments as the body of a request.
+func writeCommand(env *process.Env, method, name, short string) *cobra.Command {
 	var force bool
-	c := clientCommand(env, "write PATH [KEY=VALUE…]", "Write to any path", cobra.MinimumNArgs(1), func(s *session, args []string) error {
+	c := clientCommand(env, name+" PATH [KEY=VALUE…]", short, cobra.MinimumNArgs(1), func(s *session, args []string) error {
 		if len(args) == 1 && !force {
 			return errors.New("must supply data as KEY=VALUE, @file or -, or use -force")
 		}
@@ -45,7 +54,7 @@ func newWrite(env *process.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a, err := s.put("writing data to "+path, path, body)
+		a, err := s.write(method, path, body)
 		if err != nil {
 			return err
 		}

@@ -23,6 +23,7 @@ type session struct {
 	print  *output.Printer
 
 	nonInteractive bool // never prompt
+	exactValues    bool // key=value arguments are stored as they are, not read as settings
 }
 
 // runFunc is the body of a client command.
@@ -98,6 +99,24 @@ func (s *session) get(what, path string) (*client.Response, error) {
 	return s.do(request{action: what, method: http.MethodGet, path: path})
 }
 
+// write sends a request with a body.
+func (s *session) write(method, path string, body map[string]any) (*client.Response, error) {
+	return s.do(request{action: "writing data to " + path, method: method, path: path, body: body})
+}
+
+// read sends a GET request for an object. A 404 with content is no error: the response for a
+// deleted version of a secret has its metadata.
+func (s *session) read(path string, query url.Values) (*client.Response, error) {
+	a, err := s.do(request{action: "reading " + path, method: http.MethodGet, path: path, query: query})
+	if !isNotFoundWithContent(a, err) {
+		return a, replaceNotFound(err, "no value found at %s", path)
+	}
+	if err := s.print.Warnings(a.Fields); err != nil || len(a.Data()) > 0 {
+		return a, err
+	}
+	return a, process.Exit(2, fmt.Errorf("no value found at %s", path))
+}
+
 // list sends a GET request with list=true, because some proxies reject the LIST method.
 func (s *session) list(what, path string, query url.Values) (*client.Response, error) {
 	q := url.Values{"list": {"true"}}
@@ -109,6 +128,11 @@ func (s *session) list(what, path string, query url.Values) (*client.Response, e
 func (s *session) printLine(format string, args ...any) error {
 	_, err := fmt.Fprintf(s.env.Stdout, format+"\n", args...)
 	return err
+}
+
+// warn prints a message to standard error.
+func (s *session) warn(format string, args ...any) {
+	fmt.Fprintln(s.env.Stderr, output.EscapeControls(fmt.Sprintf(format, args...)))
 }
 
 // printRevoked prints a message and, if the server reports it, the number of revoked tokens.
@@ -124,6 +148,11 @@ func (s *session) printRevoked(a *client.Response, format string, args ...any) e
 func isNotFound(err error) bool {
 	var api *client.APIError
 	return errors.As(err, &api) && api.Status == http.StatusNotFound && len(api.Messages) == 0
+}
+
+// isNotFoundWithContent reports whether a response is a 404 that has the envelope of a success.
+func isNotFoundWithContent(a *client.Response, err error) bool {
+	return hasStatus(err, http.StatusNotFound) && a.Fields["request_id"] != nil && a.Fields["errors"] == nil
 }
 
 // replaceNotFound replaces a not-found error with the given message and returns other errors

@@ -44,6 +44,20 @@ func New(addr, token string) *Client {
 // DisableTimeout lets later requests take any amount of time.
 func (c *Client) DisableTimeout() { c.http.Timeout = 0 }
 
+// ExtendTimeout lets later requests take longer by d.
+func (c *Client) ExtendTimeout(d time.Duration) { c.http.Timeout += d }
+
+// Preparatory returns a client for the requests that a command needs to build its main one. They
+// are never wrapped, have no idempotency key, and are sent even with -output-curl-string.
+func (c *Client) Preparatory() *Client {
+	plain, sender := *c, *c.http
+	if printer, ok := sender.Transport.(*curlPrinter); ok {
+		sender.Transport = printer.replaced
+	}
+	plain.http, plain.WrapTTL, plain.idempotencyKey = &sender, "", ""
+	return &plain
+}
+
 func newHTTPClient(t *tls.Config) *http.Client {
 	return &http.Client{
 		Timeout:   DefaultTimeout,
@@ -115,13 +129,20 @@ func (c *Client) callOnce(ctx context.Context, method, target string, payload []
 		req.Header.Set("X-Vault-Wrap-TTL", wrap)
 	}
 	if len(payload) > 0 {
-		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("Content-Type", contentType(method))
 	}
 	resp, err := c.send(c.http, req)
 	if err != nil {
 		return nil, err
 	}
 	return readResponse(resp, method, target)
+}
+
+func contentType(method string) string {
+	if method == http.MethodPatch {
+		return "application/merge-patch+json"
+	}
+	return "application/json"
 }
 
 // explainConnectionError wraps a connection error, with a hint if the server does not use TLS.

@@ -17,8 +17,9 @@ var ErrPrinted = errors.New("the request was printed")
 
 // curlPrinter prints a request as a curl command instead of sending it. It omits the token.
 type curlPrinter struct {
-	out     io.Writer
-	options []string // curl's TLS options
+	out      io.Writer
+	options  []string          // curl's TLS options
+	replaced http.RoundTripper // would have sent the request
 }
 
 // RoundTrip implements http.RoundTripper.

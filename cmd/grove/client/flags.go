@@ -72,7 +72,7 @@ func (f *Flags) NewClient(env *process.Env) (*Client, error) {
 		return nil, err
 	}
 	if f.curl {
-		c.http.Transport = &curlPrinter{env.Stdout, f.connection.curlOptions(env)}
+		c.http.Transport = &curlPrinter{env.Stdout, f.connection.curlOptions(env), c.http.Transport}
 	}
 	c.Token, err = FindToken(env)
 	return c, err

@@ -134,8 +134,8 @@ func (p *Printer) Advice(warnings []string) error {
 	return err
 }
 
-// FieldValue prints the value of the selected field. It adds a newline only on a terminal, so
-// scripts get the exact value.
+// FieldValue prints the value of the selected field. It escapes control characters and adds a
+// newline only on a terminal, so scripts get the exact value.
 func (p *Printer) FieldValue(v any) error {
 	if v == nil {
 		return fmt.Errorf("field %q is not in the response", p.Field)
@@ -145,7 +145,7 @@ func (p *Printer) FieldValue(v any) error {
 	}
 	text := Text(v)
 	if p.terminal && text != "" {
-		text += "\n"
+		text = EscapeControls(text) + "\n"
 	}
 	_, err := io.WriteString(p.out, text)
 	return err
@@ -185,10 +185,7 @@ func convertNumbers(v any) any {
 		if n, err := v.Int64(); err == nil {
 			return n
 		}
-		if f, err := v.Float64(); err == nil {
-			return f
-		}
-		return v.String()
+		return &yaml.Node{Kind: yaml.ScalarNode, Value: v.String()} // a float64 would lose digits
 	case map[string]any:
 		out := make(map[string]any, len(v))
 		for k, e := range v {
