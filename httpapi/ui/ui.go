@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/overview"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/ui/policies"
+	"github.com/tokengrove/grove/httpapi/ui/secrets"
 	"github.com/tokengrove/grove/httpapi/ui/settings"
 	"github.com/tokengrove/grove/httpapi/ui/signin"
 	"github.com/tokengrove/grove/httpapi/ui/tokenui"
@@ -27,6 +28,7 @@ func families() []page.Family {
 	return []page.Family{
 		overview.Family(),
 		tokenui.Family(),
+		secrets.Family(),
 		policies.Family(),
 		settings.Family(),
 		backups.Family(),

@@ -1,0 +1,134 @@
+package secrets
+
+import (
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+const (
+	pageSize = 100
+	// A search reads names in batches, and stops after maxSearched names with a link that goes on.
+	searchBatch = 5_000
+	maxSearched = 100_000
+)
+
+// folder is the data of folder.html.
+type folder struct {
+	At        location
+	Search    string
+	Names     []string
+	Next      string // the URL of the next page, if any
+	Continued bool   // this is not the first page
+
+	CanCreate, CanMove, CanErase bool
+
+	Denied error      // the reason why the folder cannot be listed
+	Ruled  []location // what the token's rules name in such a folder
+}
+
+func showFolder(c *page.Context, at location) error {
+	f := &folder{At: at, Search: c.Query("search"), Continued: c.Query("after") != ""}
+	switch err := f.list(c); page.Status(err) {
+	case 0:
+	case http.StatusForbidden:
+		f.Denied, f.Ruled = err, namedByRules(c, at)
+	default:
+		return err
+	}
+	f.CanCreate = catalog.CanCreate(c, at.route("data"))
+	if len(f.Names) > 0 { // one name stands for all; the dry run checks each
+		sample := at.Child(f.Names[0])
+		f.CanErase = c.Can(sample.need("metadata", "delete"))
+		f.CanMove = catalog.CanCreate(c, location{Mount: at.Mount}.route("data"))
+	}
+	return c.Render(page.View{Template: "folder", Title: at.title(), Crumbs: at.crumbs(), Assets: assets, Data: f})
+}
+
+// list fills one page with the names that contain the search text.
+func (f *folder) list(c *page.Context) error {
+	search, after, batch := strings.ToLower(strings.TrimSpace(f.Search)), c.Query("after"), pageSize+1
+	if search != "" {
+		batch = searchBatch
+	}
+	for searched := 0; searched < maxSearched; searched += batch {
+		names, err := listNames(c, f.At, after, batch)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if strings.Contains(strings.ToLower(name), search) {
+				if len(f.Names) == pageSize {
+					f.continueAfter(after)
+					return nil
+				}
+				f.Names = append(f.Names, name)
+			}
+			after = name
+		}
+		if len(names) < batch {
+			return nil
+		}
+	}
+	f.continueAfter(after)
+	return nil
+}
+
+func (f *folder) continueAfter(name string) {
+	f.Next = f.At.URL("") + "&" + url.Values{"search": {f.Search}, "after": {name}}.Encode()
+}
+
+// listNames returns the first names of a folder that sort after a name.
+func listNames(c *page.Context, at location, after string, limit int) ([]string, error) {
+	query := url.Values{"limit": {strconv.Itoa(limit)}}
+	if after != "" {
+		query.Set("after", after)
+	}
+	rs, err := c.Call(page.Call{Method: "LIST", Path: at.route("metadata"), Query: query})
+	if page.Status(err) == http.StatusNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var list struct{ Keys []string }
+	err = rs.Decode(&list)
+	return list.Keys, err
+}
+
+// namedByRules returns the secrets and folders below a folder that the user's policies allow to
+// read. They lead a user who may not list the folder to what they may open.
+func namedByRules(c *page.Context, at location) []location {
+	type rules map[string]struct{ Capabilities []string }
+	var acl struct {
+		Exact    rules `json:"exact_paths"`
+		Prefixes rules `json:"glob_paths"`
+	}
+	if c.Read(page.Path("sys/internal/ui/resultant-acl"), nil, &acl) != nil {
+		return nil // the user can still type a path
+	}
+	names := map[string]bool{}
+	add := func(path string, capabilities []string) {
+		name, below := strings.CutPrefix(path, at.route("data").String()+"/")
+		if below && name != "" && slices.Contains(capabilities, "read") && !slices.Contains(strings.Split(name, "/"), "+") {
+			names[name] = true
+		}
+	}
+	for path, rule := range acl.Exact {
+		add(path, rule.Capabilities)
+	}
+	for prefix, rule := range acl.Prefixes {
+		add(prefix[:strings.LastIndex(prefix, "/")+1], rule.Capabilities)
+	}
+	var named []location
+	for _, name := range slices.Sorted(maps.Keys(names))[:min(len(names), pageSize)] {
+		named = append(named, at.Child(name))
+	}
+	return named
+}

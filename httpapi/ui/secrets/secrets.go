@@ -1,0 +1,86 @@
+// Package secrets has the pages of the KV engine: folders, secrets with their versions, and the
+// editor.
+//
+// Contract: a value appears only in the editor and in the answer to a request for that one value,
+// never in a URL, a cookie or a message. Values pass through as JSON text, so numbers keep all
+// their digits. The parameter "path" names a secret as `grove kv` does, and a folder with a final
+// slash.
+package secrets
+
+import (
+	"embed"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+const homeURL = "/ui/secrets"
+
+var assets = []string{"secrets.css", "values.js"}
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	return page.Family{
+		Name: "secrets", Files: files,
+		// Every token can list the mounts that it may use, so the link needs no permission.
+		Links: []page.Link{{Group: "Data", Label: "Secrets", URL: homeURL, Icon: "secret"}},
+		Routes: []page.Route{
+			{Pattern: "GET " + homeURL, Handle: showPath},
+			route("GET", "/value", sendValue),
+			route("GET", "/compare", showComparison),
+			route("GET", "/new", showNew), route("POST", "/new", create),
+			route("GET", "/edit", showEditor), route("POST", "/edit", update),
+			route("GET", "/settings", showSettings), route("POST", "/settings", saveSettings),
+			route("GET", "/change", previewFolderChange), route("POST", "/change", runFolderChange),
+			route("GET", "/action", confirmAction), route("POST", "/action", runAction),
+		},
+	}
+}
+
+func route(method, verb string, handle func(*page.Context, location) error) page.Route {
+	return page.Route{Pattern: method + " " + homeURL + verb, Handle: func(c *page.Context) error {
+		at, err := locate(c)
+		if err != nil {
+			return err
+		}
+		return handle(c, at)
+	}}
+}
+
+// showPath shows the mounts, a folder or a secret.
+func showPath(c *page.Context) error {
+	if strings.Trim(c.Query("path"), "/") == "" {
+		return showMounts(c)
+	}
+	at, err := locate(c)
+	switch {
+	case err != nil:
+		return err
+	case at.IsFolder():
+		return showFolder(c, at)
+	}
+	return showSecret(c, at)
+}
+
+func showMounts(c *page.Context) error {
+	var visible struct{ Secret map[string]mount }
+	if err := c.Read(mountsPath, nil, &visible); err != nil {
+		return err
+	}
+	var tops []location
+	for _, path := range slices.Sorted(maps.Keys(visible.Secret)) {
+		if m := visible.Secret[path]; m.isKV() {
+			m.Path = path
+			tops = append(tops, location{Mount: m})
+		}
+	}
+	return c.Render(page.View{Template: "mounts", Title: "Secrets", Assets: assets, Data: struct {
+		Mounts    []location
+		CanEnable bool
+	}{tops, c.Can(page.Need("sys/mounts/secret", "update"))}})
+}
