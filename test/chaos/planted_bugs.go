@@ -120,6 +120,17 @@ var bugs = []bug{
 	}
 `},
 	}},
+	{"move-in-two-steps", "a folder is moved by a copy and a deletion", []string{"kv"}, []edit{
+		{"httpapi/kvapi/folder.go", "\t\t_, err = rq.Propose(c)\n", `		if move, ok := c.(*fsm.CopySecrets); ok && move.Move {
+			move.Move = false
+			if _, err = rq.Propose(move); err != nil {
+				return nil, err
+			}
+			c = &fsm.DeleteSecrets{Caller: move.Caller, Path: move.From, Names: sum.Names}
+		}
+		_, err = rq.Propose(c)
+`},
+	}},
 }
 
 // overlay writes the changed files to dir. It returns the file for `go build -overlay`, which

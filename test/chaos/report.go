@@ -71,6 +71,7 @@ func coverage(out io.Writer, h *history.History, r *check.Report) {
 		fmt.Fprintln(out, "audit       none: the run did not get that far")
 	}
 	fmt.Fprintf(out, "porcupine   %d trees judged, %d not within its bounds, %d undecided in time\n", r.Trees, r.Skipped, r.Undecided)
+	fmt.Fprintf(out, "            %d groups of secrets judged, %d undecided in time\n", r.Groups, r.UndecidedGroups)
 	fmt.Fprintln(out, "\njudged")
 	for _, c := range r.Judged {
 		fmt.Fprintf(out, "  %8d  %s\n", c.Count, c.Case)

@@ -38,6 +38,8 @@ type Report struct {
 	// the search, and Undecided ones its time limit.
 	Trees, Skipped, Undecided int
 	Tokens                    int
+	// Groups is the number of groups of secrets that porcupine has decided.
+	Groups, UndecidedGroups int
 	// Judged counts the operations to which each rule about locks, stale reads, gateways, restores
 	// and idle phases applied.
 	Judged []CaseCount
@@ -48,12 +50,13 @@ var checkers = []func(*World) []Violation{
 	usesOfDeadTokens, useCounts, duplicateCreations, changedReplays, lostTokens, nodeDifferences, staleReads, gatewayRepeats,
 }
 
-// Run checks a history. budget is the time limit of porcupine.
+// Run checks a history. budget is the time limit of porcupine, for secrets and again for tokens.
 func Run(h *history.History, s Availability, budget time.Duration) *Report {
-	deadline := time.Now().Add(budget)
 	run := newIndex(h)
 	r := &Report{Tokens: len(run.parents) - 1}
 	r.Violations = slices.Concat(run.unfinishedRestores(), run.lockViolations(), unexplainedErrors(h, s))
+	run.linearizeSecrets(r, time.Now().Add(budget))
+	deadline := time.Now().Add(budget)
 	for b := range run.branches() {
 		w := newWorld(run, b)
 		for _, c := range checkers {

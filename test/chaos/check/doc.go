@@ -23,6 +23,8 @@
 //	restore  a token outlived the restore of an earlier backup, or a restore never succeeded
 //	lost     an acknowledged token is dead without a cause
 //	lin      no order of a tree's operations explains the answers (porcupine)
+//	kv       no order of the operations on a group of secrets, with the restores, explains the
+//	         answers (porcupine); a folder that was moved in part is such a case
 //
 // A restore undoes the operations since its backup, except those on locks. The rules about tokens
 // therefore apply to each branch of a history: a sequence of operations without the undone ones.

@@ -25,6 +25,10 @@ const (
 	caseStillDead          Case = "restore: requests about a token that was dead before the backup"
 	caseLockSurvived       Case = "restore: requests under a lock that was created after the backup"
 	caseLockReturned       Case = "restore: requests under a lock that only the backup had"
+	caseSecret             Case = "kv: requests about secrets"
+	caseMove               Case = "kv:   of them, moves of a folder with several secrets"
+	caseSecretRestored     Case = "kv:   of them, reads after a restore that undid a write to their group"
+	caseMoveUnknown        Case = "kv: moves of a folder with an unknown outcome"
 	caseIdle               Case = "idle: phases long enough for the leader to quiesce"
 	caseFaultInIdle        Case = "idle: faults that began in such a phase"
 	caseFaultAfterIdle     Case = "idle: faults that began right after such a phase"
@@ -37,6 +41,7 @@ var cases = []Case{
 	caseStaleOverdue, caseStaleAfterFault, caseStaleUnderLock, caseStaleAllowed,
 	caseCharged, caseFreeRepeat, caseRepeatAfterFailure, caseRepeatOfLastUse, caseRepeatRevoked,
 	caseRestore, caseRestoreInFault, caseGone, caseReturned, caseStillDead, caseLockSurvived, caseLockReturned,
+	caseSecret, caseMove, caseSecretRestored, caseMoveUnknown,
 	caseIdle, caseFaultInIdle, caseFaultAfterIdle, caseRequestAfterIdle,
 }
 

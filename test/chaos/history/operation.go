@@ -45,11 +45,24 @@ const (
 	// Restore restores the backup Request.ID. It is repeated until it succeeds, and only then does
 	// the next Save begin.
 	Restore Kind = 14
+	// WriteSecret writes a version of the secret in Request.Secret.
+	WriteSecret Kind = 15
+	// ReadSecret reads the current or the first version of a secret.
+	ReadSecret Kind = 16
+	// ListSecrets lists a group of secrets recursively.
+	ListSecrets Kind = 17
+	// MoveFolder moves all secrets of a folder to another one, unless one of them exists there.
+	MoveFolder Kind = 18
+	// CopyFolder is a MoveFolder that keeps the originals.
+	CopyFolder Kind = 19
+	// DeleteFolder deletes all secrets of a folder with their history.
+	DeleteFolder Kind = 20
 )
 
 var kinds = []string{
 	"", "create", "use", "lookup", "renew", "revoke", "revoke-prefix", "replay", "attempt", "stale-use", "authorize",
 	"lock", "unlock", "save", "restore",
+	"write-secret", "read-secret", "list-secrets", "move-folder", "copy-folder", "delete-folder",
 }
 
 // Scope selects the tokens that a lock covers, relative to one token.
@@ -153,6 +166,8 @@ type Request struct {
 	// ID numbers a lock, a backup, or a request that a gateway checks, from 1.
 	ID    uint64 `json:"id,omitempty"`
 	Scope Scope  `json:"scope,omitempty"` // of a lock
+
+	Secret SecretRequest `json:"secret,omitzero"`
 }
 
 // Answer is the response of the server.
@@ -166,6 +181,8 @@ type Answer struct {
 	TTL      time.Duration `json:"ttl,omitempty"`
 	Accessor string        `json:"accessor,omitempty"` // of Create and Replay
 	Index    uint64        `json:"index,omitempty"`    // X-Grove-Index
+
+	Secret SecretAnswer `json:"secret,omitzero"`
 }
 
 // Failed reports whether the operation failed because of the server: there was no answer, or a

@@ -18,10 +18,12 @@ const (
 	revokedSamples = 100
 )
 
-// Audit lists the live tokens on every node, looks up each of them, and uses a sample of the
-// revoked ones. All faults must be healed, and no other requests may be sent meanwhile.
+// Audit lists the live tokens on every node, looks up each of them, uses a sample of the revoked
+// ones, and reads each group of secrets once more. All faults must be healed, and no other requests
+// may be sent meanwhile.
 func (l *Load) Audit(ctx context.Context) (*history.Audit, error) {
 	l.useRevokedTokens()
+	l.newClient(0).readGroups(1, l.groups.current())
 	a := &history.Audit{At: l.cfg.Clock.Now()}
 	for node := range l.cfg.Nodes {
 		keys, err := l.list(ctx, node)

@@ -79,6 +79,13 @@ type body struct {
 		Orphan   bool              `json:"orphan"`
 		Path     string            `json:"path"`
 		Keys     []string          `json:"keys"`
+
+		// Fields of the KV engine.
+		Version, Secrets int32
+		Metadata         struct{ Version int32 }
+		Data             struct {
+			Value uint64 `json:"value,string"`
+		}
 	} `json:"data"`
 	Errors []string `json:"errors"`
 }
@@ -161,6 +168,8 @@ func parseResponse(status int, text []byte) response {
 	r.answer.Locked = r.outcome == history.Refused && strings.Contains(r.answer.Error, "is locked")
 	r.answer.Left = r.body.Data.NumUses
 	r.answer.TTL = time.Duration(r.body.Data.TTL) * time.Second
+	d := &r.body.Data
+	r.answer.Secret = history.SecretAnswer{Version: max(d.Version, d.Metadata.Version), Value: d.Data.Value, Keys: strings.Join(d.Keys, " "), Count: d.Secrets}
 	if a := r.body.Auth; a != nil {
 		r.answer.Accessor, r.answer.TTL = a.Accessor, time.Duration(a.LeaseDuration)*time.Second
 	}

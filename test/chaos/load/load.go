@@ -34,12 +34,13 @@ type Load struct {
 	cfg        Config
 	transport  *transport
 	pool       *tokenPool
+	groups     secretGroups
 	number     atomic.Uint64
 	failed     atomic.Uint64
 	permits    chan struct{} // permits to send, issued at Config.Rate; nil for no limit
 	idempotent bool          // the servers support Idempotency-Key
 	keyPrefix  string
-	lastID     atomic.Uint64 // of a lock, a backup, or a gateway's request
+	lastID     atomic.Uint64 // of a lock, a backup, a gateway's request, or a secret's value
 	heldLocks  sync.Map      // has the IDs of the locks that a client is going to delete
 	// backupEpoch increases before a backup is saved and after it is restored. While it is odd,
 	// writes are going to be undone.
@@ -53,7 +54,7 @@ const policyText = `
 path "auth/token/*" { capabilities = ["create", "read", "update"] }
 path "app/chaos/*"  { capabilities = ["read"] }`
 
-// New prepares the servers with a policy, a gateway, and a role for each source path.
+// New prepares the servers with a policy, a gateway, a KV mount, and a role for each source path.
 func New(ctx context.Context, cfg Config) (*Load, error) {
 	l := &Load{cfg: cfg, transport: newTransport(cfg.Nodes), pool: newTokenPool(cfg.Clients), keyPrefix: fmt.Sprintf("chaos-%d-", cfg.Seed)}
 	if cfg.Rate > 0 {
@@ -62,6 +63,8 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 	requests := []request{
 		{method: "PUT", path: "sys/policies/acl/chaos", body: map[string]any{"policy": policyText}},
 		{method: "PUT", path: "sys/grove/gateways/chaos", body: map[string]any{"preset": "nginx", "charge": true, "request_id_header": requestIDHeader}},
+		{method: "POST", path: "sys/mounts/" + secretMount, key: l.keyPrefix + "mount", body: map[string]any{"type": "kv-v2"}},
+		{method: "POST", path: secretMount + "/config", body: map[string]any{"max_versions": groupRequests}},
 	}
 	for i := range paths {
 		requests = append(requests, request{method: "POST", path: "auth/token/roles/" + role(i), body: map[string]any{"allowed_policies": "chaos", "renewable": true}})
@@ -130,6 +133,9 @@ func (l *Load) Run(ctx context.Context) {
 		running.Go(func() { l.readCanaries(ctx, node, &revoked) })
 	}
 	start((*client).holdLocks)
+	for range secretClients {
+		start((*client).changeSecrets)
+	}
 	if l.cfg.RestoreInterval > 0 {
 		start((*client).restoreBackups)
 	}

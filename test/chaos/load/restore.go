@@ -39,7 +39,7 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 		return false
 	}
 	unlockEarlier := c.lock(lockedBefore)
-	old := c.pool.currentTokens()
+	old, savedGroup := c.pool.currentTokens(), c.groups.current()
 	c.backupEpoch.Add(1)
 	id := c.lastID.Add(1)
 	backup := c.save(ctx, id)
@@ -59,6 +59,7 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 		c.useSomehow(c.pool.descendant(lockedBefore, c.rand))
 		c.useSomehow(c.pool.descendant(lockedAfter, c.rand))
 	}
+	c.readGroups(savedGroup-1, c.groups.current())
 	unlockLater()
 	c.deleteAbandonedLocks(ctx)
 	for _, s := range slices.Concat(c.sample(old), c.sample(recent)) {
