@@ -15,6 +15,7 @@ func TestGuides(t *testing.T) {
 		"docs/authentication.md":  nil,
 		"docs/login/userpass.md":  {"openssl"},
 		"docs/login/approle.md":   nil,
+		"docs/kv.md":              {"openssl"},
 		"docs/operations.md":      {"openssl"},
 		"docs/troubleshooting.md": {"jq"},
 		"docs/ui.md":              nil,
