@@ -54,7 +54,7 @@ var (
 	secretSchema = enableSchema(engine.Schema{
 		Noun:     "lease engine",
 		Help:     "A lease engine ties resources in other systems to the lifetime of a token.",
-		Deletion: "All its leases end, and their resources are revoked. Its configuration and roles are deleted.",
+		Deletion: "All its leases end, and their resources are revoked. Its configuration and roles are deleted. A KV mount loses all its secrets.",
 	}, lifetimeGroup, auditGroup)
 )
 

@@ -138,6 +138,12 @@ func TestSecretsOfVersion1(t *testing.T) {
 	u.post("/ui/secrets/settings"+query, nil).want(400, "keeps no versions")
 	u.post("/ui/secrets/action"+query+"&do=erase", nil).want(200, "This folder is empty")
 	u.get("/ui/secrets"+query).want(404, "Nothing exists", "Create secret")
+
+	const enableURL = "/ui/lease-engines/new?type=kv-v2"
+	u.get("/ui/secrets").want(200, "old/", enableURL)
+	u.get(enableURL).want(200, "kv-v2")
+	u.get("/ui/lease-engines?mount=old").want(200, "Disable")
+	u.get("/ui/lease-engines/delete?name=old").want(200, "loses all its secrets")
 }
 
 func TestFolderOf20000Names(t *testing.T) {
