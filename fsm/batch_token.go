@@ -104,10 +104,10 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 }
 
 // BatchAlive reports whether a batch token is valid: its deadline has not passed, its parent is
-// alive, and its path was not revoked after it was issued.
+// alive, and neither its path nor its entity was revoked after it was issued.
 func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	now = m.meta.now(now)
-	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) {
+	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) || m.batchOwnerRevoked(b) {
 		return false
 	}
 	if b.Parent == "" {

@@ -63,7 +63,8 @@ import (
 //
 // Version 5 is that of release 0.4.0. Its changes have named constants, too:
 //   - IdentityVersion: the state has entities and groups, and logins create them. A child has the
-//     entity of its parent; raising the version gives it to the existing children.
+//     entity of its parent; raising the version gives it to the existing children. Filters and
+//     gateways may use owners and groups, and Offboard and PruneEntities exist.
 //   - MFAVersion: TOTP methods, login enforcements and the secrets of entities exist.
 //   - SealVersion: the keyring may hold the wrapped seal key, and RotateSealKey replaces the seal key.
 //   - SnapshotReadVersion: the rule for saving snapshots may have the capability policy.SudoRead.

@@ -130,6 +130,12 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindDeleteEntities, func(c *largeState) Command {
 		return &DeleteEntities{Caller: c.as(c.root), IDs: firstIDs(identity.MaxBatch)}
 	}},
+	{KindPruneEntities, func(c *largeState) Command {
+		return &PruneEntities{Caller: c.as(c.root), IDs: firstIDs(2 * identity.MaxBatch)[identity.MaxBatch:], Before: c.at}
+	}},
+	{KindOffboard, func(c *largeState) Command {
+		return &Offboard{Caller: c.as(c.root), Entity: nthID(identity.MaxBatch), Disable: true}
+	}},
 	{KindDeleteGroup, func(c *largeState) Command { return &DeleteGroup{Caller: c.as(c.root), ID: nthID(-1)} }},
 	{KindUseToken, func(c *largeState) Command { return &UseToken{Caller: c.as(nthHash(1))} }},
 	{KindChargeToken, func(c *largeState) Command { return &ChargeToken{Caller: c.as(nthHash(1))} }},

@@ -118,6 +118,9 @@ const (
 	KindClaimEntity       Kind = 240
 	KindEntityRenewal     Kind = 241
 
+	KindOffboard      Kind = 255
+	KindPruneEntities Kind = 256
+
 	KindPutMFAMethod         Kind = 270
 	KindDeleteMFAMethod      Kind = 271
 	KindPutMFAEnforcement    Kind = 272
@@ -240,6 +243,9 @@ var commandTypes = map[Kind]func() Command{
 	KindEntityLogin:       func() Command { return new(EntityLogin) },
 	KindClaimEntity:       func() Command { return new(ClaimEntity) },
 	KindEntityRenewal:     func() Command { return new(EntityRenewal) },
+
+	KindOffboard:      func() Command { return new(Offboard) },
+	KindPruneEntities: func() Command { return new(PruneEntities) },
 
 	KindPutMFAMethod:         func() Command { return new(PutMFAMethod) },
 	KindDeleteMFAMethod:      func() Command { return new(DeleteMFAMethod) },

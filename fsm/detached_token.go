@@ -15,7 +15,7 @@ type detachedToken struct {
 }
 
 func (ts *Tokens) detach(rec *token.Record, parent token.Accessor, now token.Instant) *detachedToken {
-	t := &detachedToken{Token: filter.Token{Record: rec, LastUsed: now}, now: now}
+	t := &detachedToken{Token: filter.Token{Record: rec, LastUsed: now, Owners: ts.identities.owners()}, now: now}
 	if ref := ts.forest.FindAccessor(parent); ref != 0 {
 		t.parent = new(ts.subject(ref, now))
 		t.Ancestors, t.HasAncestor = []token.Accessor{parent}, t.parent.HasAncestor

@@ -62,9 +62,9 @@
 // Every command has a bound on its work, for any size of the state, because no request is served
 // while an entry is applied. Larger work continues in later entries, and the leader creates entries
 // while any is pending; to readers it is complete from the first entry on. The exception is
-// RevokeByFilter, and PutLock for descendants: without a usable Preselection, they read every token
-// once. Their writes are bounded like all others. Raising the cluster version to IdentityVersion
-// reads every token, too, and rewrites the children of logins.
+// RevokeByFilter, Offboard, and PutLock for descendants: without a usable Preselection, they read
+// every token once. Their writes are bounded like all others. Raising the cluster version to
+// IdentityVersion reads every token, too, and rewrites the children of logins.
 //
 // # Memory budget
 //

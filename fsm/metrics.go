@@ -13,6 +13,8 @@ type Metrics struct {
 	// FullScans counts the revocations by filter and the locks of descendants for which the machine
 	// read every token, in the same period. The others had a Preselection.
 	FullScans uint64
+
+	Entities, Groups int
 }
 
 // Metrics returns the current figures in constant time.
@@ -21,5 +23,6 @@ func (m *Machine) Metrics() Metrics {
 	return Metrics{
 		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t, Restores: m.maintenance.lastRestore.StoreEpoch,
 		Created: m.tokens.forest.Created(), Charges: m.tokens.charges, FullScans: m.tokens.preselections.fullScans,
+		Entities: m.Identities().Len(), Groups: m.Identities().GroupCount(),
 	}
 }

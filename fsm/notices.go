@@ -42,7 +42,7 @@ type Notice struct {
 }
 
 // check returns an error if the notice is invalid.
-func (n *Notice) check(prepared *Preselection) error {
+func (n *Notice) check(prepared *Preselection, knowsFields func(*filter.Filter) bool) error {
 	switch {
 	case n.Name == "" || len(n.Name) > maxNoticeName:
 		return refusal.New(refusal.NoticeName, maxNoticeName)
@@ -51,7 +51,7 @@ func (n *Notice) check(prepared *Preselection) error {
 	case len(n.Receiver) > maxNoticeReceiver:
 		return refusal.New(refusal.NoticeReceiverTooLarge, len(n.Receiver), maxNoticeReceiver)
 	}
-	if _, err := prepared.parse(n.Filter, n.Dialect); err != nil {
+	if f, err := prepared.parse(n.Filter, n.Dialect); err != nil || !knowsFields(f) {
 		return refusal.New(refusal.InvalidFilter) // the parser's texts must not become state
 	}
 	return nil
@@ -143,7 +143,7 @@ func (c *PutNotice) preselection() PreselectionRequest {
 
 func (c *PutNotice) apply(m *Machine, _ *applyContext) Result {
 	n, known := m.Notices().Get(c.Notice.Name)
-	switch err := c.Notice.check(m.tokens.preselections.take(c.preselection())); {
+	switch err := c.Notice.check(m.tokens.preselections.take(c.preselection()), m.meta.knowsFields); {
 	case m.meta.version < FilterVersion:
 		return refuse(Invalid, refusal.NoticeUnsupported, FilterVersion)
 	case c.Notice.Dialect > m.FilterDialect():
@@ -284,7 +284,7 @@ func (ns *Notices) restoreNotice(n Notice) error {
 		return fmt.Errorf("notice %q is a duplicate or exceeds the limit", n.Name)
 	}
 	ns.put(NoticeState{Notice: n})
-	return n.check(&Preselection{})
+	return n.check(&Preselection{}, func(*filter.Filter) bool { return true })
 }
 
 func (ns *Notices) restoreExpiry(r SentExpiryRow) error {

@@ -56,6 +56,7 @@ type Preselection struct {
 	filter    *filter.Filter // nil if nothing is prepared
 	selection *forest.Preselection
 	until     token.Instant
+	owners    string // the fingerprint of the owners and groups that selection depends on
 }
 
 // NewPreselection parses the filter of a request. It needs no lock.
@@ -73,6 +74,9 @@ func NewPreselection(r PreselectionRequest) (*Preselection, error) {
 func (p *Preselection) Freeze(m *Machine, now token.Instant) {
 	env := m.tokens.environment(m.meta.now(now.Add(-preselectionSkew)))
 	p.until = env.Now.Add(preselectionLife)
+	if conditions := ownerConditions(p.filter, m.tokens.locks); len(conditions) > 0 {
+		env.Owners, p.owners = frozenOwners(m.Identities().Freeze(), p.filter, m.tokens.locks), m.identities.fingerprint(conditions)
+	}
 	switch purpose, _, _ := p.request.split(); {
 	case purpose == forParsing || p.filter.Empty():
 	case purpose == forLockedTree:
@@ -100,6 +104,14 @@ func (p *Preselection) Offer(m *Machine) {
 	if c.waiting = append(c.waiting, p); len(c.waiting) > maxPreselections {
 		c.waiting = slices.Delete(c.waiting, 0, 1)
 	}
+}
+
+// currentSelection returns the selection, or nil if an owner or a group of the filter has changed.
+func (p *Preselection) currentSelection(ts *Tokens) *forest.Preselection {
+	if p.selection == nil || p.owners != ts.identities.fingerprint(ownerConditions(p.filter, ts.locks)) {
+		return nil
+	}
+	return p.selection
 }
 
 // parse returns the filter of the command that has taken p.

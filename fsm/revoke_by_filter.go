@@ -36,12 +36,12 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 	}
 	prepared := m.tokens.preselections.take(c.preselection())
 	f, err := prepared.parse(c.Filter, c.Dialect)
-	if err != nil || f.Empty() {
+	if err != nil || f.Empty() || !m.meta.knowsFields(f) {
 		// The proposer reports the details, whose wording must stay out of the state hash.
 		return refuse(Invalid, refusal.EmptyOrInvalidFilter)
 	}
 	s := m.searchInPlace()
-	revoked, err := m.tokens.selectTrees(s.view, f, prepared.selection)
+	revoked, err := m.tokens.selectTrees(s.view, f, prepared.currentSelection(&m.tokens))
 	if err != nil {
 		return refuseFor(Invalid, err)
 	}

@@ -22,6 +22,7 @@ const (
 	maxLockConditions = 1024
 	maxLockPatterns   = 16
 	maxLockSearches   = 32 // conditions with "contains", in the current dialect
+	maxLockGroups     = 64 // conditions on "group", each of which walks the groups of the owner
 	maxLockName       = 128
 	maxLockReason     = 512
 )
@@ -70,6 +71,8 @@ func (l *Lock) compile(prepared *Preselection) (*filter.Filter, error) {
 		return nil, errors.New(`the filter of a lock cannot use the field "locked"`)
 	case l.Descendants && l.Dialect == filter.Original:
 		return nil, fmt.Errorf("a lock of descendants needs cluster version %d: finish the upgrade of all servers first", DialectVersion)
+	case l.Descendants && f.ReadsOwners():
+		return nil, errors.New("a lock of descendants cannot negate owner or group, or combine them with other fields, because their results can change; a lock of only owners and groups always covers the descendants")
 	case l.Descendants && f.Variable() != nil:
 		return nil, fmt.Errorf("a lock of descendants cannot use this condition on %q, whose result can change: use the accessor, names, policies, metadata or a date of creation", f.Variable().Name)
 	}
@@ -124,7 +127,7 @@ func (t lockTable) selectors(now token.Instant) (found []*forest.Lock) {
 
 // checkBounds verifies the order and the bounds.
 func (t lockTable) checkBounds() error {
-	var conditions, patterns, searches int
+	var conditions, patterns, searches, groups int
 	for i, l := range t {
 		if i > 0 && t[i-1].Name >= l.Name {
 			return fmt.Errorf("lock %q follows lock %q", l.Name, t[i-1].Name)
@@ -135,6 +138,8 @@ func (t lockTable) checkBounds() error {
 				patterns++
 			} else if c.Searches() && l.Dialect != filter.Original {
 				searches++
+			} else if c.Field == filter.Group {
+				groups++
 			}
 		}
 	}
@@ -144,6 +149,9 @@ func (t lockTable) checkBounds() error {
 	}
 	if searches > maxLockSearches {
 		return refusal.New(refusal.TooManyLockSearches, maxLockSearches)
+	}
+	if groups > maxLockGroups {
+		return refusal.New(refusal.TooManyLockGroups, maxLockGroups)
 	}
 	return nil
 }
@@ -210,7 +218,7 @@ func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 }
 
 func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {
-	return ts.forest.Token(ref).Subject(forest.Environment{Now: now, TrackedSince: ts.trackedSince})
+	return ts.forest.Token(ref).Subject(forest.Environment{Now: now, TrackedSince: ts.trackedSince, Owners: ts.identities.owners()})
 }
 
 func (ts *Tokens) locksOf(ref forest.Ref, now token.Instant) []Lock {
@@ -297,7 +305,7 @@ func (c *PutLock) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, refusal.LockUnsupported, FilterVersion)
 	case c.Lock.Dialect > m.FilterDialect():
 		return refuse(Invalid, refusal.LockDialectUnsupported, DialectVersion)
-	case err != nil:
+	case err != nil || !m.meta.knowsFields(f):
 		// The proposer reports the details, which keeps their wording out of the state hash.
 		return refuse(Invalid, refusal.InvalidLock)
 	case c.Lock.expired(x.at):

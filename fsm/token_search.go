@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -21,6 +22,8 @@ type Search struct {
 	leases *lease.Frozen
 	mounts ordered.Map[mount.Mount]
 	locks  lockTable
+	// identities is nil if env can decide all conditions on owners, and not only those of the locks.
+	identities *identity.Frozen
 	// ancestry caches the tests of locks on ancestors, so that deep trees are walked once.
 	ancestry map[*filter.Filter]func(forest.Ref) bool
 	// find is the index by hash. It is nil in the search of a Frozen, which has no index.
@@ -34,9 +37,9 @@ func (f *Frozen) Search(now token.Instant) *Search {
 	now = max(f.header.At, now)
 	tokens, locks := frozenOf[frozenTokens](f), frozenOf[lockTable](f)
 	return &Search{
-		view: tokens.forest.LiveView(now), index: f.Index(), locks: locks,
+		view: tokens.forest.LiveView(now), index: f.Index(), locks: locks, identities: f.Identities(),
 		leases: frozenOf[frozenLeases](f).table, mounts: frozenOf[frozenMounts](f).mounts,
-		env: forest.Environment{Now: now, TrackedSince: tokens.trackedSince, Locks: locks.selectors(now)},
+		env: forest.Environment{Now: now, TrackedSince: tokens.trackedSince, Locks: locks.selectors(now), Owners: frozenOwners(f.Identities(), nil, locks)},
 	}
 }
 
@@ -49,6 +52,15 @@ func (m *Machine) searchInPlace() *Search {
 	}
 }
 
+// environmentOf returns the environment in which f can be evaluated.
+func (s *Search) environmentOf(f *filter.Filter) forest.Environment {
+	env := s.env
+	if s.identities != nil && f.ReadsOwners() {
+		env.Owners = frozenOwners(s.identities, f, s.locks)
+	}
+	return env
+}
+
 // Index returns the log index of the searched state.
 func (s *Search) Index() uint64 { return s.index }
 
@@ -59,7 +71,7 @@ func (s *Search) Select(f *filter.Filter) (*forest.Selection, error) {
 }
 
 func (s *Search) addMatches(selection *forest.Selection, f *filter.Filter) error {
-	if err := selection.AddMatches(f, s.env); err != nil {
+	if err := selection.AddMatches(f, s.environmentOf(f)); err != nil {
 		return Errorf(Invalid, "%v", err)
 	}
 	return nil
@@ -78,7 +90,7 @@ type ListedToken struct {
 
 func (s *Search) describe(ref forest.Ref) ListedToken {
 	t := ListedToken{Record: s.view.Record(ref), Children: s.view.Children(ref), LastUsed: s.view.LastUsed(ref)}
-	detached := filter.Token{Record: &t.Record, LastUsed: t.LastUsed, TrackedSince: s.env.TrackedSince}
+	detached := filter.Token{Record: &t.Record, LastUsed: t.LastUsed, TrackedSince: s.env.TrackedSince, Owners: s.env.Owners}
 	detached.InheritedDeadline, detached.TooDeep = s.view.End(ref), s.view.Depth(ref) > filter.DepthLimit
 	if detached.InheritedDeadline != t.Record.Deadline && !s.originalReport {
 		t.EarlierEnd = detached.InheritedDeadline
@@ -119,7 +131,7 @@ func (s *Search) List(q forest.Query) (TokenPage, error) {
 	if limit > 0 {
 		q.Limit++ // shows whether a next page exists
 	}
-	entries, count, err := s.view.List(q, s.env)
+	entries, count, err := s.view.List(q, s.environmentOf(q.Filter))
 	if err != nil {
 		return TokenPage{}, Errorf(Invalid, "%v", err)
 	}

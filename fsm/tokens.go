@@ -44,7 +44,7 @@ func (ts *Tokens) sweep(*Machine) { ts.preselections.dropExpired(ts.meta.at) }
 
 // environment returns the inputs of a filter that is evaluated at now.
 func (ts *Tokens) environment(now token.Instant) forest.Environment {
-	return forest.Environment{Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.selectors(now)}
+	return forest.Environment{Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.selectors(now), Owners: ts.identities.owners()}
 }
 
 // lookup implements Machine.Lookup.

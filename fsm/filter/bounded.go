@@ -59,7 +59,7 @@ func ElementSize(s string) int { return len(s) + 1 }
 func (f *Filter) Variable() *Condition {
 	for _, c := range f.Conditions() {
 		switch c.Field {
-		case Orphan, Parent, Ancestor, Expires, NumUses, LastUsed, Locked:
+		case Orphan, Parent, Ancestor, Expires, NumUses, LastUsed, Locked, Owner, Group:
 			return c
 		case Created:
 			if c.origin != absolute {

@@ -46,6 +46,8 @@ func (c *Condition) compile(fieldType string) (negated bool, err error) {
 		c.prepareNames()
 	}
 	switch {
+	case c.ReadsOwners():
+		return c.compileOwner()
 	case c.Operator == Matches:
 		return false, c.compilePattern()
 	case fieldType == "list" && c.Operator == IsEmpty:

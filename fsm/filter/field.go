@@ -30,6 +30,8 @@ const (
 	NumUses     Field = 16
 	LastUsed    Field = 17
 	Locked      Field = 18
+	Owner       Field = 19
+	Group       Field = 20
 )
 
 // The operators of a Condition, besides the comparisons of order. Negations are not part of it.
@@ -78,7 +80,9 @@ func Fields() []FieldInfo {
 		{"num_uses", nil, "number", optional, "remaining uses; unlimited tokens match only == 0 and is empty", NumUses},
 		{"last_used", nil, "time", optional, `last use or its age: last_used > "30d" is unused for 30 days; empty if never`, LastUsed},
 		{"bound_cidrs", nil, "list", list, "bound CIDRs, as a lookup shows them", BoundCIDRs},
-		{"entity_id", nil, "text", text, "the user who logged in", Entity},
+		{"entity_id", nil, "text", text, "the ID of the entity that the token was issued to", Entity},
+		{"owner", nil, "text", []string{Equal, "!=", IsEmpty}, "name or ID of the token's entity", Owner},
+		{"group", []string{"groups"}, "text", []string{Equal, "!=", Contains, IsEmpty}, "name or ID of a group of the owner, also an inherited one", Group},
 		{"renewable", nil, "boolean", equal, "the token can be renewed", Renewable},
 		{"locked", nil, "boolean", equal, "a lock suspends the token", Locked},
 	}

@@ -49,7 +49,7 @@ func TestMatch(t *testing.T) {
 
 func TestErrorsNameTheCause(t *testing.T) {
 	for _, tc := range [][2]string{
-		{`owner == "a"`, `unknown field "owner"; the fields are accessor, display_name`},
+		{`realm == "a"`, `unknown field "realm"; the fields are accessor, display_name`},
 		{`policies == "a"`, "policies allows only these operators: contains"},
 		{`role < "a"`, "role allows only"},
 		{`type == "bulk"`, "field type: want service or batch"},

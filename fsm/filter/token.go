@@ -19,6 +19,7 @@ type Token struct {
 	LastUsed          token.Instant // 0 if no use is recorded
 	TrackedSince      token.Instant // see IdleSince
 	Locked            bool
+	Owners            Owners // needed if the filter ReadsOwners
 
 	policies []string // sorted; nil until a condition needs them
 }
@@ -56,6 +57,8 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 		return matchList(c, rec.BoundCIDRs)
 	case Entity:
 		return c.MatchText(rec.Login.Entity)
+	case Owner, Group:
+		return c.MatchLogin(t.Owners, rec.Login)
 	case Renewable:
 		return rec.Renewable
 	case Orphan:

@@ -16,6 +16,7 @@ type Environment struct {
 	Now          token.Instant
 	TrackedSince token.Instant // see filter.IdleSince
 	Locks        []*Lock       // that are in force
+	Owners       filter.Owners
 	// IgnoreCost lets a scan in the original dialect continue beyond maxScanCost. Commands must not
 	// set it.
 	IgnoreCost bool
@@ -114,6 +115,8 @@ func (s *Subject) satisfies(c *filter.Condition) bool {
 		return c.Range(env.Now).Contains(filter.IdleSince(s.LastUsed(), d.terms.created, env.TrackedSince, env.Now))
 	case filter.Locked:
 		return slices.ContainsFunc(env.Locks, s.LockedBy)
+	case filter.Owner, filter.Group:
+		return c.MatchLogin(env.Owners, f.properties.at(n.properties).decodeLogin())
 	default:
 		return f.properties.at(n.properties).satisfies(c, c.MatchText)
 	}

@@ -252,6 +252,8 @@ func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 		return m.compileAncestry(c)
 	case filter.Locked:
 		return m.compileLocks(env)
+	case filter.Owner, filter.Group:
+		return m.compileProperties(c, func(p *properties) bool { return c.MatchLogin(env.Owners, p.decodeLogin()) })
 	}
 	return m.compileInterned(c)
 }
@@ -273,7 +275,7 @@ func (m *matcher) compileInterned(c *filter.Condition) blockTest {
 			})
 		}
 	}
-	return m.compileProperties(c, match)
+	return m.compileProperties(c, func(p *properties) bool { return p.satisfies(c, match) })
 }
 
 // screenLabels adds the properties that certainly lack one of the labels to rejected. It reads the
@@ -307,10 +309,10 @@ func (b block) withoutProperties(candidates uint64, set refSet) uint64 {
 	return candidates &^ members
 }
 
-// compileProperties compiles a condition on the properties. match tests one of their texts. The
+// compileProperties compiles a condition on the properties, which satisfies decides. The
 // test screens the whole table only after it has read more properties than the table has pages, so
 // a condition with few candidates stays cheap.
-func (m *matcher) compileProperties(c *filter.Condition, match func(string) bool) blockTest {
+func (m *matcher) compileProperties(c *filter.Condition, satisfies func(*properties) bool) blockTest {
 	table, label := &m.view.properties, requiredLabel(c)
 	rejected, tested := newRefSet(len(table.pages)), newRefSet(len(table.pages))
 	untested, read, screened := make([]uint32, 0, 64), 0, label == 0
@@ -327,7 +329,7 @@ func (m *matcher) compileProperties(c *filter.Condition, match func(string) bool
 		}
 		prefetch(table, untested)
 		for _, i := range untested {
-			if !table.at(i).satisfies(c, match) {
+			if !satisfies(table.at(i)) {
 				rejected.add(Ref(i))
 			}
 		}

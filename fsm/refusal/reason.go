@@ -266,6 +266,8 @@ const (
 	InvalidClaim             Reason = 1132
 	ClaimOfOtherLogin        Reason = 1133
 	TooManyTokenEntities     Reason = 1134
+
+	TooManyLockGroups Reason = 1170
 )
 
 // Multi-factor authentication.

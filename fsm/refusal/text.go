@@ -100,6 +100,7 @@ var texts = map[Reason]string{
 	LockExpired:              "the end of the lock has passed",
 	LockNotFound:             "no lock is named %.128q",
 	TooManyLocks:             "at most %d locks are allowed, with a total of %d conditions and %d regular expressions: delete or combine some",
+	TooManyLockGroups:        "all locks together have at most %d conditions on groups: lock a group that contains the others, or delete a lock",
 	TooManyLockSearches:      "all locks together may search at most %d texts with contains: delete some, or compare with ==",
 	OrphansEscapeLock:        "the lock %q covers the token with its descendants, and orphans would escape it: revoke the whole tree, or delete the lock first",
 	NoticeUnsupported:        "a notice needs cluster version %d",

@@ -170,7 +170,7 @@ func TestEventsRefusals(t *testing.T) {
 		{"heartbeat=1ms", 400, "250ms to 30s"},
 		{"types=tok", 400, "token.created"},
 		{"type=token", 400, "unknown parameters"},
-		{"filter=owner==x", 400, "owner"},
+		{"filter=realm==x", 400, "realm"},
 		{"filter=ancestor==x", 400, "do not record ancestor"},
 	} {
 		s.Get(rootID, "sys/grove/events?"+c.query).Refused(c.status, c.text)

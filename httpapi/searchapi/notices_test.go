@@ -170,7 +170,7 @@ func TestNoticeConfiguration(t *testing.T) {
 	s.RaiseClusterVersion()
 	s.Post(rootID, noticePath, nil).Refused(400, "such as 72h")
 	s.Post(rootID, noticePath, obj{"before": "soon"}).Refused(400, "want a duration")
-	s.Post(rootID, noticePath, obj{"before": "3d", "filter": "owner == x"}).Refused(400, "owner")
+	s.Post(rootID, noticePath, obj{"before": "3d", "filter": "realm == x"}).Refused(400, "realm")
 	s.Post(rootID, noticePath, obj{"before": "3d", "secret": noticeSecret}).Refused(400, "need a url")
 	s.Post(rootID, noticePath, obj{"before": "3d", "url": url, "secret": "short"}).Refused(400, "at least 16 bytes")
 

@@ -51,8 +51,8 @@ func TestFilterCompletesAndMarksErrors(t *testing.T) {
 	b.follow("#search")
 	b.waitText("1 token matches")
 
-	b.open(withFilter("/ui/tokens", `role == "größe" or owner == "amy"`))
-	b.waitFor(`filter.value.slice(filter.selectionStart, filter.selectionEnd) === "owner"`)
+	b.open(withFilter("/ui/tokens", `role == "größe" or realm == "amy"`))
+	b.waitFor(`filter.value.slice(filter.selectionStart, filter.selectionEnd) === "realm"`)
 	b.audit("tokens-error")
 }
 

@@ -18,7 +18,7 @@ func parsedBox(text string) filterBox {
 
 func TestFilterErrorsHaveAPosition(t *testing.T) {
 	for _, want := range []string{
-		`role == "owner x" and «owner» == "a"`,
+		`role == "realm x" and «realm» == "a"`,
 		`role == "größe" «und» path == "a"`,
 		`role == "a" and«»`,
 		`expires < «"soon"»`,

@@ -1,0 +1,113 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// MinUnusedTime is the least age of the last login at which an entity may be pruned. A younger one
+// could hide a login; see identity.LoginResolution.
+const MinUnusedTime = 2 * identity.LoginResolution
+
+// PruneEntities deletes those of IDs that are still Prunable. The proposer has found that they own
+// no token, and they can get one only by a login, which apply notices.
+type PruneEntities struct {
+	Caller Caller        `cbor:"1,keyasint"`
+	IDs    []identity.ID `cbor:"2,keyasint,omitempty"` // at most identity.MaxBatch
+	Before token.Instant `cbor:"3,keyasint"`
+	// More marks all commands of a request but the last one, which alone is charged.
+	More bool `cbor:"4,keyasint,omitempty"`
+	// Pruned is the Count of the request's previous command. The result adds to it, so that the
+	// stored result of the last command is the answer to a retry.
+	Pruned uint64 `cbor:"5,keyasint,omitempty"`
+}
+
+func (*PruneEntities) Kind() Kind       { return KindPruneEntities }
+func (c *PruneEntities) caller() Caller { return c.Caller }
+func (c *PruneEntities) traits() traits { return traits{uncharged: c.More, relievesBudget: true} }
+
+func (c *PruneEntities) apply(m *Machine, _ *applyContext) Result {
+	pruned := c.Pruned
+	r := m.identities.write(func(identity.Stamp) error {
+		if len(c.IDs) > identity.MaxBatch {
+			return refusal.New(refusal.TooManyEntityDeletions, identity.MaxBatch)
+		}
+		for _, id := range m.Prunable(c.IDs, c.Before) {
+			if m.identities.deleteEntity(id) {
+				pruned++
+			}
+		}
+		return nil
+	})
+	r.Count = pruned
+	return r
+}
+
+func isIdle(e *identity.Entity, before token.Instant) bool {
+	return e.Implicit && !e.Disabled && max(e.Created, e.LastLogin) < before
+}
+
+// Prunable returns those of ids that are implicit and have had no login since before. It omits the
+// entities that a lock names or a second factor protects, because their users would return with a
+// new ID that is free of both.
+func (m *Machine) Prunable(ids []identity.ID, before token.Instant) []identity.ID {
+	locked := map[identity.ID]bool{}
+	for _, l := range m.tokens.locks {
+		for _, c := range l.selector.Filter.Conditions() {
+			if c.Field == filter.Owner || c.Field == filter.Entity {
+				e, _ := m.Identities().Find(c.Value)
+				locked[e.ID] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(ids), func(id identity.ID) bool {
+		e, _ := m.Identities().Entity(id)
+		return !isIdle(&e, before) || locked[id] || m.MFA().Protects(&e)
+	})
+}
+
+// UnusedEntities returns the candidates for Prunable that own no live service token, in the order
+// of their last logins. If mount is set, they have an alias at the mount with that accessor.
+func (f *Frozen) UnusedEntities(before, now token.Instant, mount string) []identity.ID {
+	lastLogins := map[identity.ID]token.Instant{}
+	for e := range f.Identities().Entities {
+		if !isIdle(&e, before) {
+			continue
+		}
+		if _, ok := e.Aliases.On(mount); ok || mount == "" {
+			lastLogins[e.ID] = e.LastLogin
+		}
+	}
+	if len(lastLogins) == 0 {
+		return nil
+	}
+	for login := range f.forest().LiveView(max(f.header.At, now)).Logins {
+		for entity := range login.Entities {
+			id, _ := identity.ParseID(entity)
+			delete(lastLogins, id)
+		}
+	}
+	return sortedByTime(lastLogins)
+}
+
+func sortedByTime(times map[identity.ID]token.Instant) []identity.ID {
+	type entry struct {
+		id identity.ID
+		at token.Instant
+	}
+	entries := make([]entry, 0, len(times))
+	for id, at := range times { // order: sorted below
+		entries = append(entries, entry{id, at})
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(cmp.Compare(a.at, b.at), a.id.Compare(b.id)) })
+	ids := make([]identity.ID, len(entries))
+	for i, e := range entries {
+		ids[i] = e.id
+	}
+	return ids
+}

@@ -1,0 +1,48 @@
+package fsm
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/identity"
+)
+
+func TestPruningSparesEntitiesThatMatter(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	ci, ids := b.enableAuthMount("ci"), map[string]identity.ID{}
+	for _, user := range []string{"unused", "has a token", "disabled", "named", "in a group", "locked", "returns"} {
+		login := b.entityLogin(ci, user)
+		login.Transact.Login.Token.TTL = 100 * time.Hour
+		if h := b.mustApply(login).Token.Hash; user != "has a token" {
+			b.mustApply(&RevokeToken{Target: Target{Token: h}})
+		}
+		ids[user] = login.Claim.Entity
+	}
+	b.setDisabled(ids["disabled"], true)
+	b.mustApply(&PutEntity{Change: identity.EntityChange{ID: ids["named"], Name: new("amy")}})
+	b.mustApply(&PutGroup{Change: identity.GroupChange{ID: idOf("g"), Create: true, Members: &[]identity.ID{ids["in a group"]}}})
+	b.mustApply(&PutLock{Lock: Lock{Name: "l", Filter: OwnerFilter(ids["locked"]), Dialect: filter.Current}})
+	b.at = b.at.Add(3 * time.Hour)
+	before := b.at.Add(-MinUnusedTime)
+
+	if got := b.m.Freeze().UnusedEntities(before, b.at, "auth_other"); len(got) > 0 {
+		t.Errorf("got %d entities at another mount, want none", len(got))
+	}
+	candidates := b.m.Freeze().UnusedEntities(before, b.at, ci.Accessor)
+	if !slices.Contains(candidates, ids["returns"]) {
+		t.Fatal("the user who logs in after the scan is no candidate")
+	}
+	b.logIn(ci, "returns")
+	if r := b.mustApply(&PruneEntities{IDs: candidates, Before: before, Pruned: 10}); r.Count != 11 {
+		t.Errorf("got the count %d, want 11", r.Count)
+	}
+	for user, id := range ids {
+		if _, got := b.m.Identities().Entity(id); got != (user != "unused") {
+			t.Errorf("%s: got stored %v", user, got)
+		}
+	}
+	b.wantRefused(Invalid, "at most", &PruneEntities{IDs: firstIDs(identity.MaxBatch + 1)})
+}
