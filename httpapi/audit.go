@@ -179,6 +179,7 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 		out.Policies = wire.Union(c.Policies, out.IdentityPolicies)
 	}
 	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL), c.Type.String()
+	out.SetOwner(rq.Node.Owner(c.Login.Entity).Brief())
 	if allowed {
 		out.PolicyResults.GrantingPolicies = t.grantingPolicies()
 	}
@@ -272,6 +273,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 	}
 	if rs.Auth != nil {
 		out.Auth = auditIssuedToken(rs.Auth)
+		out.Auth.SetOwner(rq.Node.Owner(rs.Auth.EntityID).Brief())
 	}
 	return out
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/oauthapi"
+	"github.com/tokengrove/grove/httpapi/ownerapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/sysapi"
@@ -78,6 +79,7 @@ func New(cfg Config) (http.Handler, error) {
 	closing := context.Background()
 	if cfg.Events != nil {
 		closing = cfg.Events.Context()
+		cfg.Events.DescribeOwners(node.Owner)
 	}
 	mounts.AddLeaseless(&node.Engines, cfg.Engines.Leaseless, cluster.Metrics)
 	ro.kv = kvapi.New(closing)
@@ -95,6 +97,7 @@ func New(cfg Config) (http.Handler, error) {
 func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
 	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
 	routes = append(routes, kvapi.Routes()...)
+	routes = append(routes, ownerapi.Routes()...)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
 	routes = append(routes, helpapi.Routes(describe, cluster.Version, slots)...)
 	routes = append(routes, explainapi.Route(routes))

@@ -1,5 +1,7 @@
 package audit
 
+import "github.com/tokengrove/grove/fsm"
+
 // Entry is one line of an audit log. Field names and order match Vault's: the time comes first, and
 // the rest is alphabetical.
 type Entry struct {
@@ -17,15 +19,23 @@ type Auth struct {
 	ClientToken      string            `json:"client_token,omitempty"`
 	DisplayName      string            `json:"display_name,omitempty"`
 	EntityID         string            `json:"entity_id,omitempty"`
+	Groups           []string          `json:"groups,omitempty"`
+	GroupsOmitted    int               `json:"groups_omitted,omitempty"`
 	IdentityPolicies []string          `json:"identity_policies,omitempty"`
 	Locks            []string          `json:"locks,omitempty"`
 	Metadata         map[string]string `json:"metadata,omitempty"`
 	NumUses          uint32            `json:"num_uses,omitempty"`
+	Owner            string            `json:"owner,omitempty"`
 	Policies         []string          `json:"policies,omitempty"`
 	PolicyResults    *PolicyResults    `json:"policy_results,omitempty"`
 	RemainingUses    uint32            `json:"remaining_uses,omitempty"`
 	TokenPolicies    []string          `json:"token_policies,omitempty"`
 	Issue
+}
+
+// SetOwner adds the names of the entity and its groups. EntityID stays the ID that the token stores.
+func (a *Auth) SetOwner(o fsm.Owner) {
+	a.Owner, a.Groups, a.GroupsOmitted = o.Name, o.Groups, o.GroupsOmitted
 }
 
 // Anonymous returns the Auth of a request without a token.

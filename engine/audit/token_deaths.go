@@ -133,6 +133,9 @@ func (d *DeathRecorder) write(dead []fsm.TokenDeath) error {
 	rs := make([]*Record, len(dead))
 	for i := range dead {
 		rs[i] = deathRecord(&dead[i])
+		if entity := dead[i].Token.Login.Entity; entity != "" {
+			d.Store.View(func(m *fsm.Machine) { rs[i].Auth.SetOwner(m.Owner(entity).Brief()) })
+		}
 	}
 	return d.Broker.WriteAll(rs)
 }

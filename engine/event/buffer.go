@@ -72,9 +72,9 @@ type slot struct {
 	message  *Message // nil until a reader takes the event
 }
 
-func (s *slot) share() *Message {
+func (s *slot) share(owners OwnerFunc) *Message {
 	if s.message == nil {
-		s.message = &Message{Event: s.event, Position: s.position, At: s.at}
+		s.message = &Message{Event: s.event, Position: s.position, At: s.at, owners: owners}
 	}
 	return s.message
 }
@@ -89,6 +89,7 @@ type Buffer struct {
 	first, count int
 	bytes        int
 	maxBytes     int
+	owners       OwnerFunc
 	floor, head  Position      // the ring has all events after floor, up to head
 	changed      chan struct{} // nil while no reader waits
 }
@@ -105,6 +106,14 @@ func (b *Buffer) LimitBytes(n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.maxBytes = n
+}
+
+// DescribeOwners adds the owner to the token of each event. The first reader of an event calls
+// owners, so Apply does not pay for events that nobody reads.
+func (b *Buffer) DescribeOwners(owners OwnerFunc) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.owners = owners
 }
 
 // Close tells the readers to stop.
@@ -179,7 +188,7 @@ func (b *Buffer) countUpTo(p Position) int {
 func (b *Buffer) messages(from, to int) []*Message {
 	ms := make([]*Message, to-from)
 	for i := range ms {
-		ms[i] = b.slot(from + i).share()
+		ms[i] = b.slot(from + i).share(b.owners)
 	}
 	return ms
 }

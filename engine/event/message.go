@@ -10,12 +10,16 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
+// OwnerFunc returns the present owner of the tokens that store an entity ID.
+type OwnerFunc func(entity string) fsm.Owner
+
 // Message is an event that all readers share. They must not change it or its methods' results.
 type Message struct {
 	Event    fsm.Event
 	Position Position
 	At       token.Instant
 
+	owners         OwnerFunc // may be nil
 	decode, encode sync.Once
 	record         *token.Record
 	parent         token.Accessor
@@ -53,7 +57,9 @@ func (m *Message) Encoded() (id string, data []byte) {
 		m.id = m.Position.String()
 		b := body{ID: m.id, Index: m.Position.Index, Time: m.At.Time(), Type: e.Type, Cause: e.Cause, More: e.More, EventDetail: e.Detail}
 		if rec, parent := m.Token(); rec != nil {
-			b.Token = NewToken(rec, parent)
+			if b.Token = NewToken(rec, parent); m.owners != nil {
+				b.Token.Owner = m.owners(rec.Login.Entity).Brief()
+			}
 		}
 		m.data, _ = json.Marshal(b) // texts, numbers and the time of an Instant cannot fail
 	})
@@ -74,6 +80,7 @@ type Token struct {
 	NumUses      uint32            `json:"num_uses"`
 	CreationTime int64             `json:"creation_time"`
 	ExpireTime   *time.Time        `json:"expire_time"`
+	fsm.Owner
 }
 
 // NewToken describes a token. parent is "" for an orphan.

@@ -30,6 +30,7 @@ type delivery struct {
 	expiry fsm.Expiry
 	record token.Record
 	parent token.Accessor
+	owner  fsm.Owner
 	err    error
 }
 
@@ -48,11 +49,13 @@ func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
 			ds = append(ds, &delivery{
 				ID: hex.EncodeToString(id[:16]), Event: "token.expiring", Notice: w.notice.Name,
 				Attempt: w.failures[e] + 1, expiry: e, record: rec, parent: parent.Accessor,
+				owner: m.Owner(rec.Login.Entity).Brief(),
 			})
 		}
 	})
 	for _, d := range ds {
 		d.Token = event.NewToken(new(w.cfg.Vouched(&d.record)), d.parent)
+		d.Token.Owner = d.owner
 	}
 	return ds
 }
@@ -70,7 +73,9 @@ func (w *worker) deliver(ctx context.Context, r *webhook.Receiver, ds []*deliver
 	var records []*audit.Record
 	for _, d := range ds {
 		if d.err == nil {
-			sent, records = append(sent, d.expiry), append(records, audit.NoticeRecord(d.ID, d.Notice, &d.record))
+			record := audit.NoticeRecord(d.ID, d.Notice, &d.record)
+			record.Auth.SetOwner(d.owner)
+			sent, records = append(sent, d.expiry), append(records, record)
 			continue
 		}
 		w.failures[d.expiry]++

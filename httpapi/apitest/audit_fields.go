@@ -21,6 +21,10 @@ var reference = map[string]string{
 	"auth.num_uses": "number", "auth.policies": "texts", "auth.policy_results.allowed": "flag", "auth.policy_results.granting_policies": "policies",
 	"auth.remaining_uses": "number", "auth.token_issue_time": "text", "auth.token_policies": "texts", "auth.token_ttl": "number", "auth.token_type": "text",
 
+	// Grove adds the owner of a token.
+	"auth.owner": "text", "auth.groups": "texts", "auth.groups_omitted": "number",
+	"response.auth.owner": "text", "response.auth.groups": "texts", "response.auth.groups_omitted": "number",
+
 	"request.client_certificate_serial_number": "text", "request.client_id": "text", "request.client_token": "text", "request.client_token_accessor": "text",
 	"request.data.*": "any", "request.headers.*": "texts", "request.id": "text", "request.mount_accessor": "text", "request.mount_class": "text",
 	"request.mount_is_external_plugin": "flag", "request.mount_point": "text", "request.mount_running_sha256": "text", "request.mount_running_version": "text",

@@ -56,6 +56,8 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	}
 	gauge(metric.Leases, float64(f.Leases))
 	a.collectSecrets(n, gauge)
+	gauge(metric.Entities, float64(f.Entities))
+	gauge(metric.Groups, float64(f.Groups))
 	collectMemoryMetrics(n, yield)
 	gauge(metric.Restores, float64(f.Restores))
 	yield(metric.Metric{ID: metric.BlockingScans, Value: float64(f.FullScans)})

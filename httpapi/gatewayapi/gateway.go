@@ -46,7 +46,7 @@ const (
 var (
 	namePattern   = regexp.MustCompile(`^[\w-]+$`)
 	sourcePattern = regexp.MustCompile(`^(bearer|(header|cookie|query):[\w.-]+)$`)
-	fieldPattern  = regexp.MustCompile(`^(display_name|accessor|policies|meta\.[\w.-]+)$`)
+	fieldPattern  = regexp.MustCompile(`^(display_name|accessor|policies|entity_id|owner|groups|meta\.[\w.-]+)$`)
 )
 
 // gateway is the configuration of a gateway. Its JSON form is stored: never rename a key. In the
@@ -155,7 +155,7 @@ func (g *gateway) validateLists() error {
 		name := newResponseHeader(field).name
 		switch {
 		case len(field) > maxText || !fieldPattern.MatchString(field):
-			return fmt.Errorf("response_headers %.64q: want display_name, accessor, policies or meta.KEY", field)
+			return fmt.Errorf("response_headers %.64q: want display_name, accessor, policies, entity_id, owner, groups or meta.KEY", field)
 		case slices.Contains(names, name):
 			return fmt.Errorf("response_headers: two entries set the header %s", name)
 		}

@@ -9,11 +9,12 @@ import (
 
 // Bounds of the X-Grove-* headers of one response, in encoded bytes.
 const (
-	// maxValueBytes is for all values together but the policies. A token's holder chooses some of
+	// maxValueBytes is for all values together but the lists. A token's holder chooses some of
 	// them, so they fit nginx's default buffer of 4 KiB.
 	maxValueBytes = 3 << 10
-	// maxPolicyBytes is below the 8 KiB that most servers accept in one header.
-	maxPolicyBytes = 7 << 10
+	// maxListBytes is for the policies, and for the groups. It is below the 8 KiB that most servers
+	// accept in one header.
+	maxListBytes = 7 << 10
 )
 
 // digestPrefix starts the replacement of a value that is too long. A shortened or empty value could
@@ -35,18 +36,18 @@ func digest(encoded string) string {
 func boundHeaders(h http.Header, headers []responseHeader) {
 	total := 0
 	for _, header := range headers {
-		value, isPolicies := &h[header.name][0], header.field == policiesField
-		if strings.HasPrefix(*value, encodedDigestPrefix) || isPolicies && len(*value) > maxPolicyBytes {
+		value := &h[header.name][0]
+		if strings.HasPrefix(*value, encodedDigestPrefix) || header.isList() && len(*value) > maxListBytes {
 			*value = digest(*value)
 		}
-		if !isPolicies {
+		if !header.isList() {
 			total += len(*value)
 		}
 	}
 	for total > maxValueBytes {
 		longest := new(string)
 		for _, header := range headers {
-			if value := &h[header.name][0]; header.field != policiesField && len(*value) > len(*longest) {
+			if value := &h[header.name][0]; !header.isList() && len(*value) > len(*longest) {
 				longest = value
 			}
 		}

@@ -3,9 +3,11 @@ package gatewayapi
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -33,6 +35,7 @@ type tokenData struct {
 	UsesLeft    uint32            `json:"num_uses"`
 	ExpireTime  *time.Time        `json:"expire_time"`
 	BoundCIDRs  []string          `json:"bound_cidrs"`
+	fsm.Owner
 }
 
 // Response returns the result of a check that has not failed. A gateway receives no body: nginx
@@ -48,6 +51,7 @@ func (c *Check) Response() *wire.Response {
 		d.Results, d.Index, d.Token = c.questions, c.index, &tokenData{
 			Accessor: rec.Accessor, DisplayName: rec.DisplayName, Policies: wire.OrEmpty(rec.Policies), Meta: rec.Meta,
 			Type: rec.Type.String(), Limited: rec.Limited(), UsesLeft: rec.UsesLeft, BoundCIDRs: wire.OrEmpty(rec.BoundCIDRs),
+			Owner: c.rq.Node.Owner(rec.Login.Entity),
 		}
 		if rec.Deadline != 0 {
 			d.Token.ExpireTime = new(rec.Deadline.Time())
@@ -66,8 +70,12 @@ func (c *Check) SetHeaders(h http.Header, err error) {
 			headers = c.gateway.headers
 		}
 		rec := c.rq.Vouched(&c.rq.Caller, c.rq.Input.Token)
+		var owner fsm.Owner
+		if slices.ContainsFunc(headers, func(h responseHeader) bool { return isOwnerField(h.field) }) {
+			owner = c.rq.Node.Owner(rec.Login.Entity)
+		}
 		for _, header := range headers {
-			h[header.name] = []string{header.value(&rec)}
+			h[header.name] = []string{header.value(&rec, &owner)}
 		}
 		boundHeaders(h, headers)
 	case err != nil && apierror.From(err).Status == http.StatusUnauthorized:
@@ -78,7 +86,12 @@ func (c *Check) SetHeaders(h http.Header, err error) {
 // responseHeader is an entry of response_headers with the name of its header.
 type responseHeader struct{ field, name string }
 
-const policiesField = "policies"
+func isOwnerField(field string) bool {
+	return field == "entity_id" || field == "owner" || field == "groups"
+}
+
+// isList reports whether the value is a list of names that operators choose.
+func (h responseHeader) isList() bool { return h.field == "policies" || h.field == "groups" }
 
 var defaultHeaders = []responseHeader{newResponseHeader("display_name"), newResponseHeader("accessor")}
 
@@ -86,20 +99,30 @@ func newResponseHeader(field string) responseHeader {
 	return responseHeader{field, http.CanonicalHeaderKey(HeaderPrefix + strings.NewReplacer("_", "-", ".", "-").Replace(field))}
 }
 
-func (h responseHeader) value(rec *token.Record) string {
+func (h responseHeader) value(rec *token.Record, owner *fsm.Owner) string {
 	switch h.field {
 	case "display_name":
 		return percentEncode(rec.DisplayName)
 	case "accessor":
 		return percentEncode(string(rec.Accessor))
-	case policiesField:
-		names := make([]string, len(rec.Policies))
-		for i, name := range rec.Policies {
-			names[i] = percentEncode(name)
-		}
-		return strings.Join(names, ",")
+	case "policies":
+		return encodeList(rec.Policies)
+	case "entity_id":
+		return percentEncode(owner.ID)
+	case "owner":
+		return percentEncode(owner.Name)
+	case "groups":
+		return encodeList(owner.Groups)
 	}
 	return percentEncode(rec.Meta[strings.TrimPrefix(h.field, "meta.")])
+}
+
+func encodeList(names []string) string {
+	encoded := make([]string, len(names))
+	for i, name := range names {
+		encoded[i] = percentEncode(name)
+	}
+	return strings.Join(encoded, ",")
 }
 
 // percentEncode encodes all but the unreserved characters of RFC 3986.

@@ -76,6 +76,11 @@ func writeGateway(rq *request.Context) (*wire.Response, error) {
 	if g.needsOptionsVersion() && !rq.Node.SupportsVersion(optionsVersion) {
 		return nil, apierror.BadRequest("the preset ingress-nginx, allow_preflight, allow_encoded_slash and extra_methods need cluster version %d: finish the upgrade of all servers first", optionsVersion)
 	}
+	if slices.ContainsFunc(g.ResponseHeaders, isOwnerField) {
+		if err := rq.RequireIdentityVersion("the header entity_id, owner or groups"); err != nil {
+			return nil, err
+		}
+	}
 	g.warnOfClientValues(rq)
 	value, err := json.Marshal(&g)
 	if err != nil {

@@ -21,6 +21,8 @@ const (
 	Secrets
 	SecretVersions
 	SecretWaits
+	Entities
+	Groups
 	Restores
 	BlockingScans
 	RaftLeader
@@ -137,6 +139,15 @@ var definitions = [numberOfIDs]Definition{
 	SecretWaits: {
 		Name: "grove_kv_waits", Type: Gauge,
 		Help: "Requests that wait on this node for the next version of a secret.",
+	},
+	Entities: {
+		Name: "grove_entities", Type: Gauge,
+		Help:    "Stored entities.",
+		Details: "If it keeps growing, [prune the unused ones](../identity.md#pruning-unused-entities).",
+	},
+	Groups: {
+		Name: "grove_groups", Type: Gauge,
+		Help: "Internal and external groups of entities.",
 	},
 	Restores: {
 		Name: "grove_restores", Type: Gauge,

@@ -94,10 +94,21 @@ func describe(rq *request.Context, rec *token.Record) map[string]any {
 	if len(rec.Meta) > 0 {
 		claims["meta"] = rec.Meta
 	}
+	setOwner(claims, rq.Node.Owner(rec.Login.Entity))
 	if rec.Limited() {
 		claims["num_uses"] = rec.UsesLeft
 	}
 	return claims
+}
+
+// setOwner adds the members that describe the entity of a token, if it has one.
+func setOwner(claims map[string]any, o fsm.Owner) {
+	if o.ID != "" {
+		claims["entity_id"] = o.ID
+	}
+	if o.Name != "" {
+		claims["owner"], claims["groups"] = o.Name, wire.OrEmpty(o.Groups)
+	}
 }
 
 // revoke implements RFC 7009. An unknown token is no error.

@@ -14,6 +14,11 @@ func (rq *Context) Filter() (*filter.Filter, error) {
 	rq.Node.Store.View(func(m *fsm.Machine) { dialect = m.FilterDialect() })
 	// The current dialect comes first, because only it bounds the work of parsing.
 	f, err := filter.Parse(rq.Fields.Text("filter"))
+	if err == nil {
+		if err := rq.checkOwners(f); err != nil {
+			return nil, err
+		}
+	}
 	if err == nil && dialect != filter.Current {
 		if differs := f.CheckOriginal(); differs != nil && rq.Op == acl.Update {
 			return nil, apierror.BadRequest("invalid filter: until the upgrade of all servers is finished, %v", differs)

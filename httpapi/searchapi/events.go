@@ -121,6 +121,7 @@ func eventsGone(err error) error {
 
 // eventQuery holds the parameters of a request for events.
 type eventQuery struct {
+	node      *request.Node
 	filter    *filter.Filter
 	types     map[fsm.EventType]bool // empty: all
 	after     *event.Position        // may be nil
@@ -140,7 +141,7 @@ func parseEventQuery(rq *request.Context) (q *eventQuery, err error) {
 	case rq.Fields.Boolean("summary") && slices.ContainsFunc([]string{"filter", "types", "last", "follow"}, rq.Fields.Has):
 		return nil, apierror.BadRequest("summary can only be combined with after and heartbeat")
 	}
-	q = &eventQuery{last: int(rq.Fields.Integer("last")), heartbeat: defaultHeartbeat, summary: rq.Fields.Boolean("summary")}
+	q = &eventQuery{node: rq.Node, last: int(rq.Fields.Integer("last")), heartbeat: defaultHeartbeat, summary: rq.Fields.Boolean("summary")}
 	if text := cmp.Or(rq.Input.HTTP.Header.Get("Last-Event-ID"), rq.Fields.Text("after")); text != "" {
 		p, ok := event.ParsePosition(text)
 		if !ok {
@@ -181,8 +182,8 @@ func parseEventTypes(names []string) (map[fsm.EventType]bool, error) {
 }
 
 // matches reports whether the client wants an event. The filter hides only events about a single
-// token or lease, and is evaluated at the time of the event.
-func (q *eventQuery) matches(m *event.Message) bool {
+// token or lease, and is evaluated at the time of the event, but with the present entities.
+func (q *eventQuery) matches(m *event.Message) (matches bool) {
 	switch {
 	case len(q.types) > 0 && !q.types[m.Event.Type]:
 		return false
@@ -197,5 +198,12 @@ func (q *eventQuery) matches(m *event.Message) bool {
 	if parent != "" {
 		t.Ancestors = []token.Accessor{parent}
 	}
-	return q.filter.Match(&t, m.At)
+	if !q.filter.ReadsOwners() {
+		return q.filter.Match(&t, m.At)
+	}
+	q.node.Store.View(func(state *fsm.Machine) {
+		t.Owners = state.Owners()
+		matches = q.filter.Match(&t, m.At)
+	})
+	return matches
 }

@@ -91,7 +91,7 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 	switch undecided := rq.Op == acl.Update && !rq.Fields.Has("descendants"); {
 	case unlocked > 0:
 		rq.Warn("Descendants of the matching tokens keep working and can create tokens (%d, without batch tokens). Set descendants=true to lock them, too.", unlocked)
-	case undecided && report.Tokens > 0 && !f.Uses(filter.Ancestor):
+	case undecided && report.Tokens > 0 && !f.Uses(filter.Ancestor) && !f.IsHereditary():
 		rq.Warn("Batch tokens that the matching tokens have created keep working unless they match. Set descendants=true to lock them, too.")
 	}
 	return d, nil
@@ -100,6 +100,15 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 func currentLocks(rq *request.Context) (locks []fsm.Lock) {
 	rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().Locks(rq.State.Now) })
 	return locks
+}
+
+// warnOfUnknownOwners warns of a lock whose entity or group was renamed or deleted.
+func warnOfUnknownOwners(rq *request.Context, l *fsm.Lock) {
+	var unknown []*filter.Condition
+	rq.Node.Store.View(func(m *fsm.Machine) { unknown = m.UnknownOwners(m.Tokens().LockFilter(l.Name)) })
+	for _, c := range unknown {
+		rq.Warn("The lock %q names the %s %.64q, which does not exist.", l.Name, c.Name, c.Value)
+	}
 }
 
 func listLocks(rq *request.Context) (*wire.Response, error) {
@@ -111,6 +120,7 @@ func listLocks(rq *request.Context) (*wire.Response, error) {
 	for _, l := range locks {
 		info[l.Name] = newLockData(&l)
 		warnOfOriginalDialect(rq, "lock", l.Name, l.Dialect)
+		warnOfUnknownOwners(rq, &l)
 	}
 	return &wire.Response{Data: map[string]any{"keys": fsm.LockNames(locks), "key_info": info}, MountType: "system"}, nil
 }
@@ -122,6 +132,7 @@ func readLock(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.ErrNotFound
 	}
 	warnOfOriginalDialect(rq, "lock", locks[i].Name, locks[i].Dialect)
+	warnOfUnknownOwners(rq, &locks[i])
 	d, err := describeLock(rq, &locks[i])
 	if err != nil {
 		return nil, err
@@ -174,8 +185,9 @@ func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
 	if err := checkEmptyMetadata(f); err != nil {
 		return l, err
 	}
+	// A hereditary filter covers the descendants by itself, and follows later changes of groups.
 	l = fsm.Lock{
-		Name: rq.Fields.Text("name"), Filter: f.String(), Dialect: f.Dialect(), Descendants: rq.Fields.Boolean("descendants"),
+		Name: rq.Fields.Text("name"), Filter: f.String(), Dialect: f.Dialect(), Descendants: rq.Fields.Boolean("descendants") && !f.IsHereditary(),
 		Reason: rq.Fields.Text("reason"), Created: rq.State.Now,
 	}
 	l.Until, err = lockEnd(rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)

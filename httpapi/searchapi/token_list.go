@@ -44,7 +44,7 @@ func tokenRoutes() []request.Route {
 		{Path: "sys/grove/tokens", Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: list}},
 		{Path: "sys/grove/tokens/", Sudo: true, LargeList: true, Ops: request.Ops{acl.List: list}},
 		{Path: "sys/grove/tokens/revoke", Sudo: true, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(revokeFields, revokeByFilter, showRevokedByFilter).WithDryRun(filterScope),
+			acl.Update: request.WriteWithReplay(revokeFields, revokeByFilter, ShowRevocation).WithDryRun(filterScope),
 		}},
 		{Path: one, Sudo: true, LargeList: true, Ops: read(nil, readToken)},
 		{Path: one + "/tree", Sudo: true, LargeList: true, Ops: read(engine.Fields{"limit": engine.Integer, "depth": engine.Integer}, readTree)},
@@ -59,7 +59,7 @@ func tokenRoutes() []request.Route {
 func strict(op request.Operation) request.Operation {
 	run := op.Run
 	op.Run = func(rq *request.Context) (*wire.Response, error) {
-		if err := checkParameters(rq, op.Fields); err != nil {
+		if err := CheckParameters(rq, op.Fields); err != nil {
 			return nil, err
 		}
 		return run(rq)
@@ -67,7 +67,8 @@ func strict(op request.Operation) request.Operation {
 	return op
 }
 
-func checkParameters(rq *request.Context, allowed engine.Fields) error {
+// CheckParameters refuses unknown parameters, and those in the query of a write.
+func CheckParameters(rq *request.Context, allowed engine.Fields) error {
 	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
 	delete(query, "dry_run")
 	switch unknown := rq.Outcome.IgnoredFields; {
@@ -170,7 +171,7 @@ func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err er
 	if q.Filter, err = rq.Filter(); err != nil {
 		return q, err
 	}
-	if q.Limit, err = pageLimit(rq, 0); err != nil {
+	if q.Limit, err = PageLimit(rq, 0); err != nil {
 		return q, err
 	}
 	after, before := rq.Fields.Text("after"), rq.Fields.Text("before")
@@ -185,7 +186,8 @@ func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err er
 	return q, nil
 }
 
-func pageLimit(rq *request.Context, least int64) (int, error) {
+// PageLimit returns the field "limit", or its default.
+func PageLimit(rq *request.Context, least int64) (int, error) {
 	switch limit := rq.Fields.Integer("limit"); {
 	case !rq.Fields.Has("limit"):
 		return defaultPageLimit, nil
@@ -241,7 +243,7 @@ type leaseRow struct {
 }
 
 func readTokenLeases(rq *request.Context) (*wire.Response, error) {
-	limit, err := pageLimit(rq, 1)
+	limit, err := PageLimit(rq, 1)
 	if err != nil {
 		return nil, err
 	}

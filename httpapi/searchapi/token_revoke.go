@@ -16,7 +16,7 @@ var revokeFields = engine.Fields{"filter": engine.Text, "expect": engine.Integer
 
 // filterScope validates a revocation by filter.
 func filterScope(rq *request.Context) (scope fsm.Scope, err error) {
-	if err := checkParameters(rq, revokeFields); err != nil {
+	if err := CheckParameters(rq, revokeFields); err != nil {
 		return scope, err
 	}
 	switch scope.Filter, err = rq.Filter(); {
@@ -24,8 +24,9 @@ func filterScope(rq *request.Context) (scope fsm.Scope, err error) {
 		return scope, err
 	case scope.Filter.Empty():
 		return scope, apierror.BadRequest(`a filter is needed, such as meta.owner == "team-a"; the empty one would revoke every token`)
-	case rq.Fields.Integer("expect") < 0:
-		return scope, apierror.BadRequest("expect cannot be negative: it is the number of tokens that the dry run reported")
+	}
+	if _, err := ExpectedTokens(rq); err != nil {
+		return scope, err
 	}
 	if err := checkEmptyMetadata(scope.Filter); err != nil {
 		return scope, err
@@ -50,13 +51,30 @@ func revokeByFilter(rq *request.Context) (*wire.Response, error) {
 	if err := checkRootIsMeant(rq, scope); err != nil {
 		return nil, err
 	}
+	c := &fsm.RevokeByFilter{Caller: rq.CommandCaller(), Filter: scope.Filter.String(), Dialect: scope.Filter.Dialect()}
+	if c.Expect, err = ExpectedTokens(rq); err != nil {
+		return nil, err
+	}
+	return Revoke(rq, scope, c)
+}
+
+// ExpectedTokens returns the field "expect", nil if the request has none.
+func ExpectedTokens(rq *request.Context) (*uint64, error) {
+	switch n := rq.Fields.Integer("expect"); {
+	case !rq.Fields.Has("expect"):
+		return nil, nil
+	case n < 0:
+		return nil, apierror.BadRequest("expect cannot be negative: it is the number of tokens that the dry run reported")
+	default:
+		return new(uint64(n)), nil
+	}
+}
+
+// Revoke proposes a command that revokes scope, and renders its report.
+func Revoke(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Response, error) {
 	before, err := searchForLeases(rq)
 	if err != nil {
 		return nil, err
-	}
-	c := &fsm.RevokeByFilter{Caller: rq.CommandCaller(), Filter: scope.Filter.String(), Dialect: scope.Filter.Dialect()}
-	if rq.Fields.Has("expect") {
-		c.Expect = new(uint64(rq.Fields.Integer("expect")))
 	}
 	r, err := rq.Propose(c)
 	report, err := decodeReport(rq, &r, err)
@@ -85,7 +103,8 @@ func searchForLeases(rq *request.Context) (*fsm.Search, error) {
 	return rq.Search()
 }
 
-func showRevokedByFilter(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+// ShowRevocation renders the stored result of Revoke for a retry.
+func ShowRevocation(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
 	report, err := decodeReport(rq, r, err)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ pages:
   - wrapping
   - policies
   - identity
+  - owners
   - leases
   - mounts
   - audit

@@ -80,8 +80,8 @@ routes:
       token_from: (default header:X-Vault-Token,bearer) The places where clients may send their
         token. Each is `bearer`, `header:NAME`, `cookie:NAME` or `query:NAME`.
       response_headers: (default display_name,accessor) The properties of the token that the proxy
-        gets in `X-Grove-*` headers, percent-encoded. Each is `display_name`, `accessor`, `policies`
-        or `meta.KEY`.
+        gets in `X-Grove-*` headers, percent-encoded. Each is `display_name`, `accessor`, `policies`,
+        `entity_id`, `owner`, `groups` or `meta.KEY`.
       charge: Makes each allowed request consume one use of a limited token.
       request_id_header: The header with the proxy's ID of the request. A repetition within 30
         seconds consumes no further use.
@@ -139,3 +139,6 @@ objects:
       num_uses: (integer) The number of uses that remain.
       expire_time: (time or null) The time at which the token expires.
       bound_cidrs: (list of string) The networks from which it works.
+      entity_id: (string; optional) The ID of its entity, after any merge.
+      owner: (string; optional) The name of that entity.
+      groups: (list of string; optional) The names of the entity's groups, including inherited ones.

@@ -70,6 +70,9 @@ routes:
       username: (string; optional) The display name that Grove vouches for.
       scope: (string; optional) The policies, percent-encoded and separated by spaces.
       meta: (map of string; optional) The metadata that Grove vouches for.
+      entity_id: (string; optional) The ID of the token's entity, after any merge.
+      owner: (string; optional) The name of that entity.
+      groups: (list of string; optional) The names of the entity's groups, including inherited ones.
       token_type: (string; optional) It is `Bearer`.
       iat: (integer; optional) The time of the creation, in seconds since 1970.
       exp: (integer; optional) The time at which the token or one of its ancestors expires.

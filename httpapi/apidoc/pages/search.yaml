@@ -104,7 +104,8 @@ routes:
       filter: (required) Selects the tokens.
       descendants: Also suspends the descendants of the matching tokens, including batch tokens.
         Without it, they keep working unless they match too. With it, the filter can use only fields
-        that never change.
+        that never change. A filter of only owners and groups always covers the descendants, so this
+        parameter then has no effect.
       reason: A text that the holders of the tokens get with each refusal.
       ttl: (type duration) The time after which the lock ends. Without it and without `until`, the
         lock lasts until it is deleted.
@@ -292,8 +293,8 @@ objects:
         `token.expired`, `token.locked`, `token.unlocked`, `lease.issued`, `lease.renewed`,
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `policy.changed` and
         `leader.changed`.
-      token: (object; optional) The token that the event concerns, with its `accessor`, its `parent`
-        and the main fields of a lookup.
+      token: (object; optional) The token that the event concerns, with its `accessor`, its
+        `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`.
       cause: (string; optional) The reason for which a token or a lease has ended.
       more: (boolean; optional) Whether the event stands for further tokens that have no events of
         their own.

@@ -1,0 +1,57 @@
+package ownerapi
+
+import (
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/searchapi"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var offboardFields = engine.Fields{"disable": engine.Boolean, "expect": engine.Integer, "dry_run": engine.Boolean}
+
+// decodeOffboard validates a request or its dry run.
+func decodeOffboard(rq *request.Context) (c *fsm.Offboard, scope fsm.Scope, err error) {
+	if err := searchapi.CheckParameters(rq, offboardFields); err != nil {
+		return nil, scope, err
+	}
+	c = &fsm.Offboard{Caller: rq.CommandCaller(), Disable: rq.Fields.Boolean("disable")}
+	if c.Entity, scope.Filter, err = ownerOfPath(rq); err != nil {
+		return nil, scope, err
+	}
+	if c.Expect, err = searchapi.ExpectedTokens(rq); err != nil {
+		return nil, scope, err
+	}
+	var e identity.Entity
+	var stored bool
+	rq.Node.Store.View(func(m *fsm.Machine) { e, stored = m.Identities().OfToken(c.Entity.String()) })
+	switch {
+	case stored && e.ID != c.Entity:
+		err = apierror.BadRequest("the entity was merged into %s: offboard that one", e.ID)
+	case !stored && c.Disable:
+		err = apierror.BadRequest("no entity has this ID, so none can be disabled: if its user has not logged in since the upgrade, create the alias first with `grove identity alias create`")
+	case !stored:
+		rq.Warn("no entity has this ID, but tokens can: those of a deleted entity, or from before the upgrade")
+	case !c.Disable && !e.Disabled && e.Aliases != "":
+		rq.Warn("the entity is not disabled, so its user can log in again")
+	}
+	return c, scope, err
+}
+
+func offboardScope(rq *request.Context) (fsm.Scope, error) {
+	_, scope, err := decodeOffboard(rq)
+	return scope, err
+}
+
+func offboard(rq *request.Context) (*wire.Response, error) {
+	c, scope, err := decodeOffboard(rq)
+	if err != nil {
+		return nil, err
+	}
+	if err := rq.CheckWrapAfterEffect(); err != nil {
+		return nil, err
+	}
+	return searchapi.Revoke(rq, scope, c)
+}

@@ -1,0 +1,84 @@
+package ownerapi
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// entityRow describes an entity in a list or a report.
+type entityRow struct {
+	ID        string     `json:"id"`
+	Name      string     `json:"name"`
+	Disabled  bool       `json:"disabled"`
+	Implicit  bool       `json:"implicit"`
+	LastLogin *time.Time `json:"last_login_time"`
+	Policies  []string   `json:"policies"`
+	Aliases   []aliasRow `json:"aliases"`
+	Inherited bool       `json:"inherited,omitempty"`
+}
+
+// groupRow describes a group in a list.
+type groupRow struct {
+	ID        string    `json:"id"`
+	Name      string    `json:"name"`
+	Type      string    `json:"type"`
+	Policies  []string  `json:"policies"`
+	Members   int       `json:"members"`
+	Subgroups int       `json:"subgroups"`
+	Alias     *aliasRow `json:"alias"`
+	Inherited bool      `json:"inherited,omitempty"`
+}
+
+type aliasRow struct {
+	ID            string `json:"id"`
+	Name          string `json:"name"`
+	MountAccessor string `json:"mount_accessor"`
+	MountPath     string `json:"mount_path"`
+}
+
+// mountPaths holds the paths of the login methods by their accessors.
+type mountPaths map[string]string
+
+func readMountPaths(m *fsm.Machine) mountPaths {
+	paths := mountPaths{}
+	for _, mt := range m.MountTable().All() {
+		paths[mt.Accessor] = mt.Path
+	}
+	return paths
+}
+
+func (p mountPaths) entityRow(e *identity.Entity) entityRow {
+	row := entityRow{
+		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit, LastLogin: optionalTime(e.LastLogin),
+		Policies: wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{},
+	}
+	for a := range e.Aliases.All {
+		row.Aliases = append(row.Aliases, aliasRow{a.ID.String(), a.Name, a.Mount, p[a.Mount]})
+	}
+	return row
+}
+
+func (p mountPaths) groupRow(s *identity.Store, g *identity.Group) groupRow {
+	row := groupRow{
+		ID: g.ID.String(), Name: g.Name, Type: "internal", Policies: wire.OrEmpty(g.Policies),
+		Members: s.MemberCount(g), Subgroups: s.SubgroupCount(g),
+	}
+	if g.External {
+		row.Type = "external"
+	}
+	if a := g.Alias; a != nil {
+		row.Alias = &aliasRow{a.ID.String(), a.Name, a.Mount, p[a.Mount]}
+	}
+	return row
+}
+
+func optionalTime(t token.Instant) *time.Time {
+	if t == 0 {
+		return nil
+	}
+	return new(t.Time())
+}

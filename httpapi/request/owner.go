@@ -1,0 +1,51 @@
+package request
+
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Owner returns the present owner of the tokens that store an entity ID. It must not be called
+// inside Store.View.
+func (n *Node) Owner(entity string) (o fsm.Owner) {
+	if entity != "" {
+		n.Store.View(func(m *fsm.Machine) { o = m.Owner(entity) })
+	}
+	return o
+}
+
+// RequireIdentityVersion refuses a feature that needs entities while the upgrade is unfinished.
+func (rq *Context) RequireIdentityVersion(feature string) error {
+	if rq.Node.SupportsVersion(fsm.IdentityVersion) {
+		return nil
+	}
+	return apierror.BadRequest("%s needs cluster version %d: finish the upgrade of all servers first", feature, fsm.IdentityVersion)
+}
+
+// UnknownOwners returns the conditions of a filter that name no entity or group.
+func (n *Node) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
+	if f.ReadsOwners() {
+		n.Store.View(func(m *fsm.Machine) { unknown = m.UnknownOwners(f) })
+	}
+	return unknown
+}
+
+// checkOwners warns of a misspelled owner or group. It refuses a write that negates one, because
+// `owner != "amyy"` selects every token.
+func (rq *Context) checkOwners(f *filter.Filter) error {
+	if !f.ReadsOwners() {
+		return nil
+	}
+	if err := rq.RequireIdentityVersion("a filter on owner or group"); err != nil {
+		return err
+	}
+	for _, c := range rq.Node.UnknownOwners(f) {
+		if rq.Op == acl.Update && f.Negates(c) {
+			return apierror.BadRequest("invalid filter: no %s has the name or ID %.64q, so its negation would hold for every token", c.Name, c.Value)
+		}
+		rq.Warn("no %s has the name or ID %.64q", c.Name, c.Value)
+	}
+	return nil
+}
