@@ -50,6 +50,43 @@ var descriptions = map[string]string{
 	"kv wait": "Wait until the current version of a secret is not the one in -after-version, and print it like `grove kv get`. " +
 		"The command needs only the right to read the secret. It fails if the secret is erased or the token ends.",
 
+	"identity alias add": "Make an account at a login method an alias of an entity, so that its logins belong to that entity. " +
+		"If the account has an entity already, merge the two instead, which also takes its tokens along.",
+	"identity alias create": "Create an entity with one alias, for an account that has not logged in since entities were introduced. " +
+		"The entity owns the tokens that the account still has from an earlier release, so it can be disabled and offboarded.",
+	"identity alias list":   "List the aliases of an entity with their login methods.",
+	"identity alias remove": "Remove an alias. The tokens of its earlier logins stay with the entity, and its next login creates a new entity.",
+	"identity disable": "Disable an entity. " +
+		"Every node then refuses its tokens and its logins. " +
+		"The tokens are not revoked, and work again when the entity is enabled.",
+	"identity enable":        "Enable a disabled entity, so that its remaining tokens and its logins work again.",
+	"identity entity create": "Create an entity. Logins belong to it once it has an alias.",
+	"identity entity delete": "Delete an entity with its aliases. " +
+		"This neither revokes its tokens nor prevents a new login: for that, use `grove identity offboard -disable`.",
+	"identity entity list":   "List entities by name, with their aliases and last logins.",
+	"identity entity read":   "Show the stored fields of an entity.",
+	"identity entity update": "Rename an entity, or change its policies or metadata. The change applies at once to its tokens.",
+	"identity group add":     "Add entities, or with -subgroups other groups, to an internal group. Their tokens get its policies at once.",
+	"identity group create": "Create a group. " +
+		"An internal group has the members that you add. " +
+		"An external group has those that a login method reports, once `grove identity group link` has connected it.",
+	"identity group delete": "Delete a group. The tokens of its members lose its policies at once.",
+	"identity group link": "Connect an external group with a group of a login method, such as a group of a directory or a team of GitHub. " +
+		"Each login then updates its membership.",
+	"identity group list":   "List groups by name, with their policies and numbers of members.",
+	"identity group read":   "Show the stored fields of a group.",
+	"identity group remove": "Remove entities, or with -subgroups other groups, from an internal group. Their tokens lose its policies at once.",
+	"identity group unlink": "Disconnect an external group from its login method. The group loses its members.",
+	"identity group update": "Rename a group, or change its policies or metadata. The change applies at once to the tokens of its members.",
+	"identity lookup":       "Show the entity that an account at a login method belongs to.",
+	"identity merge":        "Merge entities into another one, which takes over their aliases, groups and tokens. Their policies and metadata are lost.",
+	"identity offboard": "Revoke all tokens of an entity, from every login method, with their descendants and leases, in one step. " +
+		"With -disable, the same step prevents new logins. " +
+		"Without -yes, the command shows the effect and asks first.",
+	"identity prune": "Delete the entities that a login has created, that nobody has changed, and that have neither a live token nor a recent login. " +
+		"Without -yes, the command shows the effect and asks first.",
+	"identity show": "Show an entity with its aliases and groups, and its tokens, trees and leases from all login methods.",
+
 	"lease lookup": "Show when a lease was issued, when it ends, and whether it can be renewed.",
 	"lease renew":  "Extend a lease. The new lifetime counts from now, and cannot exceed the maximum of the lease's role or mount.",
 	"lease revoke": "Revoke a lease. With -prefix, revoke all leases and tokens that were issued at or below a path. " +

@@ -98,6 +98,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 			newPolicyWrite(env),
 			newPolicyDelete(env),
 			newPolicyFmt(env)),
+		newIdentity(env),
 		group("auth", "List, enable, tune, move and disable login methods",
 			newMountList(env, authClass),
 			newMountEnable(env, authClass),

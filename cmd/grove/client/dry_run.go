@@ -38,15 +38,14 @@ func (c *Client) DryRunUpload(ctx context.Context, path string, body func() (io.
 // preview calls send with a client whose requests only a server with dry runs accepts. done names
 // the effect of the real request for error messages.
 func (c *Client) preview(ctx context.Context, done string, send func(*Client) (*Response, error)) (*Response, error) {
-	preview := *c
-	preview.idempotencyKey, preview.WrapTTL = "", "" // both belong to the real request
+	preview := c.ForPreparation()
 	if err := preview.checkIsGrove(ctx, done); err != nil {
 		return nil, err
 	}
 	preview.header = http.Header{}
 	maps.Copy(preview.header, c.header)
 	preview.header.Set(consistencyHeader, "dry-run")
-	a, err := send(&preview)
+	a, err := send(preview)
 	switch {
 	case isRefusal(err) && (strings.Contains(err.Error(), consistencyHeader) || strings.Contains(err.Error(), "the consistency dry-run")):
 		return nil, process.Exit(2, fmt.Errorf("this server is too old for a dry run: upgrade it; nothing was %s", done))
@@ -68,4 +67,12 @@ func (c *Client) checkIsGrove(ctx context.Context, done string) error {
 		return fmt.Errorf("a dry run needs a Grove server; nothing was %s: %w", done, err)
 	}
 	return err
+}
+
+// ForPreparation returns a client for the requests that precede the one which a command is about.
+// The idempotency key and the response wrapping belong to that request only.
+func (c *Client) ForPreparation() *Client {
+	plain := *c
+	plain.idempotencyKey, plain.WrapTTL = "", ""
+	return &plain
 }

@@ -1,4 +1,4 @@
-// Package view lays out token lists, revocation reports, locks and events for people. Its types
+// Package view lays out tokens, entities, revocation reports, locks and events for people. Its types
 // decode the API's responses. It does no I/O; a width of 0 means that lines may have any length.
 package view
 

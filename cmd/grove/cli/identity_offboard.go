@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/view"
+)
+
+const ownersPath = "sys/grove/entities/"
+
+var errNoTerminal = errors.New("cannot ask for confirmation without a terminal: preview with -dry-run, and proceed with -yes")
+
+func newIdentityShow(env *process.Env) *cobra.Command {
+	return clientCommand(env, "show ENTITY", "Show the tokens, trees and leases of an entity", cobra.ExactArgs(1), func(s *session, args []string) error {
+		id, err := s.findIdentityID(entityKind, args[0])
+		if err != nil {
+			return err
+		}
+		a, err := s.get("reading the entity", ownersPath+id)
+		if err != nil {
+			return err
+		}
+		if !s.print.ForHumans() {
+			return s.print.Response(a)
+		}
+		var h view.Holdings
+		if err := a.DecodeData(&h); err != nil {
+			return err
+		}
+		summary := fmt.Sprintf("%s in %s, and %s", pluralize(h.Tokens, "token"), pluralize(h.Trees, "tree"), pluralize(h.Leases, "lease"))
+		return s.print.Lines(append(h.Tables(time.Now(), s.print.Width), output.Line{Text: summary, Style: output.Bold})...)
+	})
+}
+
+// offboardFlags are the flags of `grove identity offboard`.
+type offboardFlags struct {
+	disable, dryRun, yes bool
+	expect               int
+	changed              func(flag string) bool
+}
+
+func newIdentityOffboard(env *process.Env) *cobra.Command {
+	f := &offboardFlags{}
+	c := clientCommand(env, "offboard ENTITY", "Revoke all tokens and leases of an entity", cobra.ExactArgs(1), f.run)
+	fl := c.Flags()
+	fl.BoolVar(&f.disable, "disable", false, "also disable the entity, so that it cannot log in again")
+	fl.BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
+	fl.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	fl.IntVar(&f.expect, "expect", 0, "with -yes: do nothing unless exactly this number of tokens would end")
+	f.changed = fl.Changed
+	return c
+}
+
+func (f *offboardFlags) run(s *session, args []string) error {
+	switch {
+	case f.changed("expect") && !f.yes:
+		return errors.New("-expect needs -yes")
+	case !f.dryRun && !f.yes && !s.canConfirm():
+		return errNoTerminal
+	}
+	id, err := s.findIdentityID(entityKind, args[0])
+	if err != nil {
+		return err
+	}
+	path, body := ownersPath+id+"/offboard", map[string]any{"disable": f.disable}
+	if f.changed("expect") {
+		body["expect"] = f.expect
+	}
+	if f.dryRun || !f.yes {
+		preview, err := s.preview(path, body, !f.dryRun, f.print)
+		if err != nil || f.dryRun {
+			return err
+		}
+		if !s.confirm("Offboard " + output.SingleLine(args[0]) + "?") {
+			return errors.New("nothing was changed")
+		}
+		body["expect"] = preview.Data()["tokens"]
+	}
+	a, err := s.put("offboarding the entity", path, body)
+	if err != nil {
+		return err
+	}
+	return f.print(s.print, a)
+}
+
+// preview prints a dry run. If it belongs to a question, it goes to standard error, so that it is
+// visible when the output is redirected.
+func (s *session) preview(path string, body map[string]any, beforeQuestion bool, show func(*output.Printer, *client.Response) error) (*client.Response, error) {
+	a, err := s.client.DryRun(s.ctx, path, body)
+	if err != nil {
+		return nil, err
+	}
+	p := s.print
+	if beforeQuestion {
+		terminal := *s.env
+		terminal.Stdout = terminal.Stderr
+		if p, err = output.NewPrinter(&terminal, "table", ""); err != nil {
+			return nil, err
+		}
+	}
+	return a, errors.Join(show(p, a), p.Warnings(a.Fields))
+}
+
+func (f *offboardFlags) print(p *output.Printer, a *client.Response) error {
+	if !p.ForHumans() {
+		return p.Response(a)
+	}
+	var r view.Report
+	if err := a.DecodeData(&r); err != nil {
+		return err
+	}
+	effect := pluralize(r.Tokens, "token") + " and " + pluralize(r.Leases, "lease")
+	if !r.DryRun {
+		if f.disable {
+			effect += ", and disabled the entity"
+		}
+		return p.Lines(output.Line{Text: "Success! Revoked " + effect})
+	}
+	if f.disable {
+		effect += ", and disable the entity"
+	}
+	return p.Lines(append(r.Tables(time.Now(), p.Width), output.Line{Text: "Would revoke " + effect, Style: output.Bold})...)
+}

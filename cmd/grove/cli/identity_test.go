@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/httpapi/apitest"
+)
+
+// TestIdentityCommands runs a script. A line with the mark "!" must fail.
+func TestIdentityCommands(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewLockServer(t)
+	for _, method := range []string{"staff", "lab"} {
+		s.CreateBob(method)
+		s.Login(method, "pw").Want(200)
+	}
+	server := httptest.NewServer(s.Handler)
+	defer server.Close()
+	vars := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": apitest.RootID}
+	for line := range strings.Lines(`entity update staff:bob -name=../bob -metadata=a=1 -metadata=b=2 -policy=p → Updated entity: ../bob
+entity update ../bob -name=bob -metadata=a= -policy= → Updated entity: bob
+entity read bob -field=metadata → map[b:2]
+entity read bob -field=policies → []
+!entity update bob → one of the flags
+!entity create BOB → exists already
+!entity read amy → No entity has the name, ID or alias "amy"
+!entity read ldap:amy → No login method has the path "ldap"
+entity create amy → id
+!alias add amy lab bob → belongs to the entity
+alias add amy auth/lab/ amy → Added alias
+alias list amy → auth/lab/
+lookup lab amy -field=name → amy
+alias remove lab amy → Removed alias lab:amy from amy
+!lookup lab amy → No entity has the alias
+alias create lab carol → canonical_id
+!alias create lab carol → exists already
+merge lab:bob -into=bob → Merged lab:bob into bob
+entity list -search=bob → staff:bob
+entity list -limit=1 → 1 of 3 entities. For more, add -all or -after="amy"
+entity list -all -format=json → "count": 3
+group create shop -policy=p → id
+group create team → id
+group add shop team -subgroups → has 1 subgroup (before: 0)
+group add team bob amy bob → has 2 members
+group remove team amy → has 1 member (before: 2)
+entity list -group=shop -limit=0 → 1 entity
+group list -entity=bob → shop
+group create ext -external → id
+!group add ext bob → is external
+group link ext lab devs → Linked
+group link ext lab ops → Linked
+group list -search=ops → external (lab:ops)
+group unlink lab:ops → Unlinked group: ext
+!group unlink ext → not linked
+group delete ext → Deleted group: ext
+show bob → 2 tokens in 2 trees, and 0 leases
+disable bob → Disabled
+show bob → bob (disabled)
+enable bob → Enabled
+!offboard bob → without a terminal
+!offboard bob -yes -expect=1 → 409
+offboard bob -dry-run → its user can log in again
+offboard bob -disable -dry-run → Would revoke 2 tokens and 0 leases, and disable the entity
+offboard bob -disable -yes -idempotency-key=k → Revoked 2 tokens and 0 leases, and disabled the entity
+group remove team bob → has 0 members
+entity delete bob → Deleted entity: bob
+!prune -yes → -unused-for is needed
+!prune -unused-for=90d -method= -yes → No login method
+prune -unused-for=90d -method=lab -dry-run → Would delete 0 entities
+prune -unused-for=90d -yes → Deleted 0 entities`) {
+		command, want, _ := strings.Cut(strings.TrimSpace(line), " → ")
+		command, fails := strings.CutPrefix(command, "!")
+		r := runCLI(t.Context(), vars, "", strings.Fields("identity "+command)...)
+		if (r.code != 0) != fails || !strings.Contains(r.out+r.errOut, want) {
+			t.Errorf("%s: got %+v, want failure %v and %q", command, r, fails, want)
+		}
+	}
+}
