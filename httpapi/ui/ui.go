@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/httpapi/ui/backups"
+	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/overview"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/ui/policies"
@@ -29,6 +30,7 @@ func families() []page.Family {
 		overview.Family(),
 		tokenui.Family(),
 		secrets.Family(),
+		identityui.Family(),
 		policies.Family(),
 		settings.Family(),
 		backups.Family(),

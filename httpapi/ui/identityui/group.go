@@ -1,0 +1,96 @@
+package identityui
+
+import (
+	"net/url"
+	"slices"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+// groupPage is the content of the page of a group.
+type groupPage struct {
+	*object
+	Entities, Children, Parents listing
+	Methods                     []alias
+	Can                         struct{ Edit, Delete, Alias, Search bool }
+	Form                        url.Values // of a refused change
+	Err                         error
+}
+
+// EditsMembers reports whether the page offers to add and remove members.
+func (p *groupPage) EditsMembers() bool { return p.Can.Edit && !p.External() }
+
+func showGroup(c *page.Context) error {
+	g, err := groups.read(c)
+	if err != nil {
+		return err
+	}
+	return renderGroup(c, g, nil)
+}
+
+func renderGroup(c *page.Context, g *object, refusal error) (err error) {
+	p := &groupPage{object: g, Form: c.Request.PostForm, Err: refusal}
+	path := groups.path(g.ID).String()
+	can := c.CanEach(page.Need(path, "update"), page.Need(path, "delete"), page.Need(groups.aliasPath(), "update"), needTokens)
+	p.Can.Edit, p.Can.Delete, p.Can.Alias, p.Can.Search = can[0], can[1], can[2], can[3]
+	if p.Can.Alias && g.External() && g.Alias.ID == "" {
+		p.Methods = loginMethods(c)
+	}
+	if p.Entities, err = entities.searchRelated(c, url.Values{"group": {g.ID}, "search": searchText(c)}, "after"); err != nil {
+		return err
+	}
+	if p.Children, err = groups.searchRelated(c, url.Values{"parent": {g.ID}}, "subgroups"); err != nil {
+		return err
+	}
+	if p.Parents, err = groups.searchRelated(c, url.Values{"subgroup": {g.ID}}, "parents"); err != nil {
+		return err
+	}
+	return c.Render(page.View{Template: "group", Title: g.Name, Crumbs: groups.crumbs(nil), Data: p, Status: page.Status(refusal), Assets: assets})
+}
+
+// changeGroup receives the small forms on the page of a group.
+func changeGroup(c *page.Context) error {
+	g, err := groups.read(c)
+	if err != nil {
+		return err
+	}
+	var done string
+	switch action := c.Form("action"); action {
+	case "add-entity":
+		done, err = "Added the member.", entities.addMember(c, g, g.MemberEntityIDs)
+	case "add-group":
+		done, err = "Added the subgroup.", groups.addMember(c, g, g.MemberGroupIDs)
+	case "remove-entity":
+		done, err = "Removed the member.", entities.writeMembers(c, g, without(g.MemberEntityIDs, c.Form("id")))
+	case "remove-group":
+		done, err = "Removed the subgroup.", groups.writeMembers(c, g, without(g.MemberGroupIDs, c.Form("id")))
+	case "add-alias":
+		done, err = "Linked the group. Users become members at their next login.", groups.addAlias(c, g)
+	case "remove-alias":
+		done, err = "Unlinked the group.", groups.removeAlias(c, g.Alias.ID)
+	default:
+		err = errUnknownAction
+	}
+	if err != nil {
+		return renderGroup(c, g, err)
+	}
+	return c.RedirectWithFlash(groups.URL+"/"+g.ID, done)
+}
+
+// without returns a copy of ids that lacks one of them. It is not nil, which the API would ignore.
+func without(ids []string, id string) []string {
+	return slices.DeleteFunc(append([]string{}, ids...), func(other string) bool { return other == id })
+}
+
+func (k kind) addMember(c *page.Context, g *object, members []string) error {
+	member, err := k.find(c, c.Form(k.Noun))
+	if err != nil {
+		return err
+	}
+	return k.writeMembers(c, g, append(without(members, member.ID), member.ID))
+}
+
+// writeMembers replaces the members of this kind.
+func (k kind) writeMembers(c *page.Context, g *object, ids []string) error {
+	return c.Write(groups.path(g.ID), map[string][]string{"member_" + k.Noun + "_ids": ids}, nil)
+}

@@ -1,0 +1,133 @@
+// Package identityui has the pages of entities and groups.
+//
+// Contract: lists and members are searched and paged by the API, so a page has the same size for
+// any number of entities. Addresses hold IDs, which survive a change of name.
+package identityui
+
+import (
+	"embed"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+var assets = []string{"identity.css"}
+
+// kind describes entities or groups to the pages that serve both.
+type kind struct {
+	Noun  string // as in the paths of the API
+	Title string // of the list
+	URL   string // of the list
+}
+
+var (
+	entities = kind{"entity", "Entities", "/ui/entities"}
+	groups   = kind{"group", "Groups", "/ui/groups"}
+)
+
+func (k kind) path(id string) page.APIPath { return page.Path("identity/"+k.Noun+"/id", id) }
+func (k kind) searchPath() string          { return "identity/search/" + k.Noun }
+func (k kind) createPath() string          { return "identity/" + k.Noun }
+func (k kind) aliasPath() string           { return "identity/" + k.Noun + "-alias" }
+
+// crumbs leads to the list, and to one object if it is given.
+func (k kind) crumbs(o *object) []page.Crumb {
+	crumbs := []page.Crumb{{Label: k.Title, URL: k.URL}}
+	if o != nil {
+		crumbs = append(crumbs, page.Crumb{Label: o.Name, URL: k.URL + "/" + o.ID})
+	}
+	return crumbs
+}
+
+var (
+	needTokens = page.Need("sys/grove/tokens", "read", "sudo")
+	needPrune  = page.Need(ownersPath+"/prune", "update", "sudo")
+)
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	const entity, group = "/ui/entities/{id}", "/ui/groups/{id}"
+	return page.Family{
+		Name: "identity", Files: files,
+		Funcs: map[string]any{"filter": func(field, id string) string { return fmt.Sprintf("%s == %q", field, id) }},
+		Links: []page.Link{
+			{Group: "Access", Label: entities.Title, URL: entities.URL, Icon: "entity", Needs: page.Need(entities.searchPath(), "read")},
+			{Group: "Access", Label: groups.Title, URL: groups.URL, Icon: "group", Needs: page.Need(groups.searchPath(), "read")},
+		},
+		Routes: slices.Concat(
+			entities.routes(), groups.routes(),
+			form(entities.URL+"/prune", prune),
+			form(entity+"/offboard", offboard),
+			form(entity+"/merge", merge),
+			[]page.Route{
+				{Pattern: "GET " + entity, Handle: showEntity},
+				{Pattern: "POST " + entity, Handle: changeEntity},
+				{Pattern: "GET " + group, Handle: showGroup},
+				{Pattern: "POST " + group, Handle: changeGroup},
+			}),
+	}
+}
+
+func (k kind) routes() []page.Route {
+	return slices.Concat(
+		[]page.Route{{Pattern: "GET " + k.URL, Handle: k.showList}},
+		form(k.URL+"/new", k.create),
+		form(k.URL+"/{id}/edit", k.edit),
+		form(k.URL+"/{id}/delete", k.delete))
+}
+
+// form returns the routes of a handler that shows a form and receives it.
+func form(url string, handle func(*page.Context) error) []page.Route {
+	return []page.Route{{Pattern: "GET " + url, Handle: handle}, {Pattern: "POST " + url, Handle: handle}}
+}
+
+func isPosted(c *page.Context) bool { return c.Request.Method == http.MethodPost }
+
+var idPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// read returns the object that the address names.
+func (k kind) read(c *page.Context) (*object, error) {
+	o := new(object)
+	err := c.Read(k.path(c.Request.PathValue("id")), nil, o)
+	if page.Status(err) == http.StatusNotFound {
+		return nil, page.Errorf(http.StatusNotFound, "No %s has this ID.", k.Noun)
+	}
+	return o, err
+}
+
+// lookUp returns the object that the criteria select. Its ID is empty if there is none.
+func (k kind) lookUp(c *page.Context, criteria map[string]string) (*object, error) {
+	o := new(object)
+	return o, c.Write(page.Path("identity/lookup/"+k.Noun), criteria, o)
+}
+
+// find returns the object with the name or ID that a user has entered.
+func (k kind) find(c *page.Context, text string) (*object, error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return nil, page.Errorf(http.StatusBadRequest, "Enter the name or the ID of the %s.", k.Noun)
+	}
+	by := "name"
+	if idPattern.MatchString(text) {
+		by = "id"
+	}
+	o, err := k.lookUp(c, map[string]string{by: text})
+	if err == nil && o.ID == "" {
+		return nil, page.Errorf(http.StatusBadRequest, "No %s has the name or ID %q.", k.Noun, text)
+	}
+	return o, err
+}
+
+// optional separates the error of a part that the user may not read from those that fail a page.
+func optional(err error) (denied, failure error) {
+	if page.Status(err) == http.StatusForbidden {
+		return err, nil
+	}
+	return nil, err
+}

@@ -1,0 +1,65 @@
+package identityui
+
+import (
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+const pageSize = 50
+
+// listing is one page of a search.
+type listing struct {
+	Search           string
+	Entities, Groups []object
+	Count            int
+	Next             string
+	// FirstURL and NextURL lead to other pages. They are empty if there is none.
+	FirstURL, NextURL string
+	Denied            error // the user may not search
+}
+
+// Shown returns the number of rows.
+func (l *listing) Shown() int { return len(l.Entities) + len(l.Groups) }
+
+// search reads a page of the objects that the query selects. The address of the page holds the
+// position in the parameter cursor.
+func (k kind) search(c *page.Context, query url.Values, cursor string) (l listing, err error) {
+	query.Set("limit", strconv.Itoa(pageSize))
+	query.Set("after", c.Query(cursor))
+	if err := c.Read(page.Path(k.searchPath()), query, &l); err != nil {
+		return l, err
+	}
+	address := c.Request.URL.Query()
+	if address.Del(cursor); c.Query(cursor) != "" {
+		l.FirstURL = "?" + address.Encode()
+	}
+	if address.Set(cursor, l.Next); l.Next != "" {
+		l.NextURL = "?" + address.Encode()
+	}
+	l.Search = query.Get("search")
+	return l, nil
+}
+
+// searchRelated is search for a part of a page, which stays empty if the user may not search.
+func (k kind) searchRelated(c *page.Context, query url.Values, cursor string) (l listing, err error) {
+	l, err = k.search(c, query, cursor)
+	l.Denied, err = optional(err)
+	return l, err
+}
+
+func searchText(c *page.Context) []string { return []string{strings.TrimSpace(c.Query("search"))} }
+
+func (k kind) showList(c *page.Context) error {
+	l, err := k.search(c, url.Values{"search": searchText(c)}, "after")
+	if err != nil {
+		return err
+	}
+	can := c.CanEach(page.Need(k.createPath(), "update"), needPrune)
+	return c.Render(page.View{Template: strings.ToLower(k.Title), Title: k.Title, Assets: assets, Data: struct {
+		Listing             *listing
+		CanCreate, CanPrune bool
+	}{&l, can[0], can[1]}})
+}

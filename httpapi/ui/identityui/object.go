@@ -1,0 +1,46 @@
+package identityui
+
+import (
+	"cmp"
+	"strings"
+	"time"
+)
+
+// object is an entity or a group, as a read or a search describes it.
+type object struct {
+	ID, Name string
+	Policies []string
+	Metadata map[string]string
+	Created  time.Time `json:"creation_time"`
+
+	// These fields belong to an entity.
+	Disabled, Implicit bool
+	LastLogin          *time.Time `json:"last_login_time"`
+	Aliases            []alias
+	MergedIDs          []string `json:"merged_entity_ids"`
+
+	// These fields belong to a group. A search has the numbers of members, and a read their IDs.
+	Type               string
+	Alias              alias
+	Members, Subgroups int
+	MemberEntityIDs    []string `json:"member_entity_ids"`
+	MemberGroupIDs     []string `json:"member_group_ids"`
+
+	// Inherited is set in a search by membership if that exists only through a subgroup.
+	Inherited bool
+}
+
+// External reports whether a login method decides about the members of a group.
+func (o *object) External() bool { return o.Type == "external" }
+
+// alias is an account or a group at a login method.
+type alias struct {
+	ID, Name      string
+	MountAccessor string `json:"mount_accessor"`
+	MountPath     string `json:"mount_path"`
+}
+
+// Method returns the path of the login method, or its accessor if it was disabled.
+func (a alias) Method() string {
+	return cmp.Or(strings.TrimSuffix(strings.TrimPrefix(a.MountPath, "auth/"), "/"), a.MountAccessor)
+}
