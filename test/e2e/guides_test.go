@@ -13,6 +13,7 @@ func TestGuides(t *testing.T) {
 		"docs/tokens.md":          nil,
 		"docs/policies.md":        nil,
 		"docs/authentication.md":  nil,
+		"docs/identity.md":        {"openssl"},
 		"docs/login/userpass.md":  {"openssl"},
 		"docs/login/approle.md":   nil,
 		"docs/kv.md":              {"openssl"},
