@@ -108,6 +108,9 @@ sections:
       tls_client_ca_file: A PEM file with the authorities of such client certificates.
       tls_disable_client_certs: Keeps the listener from asking for a client certificate, so that
         browsers do not prompt their users. The certificate login method then cannot be used.
+      tls_auto_reload: Reads the certificate, its key and `tls_client_ca_file` again when they
+        change, without SIGHUP.
+      tls_auto_reload_interval: (default 30s) The interval at which it looks for such a change.
       http_read_header_timeout: (default 10s) The time within which a client must send the headers
         of a request.
       http_read_timeout: (default 60s) The time within which it must send the whole request.

@@ -81,6 +81,8 @@ type tlsBlock struct {
 	CipherSuites            []string
 	ClientCAFile            string
 	RequireClient, NoClient bool
+	AutoReload              bool
+	AutoReloadInterval      time.Duration // 0: defaultReloadInterval
 }
 
 // timeouts are a listener's HTTP timeouts. Zero selects the default.

@@ -38,7 +38,7 @@ var (
 		"require_request_header", "profiling", "inflight_requests_logging", "custom_response_headers", "redact_version",
 		"redact_addresses", "redact_cluster_name", "disable_replication_status_endpoints", "disable_request_limiter", "chroot_namespace",
 		"purpose", "role", "type", "agent_api", "proxy_api", "socket_mode", "socket_user", "socket_group",
-		"tls_auto_reload", "tls_auto_reload_interval", "tls_key_exchange_preferences",
+		"tls_key_exchange_preferences",
 	}
 	ignoredStorage = []string{
 		"max_entry_size", "max_mount_and_namespace_table_entry_size",
@@ -97,6 +97,7 @@ func (l *listenerBlock) decoder(warnings *[]string) *decoder {
 		"tls_min_version": &l.TLS.MinVersion, "tls_max_version": &l.TLS.MaxVersion, "tls_cipher_suites": &l.TLS.CipherSuites,
 		"tls_client_ca_file": &l.TLS.ClientCAFile, "tls_require_and_verify_client_cert": &l.TLS.RequireClient,
 		"tls_disable_client_certs": &l.TLS.NoClient,
+		"tls_auto_reload":          &l.TLS.AutoReload, "tls_auto_reload_interval": &l.TLS.AutoReloadInterval,
 		"http_read_header_timeout": &l.Timeouts.ReadHeader, "http_read_timeout": &l.Timeouts.Read,
 		"http_write_timeout": &l.Timeouts.Write, "http_idle_timeout": &l.Timeouts.Idle,
 		"max_connections": &l.Connections.Total, "max_connections_per_client": &l.Connections.PerClient,

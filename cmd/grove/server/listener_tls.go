@@ -59,6 +59,7 @@ func cipherSuites(names []string) ([]uint16, error) {
 // listenerTLS is a listener's TLS configuration, which can be reloaded while in use.
 type listenerTLS struct {
 	options tlsBlock
+	opened  fileDigests // taken before the first load
 	current atomic.Pointer[tls.Config]
 }
 
@@ -112,6 +113,6 @@ func (t *tlsBlock) open() (*listenerTLS, error) {
 	if t.Disable {
 		return nil, nil
 	}
-	l := &listenerTLS{options: *t}
+	l := &listenerTLS{options: *t, opened: t.digests()}
 	return l, l.load()
 }

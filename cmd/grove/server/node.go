@@ -69,6 +69,9 @@ func startNode(c nodeConfig) (*instance, error) {
 	for i, l := range ls {
 		in.serve(l, handler, c.listeners[i])
 	}
+	for _, l := range in.tlsListeners {
+		in.running.Go(func() { l.reloadWhenChanged(in.done, in.log) })
+	}
 	in.running.Go(in.watchFailure)
 	in.running.Go(in.syncAuditDevices)
 	in.running.Go(in.recordDeaths)
@@ -145,11 +148,7 @@ func (in *instance) watchFailure() {
 func (in *instance) reload() {
 	in.auditBroker.Reopen()
 	for _, l := range in.tlsListeners {
-		if err := l.load(); err != nil {
-			in.log.Error("cannot reload certificates, keeping the current ones", "error", err)
-			continue
-		}
-		in.log.Info("reloaded certificate and client CAs", "file", l.options.CertFile)
+		l.reload(in.log)
 	}
 }
 

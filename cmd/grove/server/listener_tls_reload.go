@@ -1,0 +1,54 @@
+package server
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"os"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+const defaultReloadInterval = 30 * time.Second
+
+// fileDigests identifies the content of a listener's certificate, key and client CAs. Times of
+// modification would not do: Kubernetes replaces a symbolic link, and copies can keep the old time.
+type fileDigests [3][sha256.Size]byte
+
+func (t *tlsBlock) digests() (d fileDigests) {
+	for i, path := range []string{t.CertFile, t.KeyFile, t.ClientCAFile} {
+		content, _ := os.ReadFile(path) // load reports a missing file
+		d[i] = sha256.Sum256(content)
+	}
+	return d
+}
+
+// reloadWhenChanged implements tls_auto_reload until done is closed. Files that cannot be loaded,
+// such as a new certificate with the old key, are reported once and tried again when they change.
+func (l *listenerTLS) reloadWhenChanged(done <-chan struct{}, log hclog.Logger) {
+	if !l.options.AutoReload {
+		return
+	}
+	ticker := time.NewTicker(cmp.Or(max(l.options.AutoReloadInterval, 0), defaultReloadInterval))
+	defer ticker.Stop()
+	for seen := l.opened; ; {
+		select {
+		case <-done:
+			return
+		case <-ticker.C:
+		}
+		if now := l.options.digests(); now != seen {
+			seen = now
+			l.reload(log)
+		}
+	}
+}
+
+// reload loads the files again and logs the outcome.
+func (l *listenerTLS) reload(log hclog.Logger) {
+	if err := l.load(); err != nil {
+		log.Error("cannot reload certificates, keeping the current ones", "error", err)
+		return
+	}
+	log.Info("reloaded certificate and client CAs", "file", l.options.CertFile)
+}
