@@ -1,0 +1,97 @@
+# Alert rules for Prometheus. They take all nodes with one value of the label "job" for one cluster.
+groups:
+  - name: grove
+    rules:
+      - alert: GroveNoLeader
+        expr: max by (job) (grove_raft_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no leader and serves no requests."
+          description: Start a majority of the voters, and check the network between them.
+      - alert: GroveNodeDown
+        # The second part selects the targets that are nodes of Grove.
+        expr: up == 0 and on (job) max_over_time(grove_build_info[1d])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer the scrapes of Prometheus."
+          description: Check the node's log, and the token with which Prometheus reads the metrics.
+      - alert: GroveSealed
+        expr: grove_sealed == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} waits for its key service."
+          description: The command grove status shows the reason. Do not restart the other nodes meanwhile.
+      - alert: GroveNodeBehind
+        expr: grove_state_age_seconds > 30
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot confirm that its state is current."
+          description: The node is cut off from the leader, or too slow to apply the log.
+      - alert: GroveUnstableLeader
+        expr: max by (job) (changes(grove_raft_term[15m])) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} keeps electing leaders."
+          description: Check disks, processors and the network, or raise performance_multiplier.
+      - alert: GroveServerErrors
+        expr: >-
+          sum by (job) (rate(grove_http_request_duration_seconds_count{code=~"50[034]"}[5m]))
+          / sum by (job) (rate(grove_http_request_duration_seconds_count[5m])) > 0.02
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail."
+          description: The errors in the responses and in the log of the nodes name the cause.
+      - alert: GroveAuditFailures
+        expr: increase(grove_audit_failures_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The audit device {{ $labels.device }} fails on {{ $labels.instance }}."
+          description: Requests are refused while no device works. Check its disk or its receiver.
+      - alert: GroveMemoryBudgetNearlyFull
+        expr: max by (job) (grove_memory_used_bytes / (grove_memory_budget_bytes > 0)) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its memory budget."
+          description: A full cluster refuses new tokens and secrets. Revoke some, or add memory.
+      - alert: GroveNoRecentBackup
+        expr: max by (job) (grove_build_info) unless min by (job) (grove_backup_age_seconds) < 26 * 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has no backup of the last day."
+          description: Create a schedule of snapshots, or read the last error of the existing one.
+      - alert: GroveCertificateExpires
+        # Nodes renew the certificates of their links by themselves.
+        expr: grove_certificate_expiry_timestamp_seconds{certificate!="node"} - time() < 7 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate {{ $labels.certificate }} of {{ $labels.instance }} ends within a week."
+          description: Replace the listener's certificate, or rotate the authority of the cluster.
+      - alert: GroveClockSkew
+        expr: abs(grove_clock_skew_seconds) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from those of the other nodes."
+          description: Tokens expire early or late on this node. Synchronize its clock.
+      - alert: GroveParkedRevocations
+        expr: max by (job) (grove_revocations{state="parked"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has given up revoking {{ $value }} leases."
+          description: Their database users still exist. Mend the cause and retry the revocations.
+      - alert: GroveUpgradeUnfinished
+        expr: max by (job) (grove_max_cluster_version) > max by (job) (grove_cluster_version > 0)
+        for: 1d
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.job }} has run two releases for a day."
+          description: New features and protections start when all nodes are upgraded.

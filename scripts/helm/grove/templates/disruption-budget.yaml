@@ -1,0 +1,12 @@
+{{- if ge (int .Values.replicas) 3 }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "grove.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "grove.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "grove.selector" . | nindent 6 }}
+{{- end }}

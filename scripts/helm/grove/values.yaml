@@ -1,0 +1,80 @@
+# The number of nodes. Three tolerate the loss of one, and five the loss of two. Before you lower
+# it, remove the last nodes with `grove operator raft remove-peer`.
+replicas: 3
+
+image:
+  # Push the image of a release to your own registry, and name it here.
+  repository: grove
+  # By default, the tag is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+clusterDomain: cluster.local
+
+tls:
+  # Without TLS, tokens cross the network in clear. The links between nodes always have TLS.
+  enabled: true
+  # A secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate must cover
+  # NAME.NAMESPACE.svc and *.NAME-internal.NAMESPACE.svc.CLUSTER_DOMAIN. By default, the chart
+  # creates an authority and a certificate for ten years.
+  existingSecret: ""
+  # Further names for the certificate that the chart creates.
+  extraNames: []
+
+clusterKey:
+  # A secret whose entry `key` admits nodes to the cluster. By default, the chart creates one.
+  existingSecret: ""
+
+storage:
+  size: 10Gi
+  # By default, the volumes have the default storage class.
+  className: ""
+
+# The memory budget of the cluster follows from the memory limit.
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+logLevel: info
+
+# More of the server's configuration, such as `seal`, `audit` and `initialize` blocks. It is stored
+# in a ConfigMap, so pass credentials with extraEnv or extraVolumes.
+extraConfig: ""
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+serviceAccount:
+  annotations: {}
+  # Lets the nodes verify tokens for the Kubernetes login method with their own service account.
+  tokenReview: false
+
+# Lets each node label its pod with vault-active, vault-sealed and so on, for existing services that
+# select these labels. The chart's own service does not need them, because every node serves.
+serviceRegistration: false
+
+# With true, no two nodes run on the same machine. With false, that is only preferred.
+spreadStrictly: true
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+podAnnotations: {}
+
+monitoring:
+  # The next two need the Prometheus operator.
+  serviceMonitor: false
+  prometheusRule: false
+  # A ConfigMap with the label grafana_dashboard, which Grafana's sidecar loads.
+  dashboard: false
+  # Labels by which your Prometheus selects the ServiceMonitor and the PrometheusRule.
+  labels: {}
+  # A secret whose entry `token` may read sys/metrics.
+  tokenSecret: ""
+  # Serves sys/metrics without a token, instead. The metrics name policies, roles and paths.
+  unauthenticated: false

@@ -1,0 +1,99 @@
+package helm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/dynamic/fake"
+	"k8s.io/client-go/kubernetes/scheme"
+)
+
+const (
+	chartDir  = "../../scripts/helm/grove"
+	namespace = "tokens"
+)
+
+// release holds the objects of a rendered chart.
+type release []runtime.Object
+
+// secretStore answers the chart's lookups of secrets.
+type secretStore struct{ client dynamic.Interface }
+
+func (s secretStore) GetClientFor(_, _ string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	return s.client.Resource(corev1.SchemeGroupVersion.WithResource("secrets")), true, nil
+}
+
+// tryRender renders the chart with values in YAML, in a cluster that holds the installed objects.
+// An unknown or repeated field in the result is an error.
+func tryRender(name, values string, installed release) (release, error) {
+	types := runtime.NewScheme()
+	for _, add := range []func(*runtime.Scheme) error{scheme.AddToScheme, monitoringv1.AddToScheme} {
+		if err := add(types); err != nil {
+			return nil, err
+		}
+	}
+	chart, err := loader.Load(chartDir)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := common.ReadValues([]byte(values))
+	if err != nil {
+		return nil, err
+	}
+	input, err := util.ToRenderValues(chart, parsed, common.ReleaseOptions{Name: name, Namespace: namespace, IsInstall: installed == nil}, nil)
+	if err != nil {
+		return nil, err
+	}
+	files, err := engine.RenderWithClientProvider(chart, input, secretStore{fake.NewSimpleDynamicClient(types, installed...)})
+	if err != nil {
+		return nil, err
+	}
+	decoder := serializer.NewCodecFactory(types, serializer.EnableStrict).UniversalDeserializer()
+	var r release
+	for file, text := range files {
+		for document := range strings.SplitSeq(text, "\n---\n") {
+			if !strings.HasSuffix(file, ".yaml") || strings.TrimSpace(document) == "" {
+				continue
+			}
+			object, _, err := decoder.Decode([]byte(document), nil, nil)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w\n%s", file, err, document)
+			}
+			r = append(r, object)
+		}
+	}
+	return r, nil
+}
+
+// render renders a first installation with the name "grove".
+func render(t *testing.T, values string) release {
+	t.Helper()
+	r, err := tryRender("grove", values, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// find returns the object of type T with a name.
+func find[T metav1.Object](t *testing.T, r release, name string) (found T) {
+	t.Helper()
+	for _, object := range r {
+		if o, ok := object.(T); ok && o.GetName() == name {
+			return o
+		}
+	}
+	t.Fatalf("the release has no %T named %q", found, name)
+	return found
+}
