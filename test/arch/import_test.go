@@ -153,6 +153,8 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/go-kms-wrapping": {"cmd/grove/keyservice"},
 	// The messages of Cloud KMS, for a server on loopback.
 	"cloud.google.com/go/kms": {"tests"},
+	// They render the chart and decode its objects, in a module of their own.
+	"helm.sh/helm": {"test/helm"}, "k8s.io": {"test/helm"}, "github.com/prometheus-operator": {"test/helm"},
 	// Checks histories for linearizability.
 	"github.com/anishathalye/porcupine": {"tests"},
 	// Lines and a bitmap font for PNG files. None of its decoders is imported.
