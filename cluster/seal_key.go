@@ -21,8 +21,8 @@ import (
 
 // sealKeyService rotates the seal key, and keeps its wrapped form in the replicated state.
 //
-// For a rotation, every member stores the new key as pending. Then one log entry re-encrypts the
-// data keys, and each member that sees it makes the key current. The key travels only over the links
+// For a rotation, every member stores the new key. Then one log entry re-encrypts the data
+// keys, and each member that sees it makes the key current. The key travels only over the links
 // between members: in the log, the old key would have to protect it. A rotation that fails before
 // the entry leaves only unused keys.
 type sealKeyService struct {
@@ -107,6 +107,8 @@ func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKe
 
 // distribute returns when every member has key on its disk.
 func (s *sealKeyService) distribute(ctx context.Context, key seal.Key) error {
+	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
+	defer cancel()
 	for _, sv := range s.raft.Servers() {
 		var err error
 		if string(sv.ID) == s.raft.ID() {
@@ -141,7 +143,7 @@ func (s *sealKeyService) storePending(key []byte) error {
 	if len(key) != seal.KeyLength {
 		return rpc.RefusedError("malformed seal key")
 	}
-	return s.peers.tls.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.WithPending(seal.Key(key)) })
+	return s.peers.tls.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.With(seal.Key(key)) })
 }
 
 // serveFetch returns the seal key with an ID to a member.
@@ -167,12 +169,12 @@ func (s *sealKeyService) followRotation(ctx context.Context) {
 	}
 }
 
-// followRotationStep makes the seal key of the newest data key the current one. A node lacks that
+// followRotationStep makes the seal key of the last rotation the current one. A node lacks that
 // key if it joined during the rotation, or runs on an older copy of its data directory.
 func (s *sealKeyService) followRotationStep(ctx context.Context) error {
 	r, _ := s.ring()
-	keys, id := s.peers.tls.SealKeys(), r.Last().Seal
-	if r.SealKeyRotated == 0 || keys.Current.ID() == id {
+	keys, id := s.peers.tls.SealKeys(), r.SealKey.ID
+	if r.SealKey.Generation <= keys.Generation {
 		return nil
 	}
 	if _, held := keys.Find(id); !held {
@@ -237,10 +239,13 @@ func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine) e
 		return nil // the present keyring stays in a restore of this cluster's snapshot
 	}
 	keys, wrapped := s.peers.tls.SealKeys().Following(present), snapshot.Keyring().Wrapped
+	if keys.Generation < present.SealKey.Generation {
+		return errors.New("this node has not fetched the rotated seal key yet: try again in a moment")
+	}
 	if _, held := keys.Find(wrapped.ID); !held && !wrapped.IsZero() {
 		key, err := s.cfg.Seal.UnwrapSealKey(ctx, wrapped)
 		if err == nil {
-			keys = keys.WithPending(key)
+			keys = keys.With(key)
 		} else if !errors.Is(err, seal.ErrNoService) {
 			return fmt.Errorf("cannot unwrap its seal key: %w", err)
 		}
@@ -258,7 +263,7 @@ func (s *sealKeyService) serveStatus(ctx context.Context, _ []byte) ([]byte, err
 		return nil, err
 	}
 	r, _ := s.ring()
-	return json.Marshal(fsm.SealStatus{KeyID: r.Last().Seal, Rotated: r.SealKeyRotated, WrappedBy: r.Wrapped.Type, Members: s.memberSeals(ctx)})
+	return json.Marshal(fsm.SealStatus{KeyID: r.Last().Seal, Rotated: r.SealKey.Installed, WrappedBy: r.Wrapped.Type, Members: s.memberSeals(ctx)})
 }
 
 // memberSeals asks all members for their seals.

@@ -34,7 +34,8 @@ func (c *RotateSealKey) apply(m *Machine, x *applyContext) Result {
 	next := c.Next
 	next.Installed, next.Cluster = x.at, m.meta.identity.ClusterID
 	r := *m.keys.ring
-	r.Keys, r.Wrapped, r.SealKeyRotated = append(slices.Clone(c.Keys), next), c.Wrapped, x.at
+	r.Keys, r.Wrapped = append(slices.Clone(c.Keys), next), c.Wrapped
+	r.SealKey = keyring.RotatedKey{ID: next.Seal, Generation: r.SealKey.Generation + 1, Installed: x.at}
 	switch {
 	case len(r.Keys) > keyring.MaxKeys:
 		return refuse(Invalid, refusal.KeyringFull, keyring.MaxKeys)
@@ -74,7 +75,7 @@ func (c *PutWrappedSealKey) apply(m *Machine, _ *applyContext) Result {
 // cluster whose keyring is present. It must not be called on a replica.
 func (m *Machine) AdoptKeys(keys []keyring.Key, present *keyring.Ring) {
 	r := *m.keys.ring
-	r.Keys, r.Wrapped, r.SealKeyRotated = keys, present.Wrapped, present.SealKeyRotated
+	r.Keys, r.Wrapped, r.SealKey = keys, present.Wrapped, present.SealKey
 	m.keys.ring = &r
 }
 

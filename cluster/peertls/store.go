@@ -196,15 +196,14 @@ func (t *Store) SealKeys() seal.Keys {
 	return seal.Keys{}
 }
 
-// UpdateSealKeys stores the result of update, if it has another current key or other pending ones.
-// The node must have credentials.
+// UpdateSealKeys stores the result of update, if it differs. The node must have credentials.
 func (t *Store) UpdateSealKeys(update func(seal.Keys) seal.Keys) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.current.Load()
 	held := now.Bundle.SealKeys()
 	next := update(held)
-	if next.Current == held.Current && slices.Equal(next.Pending, held.Pending) {
+	if next.Generation == held.Generation && slices.Equal(next.Others, held.Others) {
 		return nil
 	}
 	return t.store(now.WithBundle(now.Bundle.WithSealKeys(next)))

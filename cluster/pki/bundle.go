@@ -22,19 +22,20 @@ type Bundle struct {
 	Issuer      int // index of the authority that signs new certificates
 	// SealKey encrypts the cluster's data keys. A rotation of the authorities does not change it.
 	SealKey seal.Key
-	// pendingSealKeys and retiredSealKeys are the other parts of seal.Keys.
-	pendingSealKeys, retiredSealKeys []seal.Key
+	// sealGeneration and otherSealKeys are the other parts of seal.Keys.
+	sealGeneration uint32
+	otherSealKeys  []seal.Key
 }
 
 // SealKeys returns all seal keys of the bundle.
 func (b *Bundle) SealKeys() seal.Keys {
-	return seal.Keys{Current: b.SealKey, Pending: b.pendingSealKeys, Retired: b.retiredSealKeys}
+	return seal.Keys{Current: b.SealKey, Generation: b.sealGeneration, Others: b.otherSealKeys}
 }
 
 // WithSealKeys returns the bundle with other seal keys.
 func (b *Bundle) WithSealKeys(keys seal.Keys) Bundle {
 	next := *b
-	next.SealKey, next.pendingSealKeys, next.retiredSealKeys = keys.Current, keys.Pending, keys.Retired
+	next.SealKey, next.sealGeneration, next.otherSealKeys = keys.Current, keys.Generation, keys.Others
 	return next
 }
 

@@ -110,17 +110,17 @@ type (
 		Key         []byte `json:"key,omitempty"`
 	}
 	grantJSON struct {
-		Format          int             `json:"format_version"`
-		ClusterID       string          `json:"cluster_id"`
-		NodeID          string          `json:"node_id"`
-		Incarnation     string          `json:"birth,omitempty"`
-		Certificate     []byte          `json:"certificate"`
-		Version         uint64          `json:"trust_version"`
-		Authorities     []authorityJSON `json:"authorities"`
-		Issuer          int             `json:"issuer"`
-		SealKey         []byte          `json:"seal_key,omitempty"`
-		PendingSealKeys [][]byte        `json:"pending_seal_keys,omitempty"`
-		RetiredSealKeys [][]byte        `json:"retired_seal_keys,omitempty"`
+		Format         int             `json:"format_version"`
+		ClusterID      string          `json:"cluster_id"`
+		NodeID         string          `json:"node_id"`
+		Incarnation    string          `json:"birth,omitempty"`
+		Certificate    []byte          `json:"certificate"`
+		Version        uint64          `json:"trust_version"`
+		Authorities    []authorityJSON `json:"authorities"`
+		Issuer         int             `json:"issuer"`
+		SealKey        []byte          `json:"seal_key,omitempty"`
+		SealGeneration uint32          `json:"seal_key_generation,omitempty"`
+		OtherSealKeys  [][]byte        `json:"other_seal_keys,omitempty"`
 	}
 	fileJSON struct {
 		grantJSON
@@ -133,7 +133,7 @@ func (c *Credentials) grant() grantJSON {
 	g := grantJSON{
 		Format: formatVersion, ClusterID: c.Name.Cluster, NodeID: c.Name.Node, Incarnation: c.Name.Incarnation, Certificate: c.Certificate.Raw,
 		Version: c.Bundle.Version, Issuer: c.Bundle.Issuer, SealKey: c.Bundle.SealKey[:],
-		PendingSealKeys: encodeSealKeys(c.Bundle.pendingSealKeys), RetiredSealKeys: encodeSealKeys(c.Bundle.retiredSealKeys),
+		SealGeneration: c.Bundle.sealGeneration, OtherSealKeys: encodeSealKeys(c.Bundle.otherSealKeys),
 	}
 	for _, a := range c.Bundle.Authorities {
 		j := authorityJSON{Certificate: a.Certificate.Raw}
@@ -176,11 +176,8 @@ func (g grantJSON) credentials(seed []byte) (*Credentials, error) {
 	if len(g.SealKey) != seal.KeyLength {
 		return nil, fmt.Errorf("seal key: %d bytes, want %d", len(g.SealKey), seal.KeyLength)
 	}
-	c.Bundle.SealKey = seal.Key(g.SealKey)
-	if c.Bundle.pendingSealKeys, err = decodeSealKeys(g.PendingSealKeys); err != nil {
-		return nil, err
-	}
-	c.Bundle.retiredSealKeys, err = decodeSealKeys(g.RetiredSealKeys)
+	c.Bundle.SealKey, c.Bundle.sealGeneration = seal.Key(g.SealKey), g.SealGeneration
+	c.Bundle.otherSealKeys, err = decodeSealKeys(g.OtherSealKeys)
 	return c, err
 }
 

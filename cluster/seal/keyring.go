@@ -107,18 +107,16 @@ func (k *Keyring) Mint() (keyring.Key, error) {
 	var r *keyring.Ring
 	var cluster string
 	k.view(func(m *fsm.Machine) { r, cluster = m.Keyring(), m.Identity().ClusterID })
-	keys, last := k.sealKeys(), r.Last()
-	own := keys.Following(r).Current
-	_, held := keys.Find(last.Seal)
+	keys := k.sealKeys().Following(r)
 	switch {
-	case own.IsZero():
+	case keys.Current.IsZero():
 		return keyring.Key{}, fsm.Errorf(fsm.Unavailable, "this node has no seal key yet")
 	case cluster == "":
 		return keyring.Key{}, fsm.Errorf(fsm.Unavailable, "this node is not in a cluster yet")
-	case !held && r.SealKeyRotated != 0 && last.Cluster == cluster && last.Installed >= r.SealKeyRotated:
+	case keys.Generation < r.SealKey.Generation:
 		return keyring.Key{}, fsm.Errorf(fsm.Unavailable, "this node has not fetched the rotated seal key yet: try again in a moment")
 	}
-	return own.NewDataKey(k.random, cluster, last.Term+1)
+	return keys.Current.NewDataKey(k.random, cluster, r.Last().Term+1)
 }
 
 // Check returns an error for the newest data key that this node cannot decrypt, if any.

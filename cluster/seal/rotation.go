@@ -10,21 +10,22 @@ import (
 	"github.com/tokengrove/grove/fsm/keyring"
 )
 
-// maxOtherKeys bounds the pending and the retired keys of a node, each.
+// maxOtherKeys bounds Keys.Others.
 const maxOtherKeys = 32
 
 // Keys are the seal keys that a node holds. A value is immutable.
 type Keys struct {
 	Current Key
-	// Pending are the keys of rotations that the node has not seen committed, oldest first.
-	Pending []Key
-	// Retired are earlier keys, oldest first. A replica needs them until it has caught up.
-	Retired []Key
+	// Generation is the number of rotations that led to Current.
+	Generation uint32
+	// Others are the keys of rotations that the node has not seen committed, and earlier keys, which
+	// open the snapshots of their time. The oldest is the first.
+	Others []Key
 }
 
 // Find returns the key with an ID.
 func (ks Keys) Find(id keyring.SealID) (Key, bool) {
-	for _, k := range slices.Concat([]Key{ks.Current}, ks.Pending, ks.Retired) {
+	for _, k := range append([]Key{ks.Current}, ks.Others...) {
 		if !k.IsZero() && k.ID() == id {
 			return k, true
 		}
@@ -32,28 +33,26 @@ func (ks Keys) Find(id keyring.SealID) (Key, bool) {
 	return Key{}, false
 }
 
-// WithPending returns keys that also hold k.
-func (ks Keys) WithPending(k Key) Keys {
+// With returns keys that also hold k. Beyond maxOtherKeys, it drops the oldest.
+func (ks Keys) With(k Key) Keys {
 	if _, held := ks.Find(k.ID()); !held {
-		ks.Pending = appendBounded(ks.Pending, k)
+		ks.Others = append(slices.Clone(ks.Others[max(0, len(ks.Others)+1-maxOtherKeys):]), k)
 	}
 	return ks
 }
 
-// Following returns the keys after the rotation that r shows: if the newest data key is encrypted
-// with a pending key, that key becomes the current one. A retired key never returns, so replaying
-// old log entries changes nothing.
+// Following returns the keys after the last rotation that r shows, if they hold its key. The
+// generation only grows, so replaying old log entries changes nothing.
 func (ks Keys) Following(r *keyring.Ring) Keys {
-	i := slices.IndexFunc(ks.Pending, func(k Key) bool { return k.ID() == r.Last().Seal })
-	if i < 0 {
+	if r.SealKey.Generation <= ks.Generation {
 		return ks
 	}
-	return Keys{Current: ks.Pending[i], Pending: slices.Delete(slices.Clone(ks.Pending), i, i+1), Retired: appendBounded(ks.Retired, ks.Current)}
-}
-
-// appendBounded returns a new list that ends with k and has at most maxOtherKeys elements.
-func appendBounded(keys []Key, k Key) []Key {
-	return append(slices.Clone(keys[max(0, len(keys)+1-maxOtherKeys):]), k)
+	next, held := ks.Find(r.SealKey.ID)
+	if !held {
+		return ks
+	}
+	others := slices.DeleteFunc(slices.Clone(ks.Others), func(k Key) bool { return k == next })
+	return Keys{Current: next, Generation: r.SealKey.Generation, Others: others}.With(ks.Current)
 }
 
 // Reencrypt returns the data keys encrypted with the seal key to. Data keys that ks cannot decrypt

@@ -44,9 +44,22 @@ func TestRotateSealKey(t *testing.T) {
 	if _, err := s.keyring(old).Mint(); err == nil {
 		t.Error("a node that has missed the rotation adds a data key under the old seal key")
 	}
-	keys := Keys{Current: old}.WithPending(next).Following(s.m.Keyring())
-	if replayed := keys.Following(before); keys.Current != next || replayed.Current != next || len(keys.Pending) != 0 {
-		t.Error("the new key is not the current one, or replaying the log undoes the rotation")
+	if got := (Keys{Current: old}).With(next).Following(s.m.Keyring()); got.Current != next {
+		t.Error("the new key is not the current one")
+	}
+}
+
+// TestReplayKeepsTheNewestKey covers a node that sees only the second of two quick rotations, and the
+// first when it replays its log.
+func TestReplayKeepsTheNewestKey(t *testing.T) {
+	t.Parallel()
+	first, second, third := newKey(t), newKey(t), newKey(t)
+	after := func(k Key, generation uint32) *keyring.Ring {
+		return &keyring.Ring{SealKey: keyring.RotatedKey{ID: k.ID(), Generation: generation}}
+	}
+	keys := Keys{Current: first}.With(second).With(third).Following(after(third, 2)).Following(after(second, 1))
+	if keys.Current != third || len(keys.Others) != 2 {
+		t.Errorf("got generation %d and %d other keys, want the key of generation 2 and both earlier ones", keys.Generation, len(keys.Others))
 	}
 }
 
@@ -56,10 +69,10 @@ func TestFailedRotationsAreBounded(t *testing.T) {
 	var last Key
 	for range 2 * maxOtherKeys {
 		last = newKey(t)
-		keys = keys.WithPending(last)
+		keys = keys.With(last)
 	}
-	if _, held := keys.Find(last.ID()); !held || len(keys.Pending) != maxOtherKeys {
-		t.Errorf("got %d pending keys (the newest among them: %t), want the newest %d", len(keys.Pending), held, maxOtherKeys)
+	if _, held := keys.Find(last.ID()); !held || len(keys.Others) != maxOtherKeys {
+		t.Errorf("got %d other keys (the newest among them: %t), want the newest %d", len(keys.Others), held, maxOtherKeys)
 	}
 }
 

@@ -70,14 +70,21 @@ func (r Rotation) Check() error {
 	return nil
 }
 
+// RotatedKey describes the seal key that the last rotation has made.
+type RotatedKey struct {
+	ID         SealID        `cbor:"1,keyasint"`
+	Generation uint32        `cbor:"2,keyasint"` // counts the rotations
+	Installed  token.Instant `cbor:"3,keyasint"`
+}
+
 // Ring holds the keys, sorted by term, and the rotation settings.
 type Ring struct {
 	Keys     []Key    `cbor:"1,keyasint,omitempty"`
 	Rotation Rotation `cbor:"2,keyasint,omitzero"`
 	// Wrapped is zero in a cluster without a seal.
 	Wrapped WrappedKey `cbor:"3,keyasint,omitzero"`
-	// SealKeyRotated is the time of the last rotation of the seal key, 0 if there was none.
-	SealKeyRotated token.Instant `cbor:"4,keyasint,omitempty"`
+	// SealKey is zero until the seal key is rotated.
+	SealKey RotatedKey `cbor:"4,keyasint,omitzero"`
 }
 
 // IsZero reports whether the ring has neither keys nor settings.

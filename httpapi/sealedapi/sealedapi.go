@@ -32,6 +32,7 @@ type Handler struct {
 	DisableUI bool
 }
 
+// ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Connection", "close") // the server of the unsealed node replaces this one

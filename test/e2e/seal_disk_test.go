@@ -116,8 +116,8 @@ func (c *cluster) collectKeys(server *transittest.Server, when string, secrets m
 		add(nd, "the node key", credentials.Key.Seed())
 		add(nd, "the authority's key", credentials.Bundle.Issuing().Key.Seed())
 		add(nd, "the seal key", credentials.Bundle.SealKey[:])
-		for _, pending := range credentials.Bundle.SealKeys().Pending {
-			add(nd, "the pending seal key", pending[:])
+		for _, other := range credentials.Bundle.SealKeys().Others {
+			add(nd, "another seal key", other[:])
 		}
 		file, err := os.ReadFile(filepath.Join(nd.Data(), "credentials.json"))
 		if err != nil {

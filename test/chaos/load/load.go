@@ -139,6 +139,7 @@ func (l *Load) Run(ctx context.Context) {
 	if l.cfg.RestoreInterval > 0 {
 		start((*client).restoreBackups)
 	}
+	start((*client).rotateSealKeys)
 	running.Wait()
 }
 
