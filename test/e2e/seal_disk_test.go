@@ -45,6 +45,10 @@ func TestSealedDiskRevealsNoSecret(t *testing.T) {
 	c.wantOutput(first, 0, "", "operator", "rotate-ca")
 	c.collectKeys(service, "after the rotations", secrets)
 
+	if got := c.expect(200, c.Nodes[2], "GET", "plain/a", c.Root, nil).Text("data", "value"); got != string(secrets["a value of KV version 1"]) {
+		t.Errorf("after the rotations: got the value %q, want the one that was written", got)
+	}
+
 	c.wantOutput(first, 1, "-config", "operator", "generate-root", "-data-dir="+first.Data())
 	c.wantOutput(first, 0, "Root token", "operator", "generate-root", "-config="+first.Config())
 
@@ -88,6 +92,14 @@ func (c *cluster) storeSecrets() map[string][]byte {
 		secrets[what] = []byte(rand.Text())
 		return string(secrets[what])
 	}
+	c.write("sys/mounts/plain", map[string]any{"type": "kv"})
+	c.write("plain/a", map[string]any{"value": secret("a value of KV version 1")})
+	c.write("sys/mounts/versioned", map[string]any{"type": "kv-v2"})
+	for _, what := range []string{"an old version of a KV secret", "the current version of a KV secret"} {
+		c.write("versioned/data/a", map[string]any{"data": map[string]string{"value": secret(what)}})
+	}
+	c.write("versioned/metadata/a", map[string]any{"custom_metadata": map[string]string{"note": secret("custom metadata")}})
+	c.expect(200, c.Nodes[2], "GET", "versioned/data/a", c.Root, nil)
 	c.write("sys/mounts/database", map[string]any{"type": "database"})
 	c.write("database/config/main", map[string]any{
 		"plugin_name": "postgresql-database-plugin", "verify_connection": false, "username": "grove", "password": secret("a database password"),
