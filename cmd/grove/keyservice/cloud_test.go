@@ -66,7 +66,9 @@ func isolate(t *testing.T, services http.Handler) {
 	for name, value := range map[string]string{
 		"HOME": t.TempDir(), "SSL_CERT_FILE": writeFile(t, authority.PEM()), "HTTPS_PROXY": proxy.URL, "HTTP_PROXY": proxy.URL,
 		"AWS_EC2_METADATA_DISABLED": "true", "GCE_METADATA_HOST": proxy.Listener.Addr().String(),
-		"GOOGLE_CLOUD_UNIVERSE_DOMAIN": "gcp.test", "AZURE_AUTHORITY_HOST": "https://" + azureLoginHost + "/",
+		"AZURE_AUTHORITY_HOST": "https://" + azureLoginHost + "/",
+		// Only the SDK's older transport derives its host from this variable.
+		"GOOGLE_CLOUD_UNIVERSE_DOMAIN": "gcp.test", "GOOGLE_API_GO_EXPERIMENTAL_DISABLE_NEW_AUTH_LIB": "true",
 	} {
 		t.Setenv(name, value)
 	}
