@@ -25,7 +25,7 @@ var filters = map[string]func(n *modelToken, at token.Instant, d filter.Dialect)
 		return d == filter.Current && n.rec.HasPolicy("b")
 	},
 	`num_uses < 3`: func(n *modelToken, _ token.Instant, _ filter.Dialect) bool {
-		return n.rec.NumUses > 0 && n.rec.UsesLeft < 3
+		return n.rec.UsesLeft > 0 && n.rec.UsesLeft < 3 // 0 means unlimited, also for a caller at its last use
 	},
 	`orphan == true and "a" in policies`: func(n *modelToken, _ token.Instant, _ filter.Dialect) bool {
 		return n.parent == nil && n.rec.HasPolicy("a")

@@ -27,6 +27,8 @@ type generator struct {
 	// next is the next command, nil for a random one.
 	next   fsm.Command
 	raised bool // the cluster version was raised
+	// secrets returns the KV mounts of the machine before the next entry.
+	secrets func() *fsm.Secrets
 	// deaths returns the machine's dead tokens that wait to be audited.
 	deaths func(limit int) fsm.PendingDeaths
 }
@@ -122,6 +124,9 @@ func (g *generator) command() fsm.Command {
 func (g *generator) plain() fsm.Command {
 	if g.r.IntN(6) == 0 {
 		return g.identityCommand()
+	}
+	if n := g.r.IntN(100); n < 1 || g.raised && n < 20 {
+		return g.secretCommand()
 	}
 	switch n := g.r.IntN(108); {
 	case n < 4:

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -23,6 +24,7 @@ type model struct {
 	batches    batchModel
 	filters    filterModel
 	identities identityModel
+	secrets    secretModel
 }
 
 // stage is the lifecycle stage of the cluster.
@@ -38,6 +40,7 @@ func newModel() *model {
 		tokens: map[token.Hash]*modelToken{}, accessors: map[token.Accessor]*modelToken{},
 		config: newConfigModel(), identities: newIdentityModel(),
 		audits: newAuditModel(), mounts: newMountModel(),
+		secrets: secretModel{mounts: map[string]*modelKV{}, selections: map[kv.Digest]string{}},
 		filters: filterModel{locks: map[string]fsm.Lock{}},
 	}
 }
@@ -79,7 +82,7 @@ func (m *model) stepPlain(c fsm.Command) outcome {
 			return outcome{stale: true, uses: -1}
 		}
 	}
-	if !m.preconditionsHold(c) {
+	if !m.preconditionsHold(c) || !m.secretsCurrent(c) {
 		return outcome{stale: true, uses: -1}
 	}
 	if n != nil && n.rec.NumUses > 0 && !freeOfCharge(c) {
@@ -184,6 +187,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.applySealKey(c.Wrapped, nil), nil
 	case *fsm.EnableMount, *fsm.TuneMount, *fsm.DisableMount, *fsm.MoveMount:
 		return m.applyMount(c), nil
+	case *fsm.WriteSecret, *fsm.ChangeSecretVersions, *fsm.DeleteSecret, *fsm.PutSecretMetadata, *fsm.ConfigureSecrets, *fsm.DeleteSecrets, *fsm.CopySecrets:
+		return m.applySecrets(c), nil
 	case *fsm.RecordLoginFailure, *fsm.UnlockUser:
 		return m.mounts.applyLockout(c, m.at), nil
 	case *fsm.RevokeByFilter, *fsm.PutLock, *fsm.DeleteLock, *fsm.RecordUses, *fsm.PutNotice, *fsm.RecordNotices, *fsm.DeleteNotice:

@@ -40,6 +40,7 @@ func Run(seed uint64, steps int) (int, error) {
 	m := newModel()
 	r := &run{machine: fsm.New(), model: m, gen: newGenerator(seed, m)}
 	m.leases.machineRevocation, r.gen.deaths = r.machine.Leases().Revocation, r.machine.Tokens().PendingDeaths
+	r.gen.secrets = r.machine.Secrets
 	if err := r.start(); err != nil {
 		return 0, fmt.Errorf("seed %d: start: %w", seed, err)
 	}
