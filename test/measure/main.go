@@ -35,6 +35,7 @@ var experiments = []experiment{
 	{"revocation", performancePage, measureRevocation},
 	{"failover", performancePage, measureFailover},
 	{"many-tokens", performancePage, measureManyTokens},
+	{"secrets", performancePage, measureSecrets},
 	{"locks", performancePage, measureLocks},
 	{"identities", performancePage, measureIdentities},
 	{"idle", performancePage, measureIdle},

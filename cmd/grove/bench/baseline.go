@@ -37,6 +37,11 @@ func BaselineHandler() http.Handler {
 	mux.HandleFunc("GET "+pathLookupSelf, staticResponse(found))
 	mux.HandleFunc("POST "+pathRevoke, staticResponse(nil))
 	mux.HandleFunc("POST "+pathRevokeSelf, staticResponse(nil))
+	version := map[string]any{"created_time": "2030-01-01T00:00:00Z", "custom_metadata": nil, "deletion_time": "", "destroyed": false, "version": 1}
+	value := map[string]any{"username": "service-001", "password": secretPassword}
+	mux.HandleFunc("GET /v1/{mount}/data/{team}/{name}", staticResponse(envelope("data", map[string]any{"data": value, "metadata": version})))
+	mux.HandleFunc("POST /v1/{mount}/data/{team}/{name}", staticResponse(envelope("data", version)))
+	mux.HandleFunc(pathMounts+"{mount}", staticResponse(nil))
 	return mux
 }
 

@@ -21,6 +21,7 @@ type Config struct {
 
 	Load     Load
 	Tokens   Tokens
+	Secrets  Secrets
 	Tree     Tree
 	Failover Failover
 
@@ -134,6 +135,10 @@ func (l *Load) validate() error {
 
 func (c *Config) validateShape() error {
 	switch {
+	case c.Secrets.Count < 0:
+		return fmt.Errorf("-secrets=%d: must not be negative", c.Secrets.Count)
+	case strings.Trim(c.Secrets.Mount, mountCharacters) != "":
+		return fmt.Errorf("-kv-mount=%q: want letters, digits, - and _", c.Secrets.Mount)
 	case c.Tokens.PoolSize < 0:
 		return fmt.Errorf("-tokens=%d: must not be negative", c.Tokens.PoolSize)
 	case c.Tokens.TTL < 0 || c.Tokens.TTL > 0 && c.Tokens.TTL < time.Second:

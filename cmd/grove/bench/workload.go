@@ -25,6 +25,9 @@ var workloads = []workload{
 	{"failover", "create tokens while a node is killed, and check that no acknowledged token is lost", false, runFailover},
 	{"authorize", "ask sys/grove/authorize with random tokens; writes a temporary policy", false, runAuthorize},
 	{"gateway", "the same as nginx asks; also writes a temporary gateway", false, runGateway},
+	{"kv-read", "read random secrets of 200 bytes in a temporary mount of KV version 2", true, secretsWorkload("kv-read", readSecret)},
+	{"kv-write", "add versions to them", true, secretsWorkload("kv-write", writeSecret)},
+	{"kv-fill", "write secrets that remain after the run to the mount -kv-mount", false, runSecretsFill},
 }
 
 // Workloads returns the names of all workloads.

@@ -81,6 +81,8 @@ func (f *benchFlags) register(c *cobra.Command) {
 	fl.IntVar(&f.cfg.Tree.Depth, "depth", 0, "tree: length of a chain below the parent")
 	fl.IntVar(&f.cfg.Failover.KillPID, "kill-pid", 0, "failover: ID of the process to kill (default: you kill a node yourself)")
 	fl.DurationVar(&f.cfg.Failover.KillAfter, "kill-after", bench.DefaultKillAfter, "failover: delay before the process is killed")
+	fl.IntVar(&f.cfg.Secrets.Count, "secrets", 0, "kv workloads: number of secrets (default 1000)")
+	fl.StringVar(&f.cfg.Secrets.Mount, "kv-mount", "", "kv workloads: existing mount of KV version 2 that kv-fill fills, and whose secrets they overwrite (default a temporary mount)")
 	fl.BoolVar(&f.cfg.Keep, "keep", false, "do not revoke the run's tokens at the end")
 	fl.StringVar(&f.plot, "plot", "", "draw throughput and latencies into this .svg or .png file")
 	fl.StringVar(&f.baseline.address, "null", "", "run only a baseline server, which sends fixed responses, on this address")
