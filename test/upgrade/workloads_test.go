@@ -10,7 +10,7 @@ import (
 // makes.
 var workloads = []func(l *load, name string, round int){
 	tokenTrees, limitedTokens, batchTokens, locks, revocationsByFilter, gatewayChecks, policiesAndRoles, logins,
-	wrappedAnswers, largeTokens,
+	wrappedAnswers, largeTokens, secrets,
 }
 
 // prepare writes the configuration that the workloads share.
@@ -240,4 +240,17 @@ func largeTokens(l *load, name string, round int) {
 	if r := l.send(large, 200, 400); r.Status == 200 {
 		l.expectToken("a large token", r.Text("auth", "client_token"), 200)
 	}
+}
+
+// secrets writes and moves a secret, as soon as the cluster version allows a KV mount.
+func secrets(l *load, name string, _ int) {
+	l.send(post("sys/mounts/secret", l.root, fields{"type": "kv-v2"}), 204, 400)
+	if l.send(get("secret/config", l.root), 200, 404).Status != 200 {
+		return
+	}
+	l.write("secret/data/"+name+"/db", fields{"data": fields{"password": "first"}})
+	l.write("secret/data/"+name+"/db", fields{"data": fields{"password": name}, "options": fields{"cas": 1}})
+	l.write("sys/grove/kv/move", fields{"from": "secret/" + name + "/", "to": "secret/moved/" + name + "/"})
+	l.expect(expectation{"a moved secret", get("secret/data/moved/"+name+"/db", l.root), 200, map[string]string{"data": "map[password:" + name + "]"}})
+	l.expect(expectation{what: "the old name of a moved secret", read: get("secret/data/"+name+"/db", l.root), status: 404})
 }
