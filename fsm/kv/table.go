@@ -86,7 +86,7 @@ func (t Table) AddVersion(name string, s Secret, v *Version) Table {
 // Replace makes v the only version of a secret in a mount of KV version 1.
 func (t Table) Replace(name string, v *Version) Table {
 	v.Number = 1
-	s := Secret{Created: v.Created, Updated: v.Created, Current: 1}
+	s := Secret{Created: v.Created, Updated: v.Created, Current: 1, Oldest: 1} // as Vault shows it after an upgrade
 	t.rows.update([]change{{Row: s.row(name)}, {Row: v.row(name)}})
 	return t
 }

@@ -75,6 +75,9 @@ func patchCustomMetadata(rq *request.Context, t kv.Table, p *fsm.SecretPath, s *
 	if err != nil {
 		return nil, err
 	}
+	if rq.Input.Data["custom_metadata"] == nil {
+		present = nil // in a merge patch, null removes the whole object
+	}
 	c, err := sealCustomMetadata(rq.Node, p, engine.MergePatch(present, rq.Fields.Object("custom_metadata")))
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -88,9 +89,12 @@ func (a *API) patchData(rq *request.Context) (*wire.Response, error) {
 	p := pathOf(rq)
 	return a.patches.run(rq, func(t kv.Table, s *kv.Secret) (*wire.Response, error) {
 		v, _ := t.Version(p.Name, s.Current)
-		if s.Current == 0 {
+		switch {
+		case cas != 0 && cas != fsm.ExpectVersion(s.Current) && (s.Current == 0 || !v.Readable(rq.State.Now)):
+			return nil, apierror.BadRequest("%v", refusal.New(refusal.CASMismatch))
+		case s.Current == 0:
 			return nil, apierror.ErrNotFound
-		} else if !v.Readable(rq.State.Now) {
+		case !v.Readable(rq.State.Now):
 			return refuseDeleted(rq, t, &p, s, &v)
 		}
 		c, err := patchedWrite(rq, &p, &v, patch)

@@ -46,7 +46,7 @@ func refreshHint(rq *request.Context, value []byte) (time.Duration, error) {
 	if !ok {
 		hint = data["lease"]
 	}
-	if d, err := field.ToSeconds(hint); err == nil && d > 0 {
+	if d, err := field.ToSeconds(hint); err == nil {
 		return d, nil
 	}
 	return ttl, nil

@@ -60,6 +60,9 @@ func TestOvertakenPatchKeepsTheOtherWrite(t *testing.T) {
 
 	s.Store.BeforePropose = func() { s.Delete(root, "secret/data/a").Want(204) }
 	s.patch(root, "secret/data/a", obj{"data": obj{}}).Want(404).Is("data.version", 32)
+	s.patch(root, "secret/data/a", obj{"data": obj{}, "options": obj{"cas": 1}}).Refused(400, "did not match")
+	s.patch(root, "secret/metadata/a", obj{"custom_metadata": nil}).Want(204)
+	s.Get(root, "secret/metadata/a").Is("data.custom_metadata", nil)
 }
 
 func TestLaggingReplica(t *testing.T) {

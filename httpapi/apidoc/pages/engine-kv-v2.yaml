@@ -7,7 +7,7 @@ intro: |
 parameters:
   path: (example team/db) The name of the secret, of up to 2,048 bytes. Slashes separate folders.
   version: The number of the version. By default, it is the current one.
-  versions: (required) The numbers of the versions. Those that do not exist are ignored.
+  versions: (required) The numbers of the versions, as numbers or texts. Those that do not exist are ignored.
   after: Lists only the names that sort after this one. Send the last name of a page to get the next
     page.
   limit: The largest number of names. By default, all are listed.
@@ -89,18 +89,18 @@ routes:
 
   - route: POST delete/{path}
     summary: Deletes versions, which can be undeleted.
-    example: {versions: [1]}
+    example: {versions: ["1"]}
 
   - route: POST undelete/{path}
     summary: Makes deleted versions readable again.
     description: The time of `delete_version_after` starts anew.
-    example: {versions: [1]}
+    example: {versions: ["1"]}
 
   - route: POST destroy/{path}
     summary: Removes the values of versions for good.
     description: Earlier backups still contain them in encrypted form, and so does the Raft log
       until it is compacted.
-    example: {versions: [1]}
+    example: {versions: ["1"]}
 
   - route: POST metadata/{path}
     summary: Changes the settings and the custom metadata of a secret.
