@@ -56,7 +56,7 @@ func (b *fixture) fillSecrets() *fixture {
 		s, _ := t.Secret("long")
 		t = t.AddVersion("long", s, &v)
 	}
-	v.Sealed = strings.Repeat("s", 440)
+	v.Sealed = strings.Repeat("s", 320)
 	for i := range kv.MaxSelectedRows / 2 {
 		t = t.Replace(fmt.Sprint("big/", i), &v)
 	}

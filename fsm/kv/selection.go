@@ -9,7 +9,7 @@ import (
 // The bounds of a Selection that one command deletes, moves or copies.
 const (
 	MaxSelectedRows   = 50_000   // secrets plus versions
-	MaxSelectedMemory = 16 << 20 // of a move or a copy
+	MaxSelectedMemory = 12 << 20 // of a move or a copy
 )
 
 // Selection names all secrets below a folder if it is empty or ends in a slash, and otherwise one

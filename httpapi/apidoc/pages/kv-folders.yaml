@@ -3,7 +3,7 @@ summary: Copy, move and delete a folder of secrets in one step.
 intro: |
   These routes act on all secrets below a folder, with their versions and metadata, in mounts of KV
   [version 1](engine-kv.md) and [version 2](engine-kv-v2.md). A request takes effect completely or
-  not at all. It covers at most 50,000 secrets plus versions, and a copy or move at most 16 MiB.
+  not at all. It covers at most 50,000 secrets plus versions, and a copy or move at most 12 MiB.
 
   A path is the mount and the name, without `data/` or `metadata/`. With a final slash it names a
   folder, and without one a single secret.
