@@ -183,6 +183,9 @@ type Login struct {
 	Data string
 	// NotRenewable forbids renewal of the token.
 	NotRenewable bool
+	// InDirectory reports that an external system holds the user. A login that has waited for MFA
+	// passcodes then calls Renew, unless NotRenewable is set, to learn whether the user still exists.
+	InDirectory bool
 }
 
 // RenewalTTLs are the current TTLs of the user or role that a token was issued for. Zero values

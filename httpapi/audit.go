@@ -253,7 +253,7 @@ func auditOperation(op acl.Operation) string {
 
 // auditResponse describes the response.
 func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.Mount) *audit.Response {
-	out := &audit.Response{Served: audit.Served(*mt)}
+	out := &audit.Response{Served: audit.Served(*mt), MFA: rq.Outcome.MFA}
 	if rs == nil || err != nil {
 		_, out.Data = auditError(err)
 		out.Warnings = rq.Outcome.Warnings
@@ -271,7 +271,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 	if rs.Lease.ID != "" {
 		out.Secret = &audit.Secret{LeaseID: rs.Lease.ID}
 	}
-	if rs.Auth != nil {
+	if rs.Auth != nil && rs.Auth.MFARequirement == nil {
 		out.Auth = auditIssuedToken(rs.Auth)
 		out.Auth.SetOwner(rq.Node.Owner(rs.Auth.EntityID).Brief())
 	}

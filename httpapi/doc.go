@@ -13,6 +13,8 @@
 //	apidoc       the description of all routes, from which those and docs/reference are generated
 //	mounts       requests to mounted auth methods and secrets engines
 //	kvapi        handlers for KV mounts, and the encryption of their values
+//	mfaapi       handlers for identity/mfa and sys/mfa/validate
+//	passcode     verification of the second factor of a login
 //	request      Route, and the Context that handlers receive
 //	field, wire  request decoding and response encoding
 //	apierror     error responses

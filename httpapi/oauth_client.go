@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"github.com/tokengrove/grove/httpapi/oauthapi"
+	"github.com/tokengrove/grove/httpapi/passcode"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -28,6 +29,9 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 	rs, err := inner.audit.recordResponse(inner.login())
 	if err != nil {
 		return nil, err
+	}
+	if rs.Auth.MFARequirement != nil {
+		return nil, passcode.Denied("the login needs an MFA passcode, and OAuth2 has no second step: send it in the header X-Vault-MFA")
 	}
 	if rq.Input.EphemeralLogin {
 		p.router.limits.loginRates.Refund(inner.loginRateKey, rq.Input.HTTP.RemoteAddr)

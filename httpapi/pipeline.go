@@ -45,6 +45,9 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	if err := waitForIndex(rq); err != nil {
 		return nil, err
 	}
+	if rt != nil && rt.ContinuesLogin {
+		return p.continueLogin()
+	}
 	if rt != nil && rt.Unauthenticated {
 		return p.serveUnauthenticated()
 	}

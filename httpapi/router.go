@@ -22,6 +22,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/mfaapi"
 	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/ownerapi"
@@ -98,6 +99,7 @@ func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Con
 	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
 	routes = append(routes, kvapi.Routes()...)
 	routes = append(routes, ownerapi.Routes()...)
+	routes = append(routes, mfaapi.Routes()...)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
 	routes = append(routes, helpapi.Routes(describe, cluster.Version, slots)...)
 	routes = append(routes, explainapi.Route(routes))

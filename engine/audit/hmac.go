@@ -121,8 +121,8 @@ func (h *hasher) value(e any) any {
 	return e
 }
 
-// secretHeaders carry tokens: they are never written in clear.
-var secretHeaders = []string{"X-Vault-Token", "Authorization"}
+// secretHeaders carry tokens or passcodes: they are never written in clear.
+var secretHeaders = []string{"X-Vault-Token", "Authorization", "X-Vault-Mfa"}
 
 // headers returns the audited request headers, hashed as configured.
 func (h *hasher) headers(hs []table.Header, all map[string][]string) map[string][]string {

@@ -108,10 +108,19 @@ type Response struct {
 	Auth    *Auth               `json:"auth,omitempty"`
 	Data    map[string]any      `json:"data,omitempty"`
 	Headers map[string][]string `json:"headers,omitempty"`
+	MFA     *MFA                `json:"mfa,omitempty"`
 	Served
 	Secret   *Secret   `json:"secret,omitempty"`
 	Warnings []string  `json:"warnings,omitempty"`
 	WrapInfo *WrapInfo `json:"wrap_info,omitempty"`
+}
+
+// MFA describes the second factor of a login. It holds no secret.
+type MFA struct {
+	Enforcements []string `json:"enforcements,omitempty"`
+	EntityID     string   `json:"entity_id"`
+	LoginPath    string   `json:"login_path"`
+	Result       string   `json:"result,omitempty"` // "" if no passcode was asked for or examined
 }
 
 // Served is the form of Mount in a response, where Vault uses another name for the version.

@@ -48,7 +48,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	params.Policies = caller.policies
 	return &engine.Response{Warnings: caller.warnings, Login: &engine.Login{
 		TokenParams: params, Alias: caller.user, Groups: caller.teams, DisplayName: caller.user, Data: base64.RawStdEncoding.EncodeToString(sealed),
-		Metadata: map[string]string{"username": caller.user, "org": caller.organization},
+		Metadata: map[string]string{"username": caller.user, "org": caller.organization}, InDirectory: true,
 	}}, nil
 }
 

@@ -77,6 +77,7 @@ func (d *directory) loginResponse(rq *engine.Request, name string, user *member)
 	l := &engine.Login{
 		TokenParams: params, Alias: d.aliasOf(name, user), AliasData: map[string]string{"name": name}, Groups: groups,
 		CountedAs: foldName(name), DisplayName: name, Metadata: map[string]string{"username": name}, Data: name, NotRenewable: !d.canRenew(),
+		InDirectory: true,
 	}
 	rs := &engine.Response{Login: l}
 	if len(user.groups) == 0 {

@@ -38,6 +38,7 @@ var reference = map[string]string{
 	"response.data.*": "any", "response.headers.*": "texts", "response.mount_accessor": "text", "response.mount_class": "text",
 	"response.mount_is_external_plugin": "flag", "response.mount_point": "text", "response.mount_running_sha256": "text",
 	"response.mount_running_plugin_version": "text", "response.mount_type": "text", "response.redirect": "text", "response.secret.lease_id": "text",
+	"response.mfa.enforcements": "texts", "response.mfa.entity_id": "text", "response.mfa.login_path": "text", "response.mfa.result": "text",
 	"response.warnings": "texts", "response.wrap_info.accessor": "text", "response.wrap_info.creation_path": "text", "response.wrap_info.creation_time": "text",
 	"response.wrap_info.token": "text", "response.wrap_info.ttl": "number", "response.wrap_info.wrapped_accessor": "text",
 }

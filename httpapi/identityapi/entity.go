@@ -120,5 +120,5 @@ func mergeEntities(rq *request.Context) (*wire.Response, error) {
 		c.Keep = *keep
 	}
 	c.From = *from
-	return propose(rq, &fsm.MergeEntities{Caller: rq.CommandCaller(), Merge: c}, nil)
+	return propose(rq, &fsm.MergeEntities{Caller: rq.CommandCaller(), Merge: c, Force: rq.Fields.Boolean("force")}, nil)
 }

@@ -25,6 +25,9 @@ const (
 	Groups
 	Restores
 	BlockingScans
+	MFASecrets
+	MFALockouts
+	MFALogins
 	RaftLeader
 	RaftTerm
 	RaftCommitIndex
@@ -157,6 +160,21 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_blocking_scans_total", Type: Counter,
 		Help:    "Revocations by filter during whose scan other requests had to wait.",
 		Details: "It includes those that a starting node has replayed.",
+	},
+	MFASecrets: {
+		Name: "grove_mfa_secrets", Type: Gauge,
+		Help: "TOTP secrets of all entities and methods.",
+	},
+	MFALockouts: {
+		Name: "grove_mfa_lockouts", Type: Gauge,
+		Help:    "TOTP secrets that are locked after too many wrong passcodes.",
+		Details: "Only a client with valid credentials can send a passcode, so a lockout can mean a stolen password.",
+	},
+	MFALogins: {
+		Name: "grove_mfa_logins_total", Type: Counter, Labels: []string{"result"},
+		Help: "Second factors that this node has asked for or checked.",
+		Details: "The result is `required`, `accepted`, `enrolled`, `wrong`, `replayed`, `locked_out`, or `unusable` for a " +
+			"missing passcode or secret.",
 	},
 	RaftLeader: {
 		Name: "grove_raft_leader", Type: Gauge,

@@ -43,14 +43,12 @@ var errClaimOutdated = errors.New("the entity of the login has changed")
 // claimAndIssue makes one attempt to issue the token. A batch token may need no log entry, so its
 // entity must be read after a read barrier.
 func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error) {
-	if isBatchLogin(rq, l) && !rq.State.BarrierPassed {
+	if !rq.State.BarrierPassed && (isBatchLogin(rq, l) || mayNeedPasscodes(rq)) {
 		if err := rq.Barrier(); err != nil {
 			return nil, err
 		}
 	}
-	claim, err := rq.ClaimEntity(identity.Claim{
-		Mount: rq.Mount.Entry.Accessor, Name: l.Alias, Metadata: l.AliasData, Custom: l.AliasMetadata, Groups: l.Groups,
-	})
+	claim, err := claimEntity(rq, l)
 	switch {
 	case errors.Is(err, request.ErrEntityDisabled) && !rq.State.BarrierPassed:
 		return nil, errClaimOutdated
@@ -59,11 +57,17 @@ func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error)
 	case err != nil:
 		return nil, err
 	}
-	rs, err := issueLoginToken(rq, l, claim)
+	rs, err := issueOrChallenge(rq, l, claim)
 	if claim != nil && errors.Is(err, apierror.ErrStale) && readsStillValid(rq) {
 		return nil, errClaimOutdated
 	}
 	return rs, err
+}
+
+func claimEntity(rq *request.Context, l *engine.Login) (*request.EntityClaim, error) {
+	return rq.ClaimEntity(identity.Claim{
+		Mount: rq.Mount.Entry.Accessor, Name: l.Alias, Metadata: l.AliasData, Custom: l.AliasMetadata, Groups: l.Groups,
+	})
 }
 
 // loginCommand returns the command of a login. t has no Login if no token is stored, and claim is

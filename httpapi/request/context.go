@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/revokedpath"
@@ -91,9 +92,10 @@ type Outcome struct {
 	Index            uint64 // log index of the last command
 	RevokedTokens    uint64 // tokens revoked directly, without their descendants
 	Warnings         []string
-	Advice           []string // warnings for a header; see Context.Advise
-	IgnoredFields    []string // unknown to the operation
-	OverriddenFields []string // replaced by path variables
+	Advice           []string   // warnings for a header; see Context.Advise
+	IgnoredFields    []string   // unknown to the operation
+	OverriddenFields []string   // replaced by path variables
+	MFA              *audit.MFA // nil unless the request belongs to a login with a second factor
 
 	requestID   string           // generated on first use
 	pendingWrap *wrappedResponse // waits to be stored by the next command

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/ui/backups"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
+	"github.com/tokengrove/grove/httpapi/ui/mfaui"
 	"github.com/tokengrove/grove/httpapi/ui/overview"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/ui/policies"
@@ -34,6 +35,7 @@ func families() []page.Family {
 		policies.Family(),
 		settings.Family(),
 		backups.Family(),
+		mfaui.Family(),
 		signin.Family(),
 	}
 }

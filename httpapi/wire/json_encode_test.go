@@ -42,11 +42,12 @@ func fillRandom(v reflect.Value, r *rand.Rand) {
 		}
 	case reflect.Map:
 		if n := r.IntN(5); n > 0 {
-			m := map[string]string{}
+			v.Set(reflect.MakeMap(v.Type()))
 			for range n - 1 {
-				m[randomText(r)] = randomText(r)
+				element := reflect.New(v.Type().Elem()).Elem()
+				fillRandom(element, r)
+				v.SetMapIndex(reflect.ValueOf(randomText(r)), element)
 			}
-			v.Set(reflect.ValueOf(m))
 		}
 	case reflect.Pointer:
 		if r.IntN(2) == 0 {

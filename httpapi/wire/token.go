@@ -20,7 +20,7 @@ type Auth struct {
 	EntityID         string            `json:"entity_id"`
 	TokenType        string            `json:"token_type"`
 	Orphan           bool              `json:"orphan"`
-	MFARequirement   any               `json:"mfa_requirement"`
+	MFARequirement   *MFARequirement   `json:"mfa_requirement"`
 	NumUses          uint32            `json:"num_uses"`
 	// These fields appear only in audit records.
 	DisplayName string        `json:"-"`

@@ -12,6 +12,7 @@ sections:
         The default is `https://127.0.0.1:8200`.
       TOKEN: The token to send. It takes precedence over the one that `grove login` has stored.
       TOKEN_PATH: The file in which `grove login` stores the token. The default is `~/.vault-token`.
+      MFA: The passcode of a login as `METHOD:PASSCODE`, like `-mfa`. Commas separate several.
       CACERT: A PEM file with the authorities that the server's certificate is verified against. By
         default, those of the system are trusted.
       CACERT_BYTES: The same as a text, if `GROVE_CACERT` is not set.

@@ -15,6 +15,7 @@ import (
 
 // fixtures prepares what the examples of a page need, by the name of the page.
 var fixtures = map[string]func(*lab){
+	"mfa":    prepareMFA,
 	"tokens": prepareTokens, "wrapping": prepareWrapping, "leases": prepareLeases, "mounts": prepareMounts, "audit": prepareAudit,
 	"identity": prepareIdentity, "search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,

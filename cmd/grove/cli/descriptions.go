@@ -137,7 +137,9 @@ var descriptions = map[string]string{
 		"  github           [token=TOKEN]\n" +
 		"  cert             [name=ENTRY], with -client-cert and -client-key\n\n" +
 		"If the browser of an oidc login runs elsewhere, listenaddress, callbackhost, callbackport and callbackmethod change the address that it returns to. " +
-		"For approle, write role_id and secret_id to auth/approle/login.",
+		"For approle, write role_id and secret_id to auth/approle/login.\n\n" +
+		"If the login needs an MFA passcode, the command asks for it, unless -mfa=METHOD:PASSCODE gives it. " +
+		"With -non-interactive, it prints the mfa_request_id for sys/mfa/validate instead, and stores no token.",
 	"man":    "Write a manual page for each command into a folder, for packages.",
 	"patch":  "Send a PATCH to any path of the API, and print the response. KEY=VALUE become its body, a JSON merge patch.",
 	"read":   "Send a GET to any path of the API, and print the response. KEY=VALUE become its query.",

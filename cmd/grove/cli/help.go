@@ -75,6 +75,17 @@ var examples = map[string]string{
 	"auth move":    "grove auth move ci build",
 	"auth tune":    "grove auth tune -default-lease-ttl=1h -max-lease-ttl=24h ci",
 
+	"mfa enforcement delete": "grove mfa enforcement delete staff",
+	"mfa enforcement list":   "grove mfa enforcement list",
+	"mfa enforcement write":  "grove mfa enforcement write staff -method=app -auth-path=ldap",
+	"mfa enroll":             "grove mfa enroll app amy",
+	"mfa entities":           "grove mfa entities app -locked",
+	"mfa method delete":      "grove mfa method delete app",
+	"mfa method list":        "grove mfa method list",
+	"mfa method write":       "grove mfa method write app issuer=Example",
+	"mfa reset":              "grove mfa reset app amy",
+	"mfa unlock":             "grove mfa unlock app amy",
+
 	"secrets disable": "grove secrets disable database",
 	"secrets enable":  "grove secrets enable database",
 	"secrets list":    "grove secrets list",

@@ -147,6 +147,9 @@ func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client
 	}
 	s.client.Token = ""
 	a, err := login(s, "auth/"+at, fields)
+	if err == nil {
+		a, err = s.completeMFA(a)
+	}
 	if err != nil {
 		return "", nil, err
 	}

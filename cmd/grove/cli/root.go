@@ -105,6 +105,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 			newMountDisable(env, authClass),
 			newMountTune(env, authClass),
 			newMountMove(env, authClass)),
+		newMFA(env),
 		group("secrets", "List, enable, tune, move and disable secrets engines",
 			newMountList(env, secretClass),
 			newMountEnable(env, secretClass),

@@ -19,6 +19,7 @@ type Flags struct {
 	wrapTTL        string
 	namespace      string
 	headers        []string
+	passcodes      []string // -mfa
 	noRedirects    bool
 	curl           bool // -output-curl-string
 }
@@ -31,6 +32,7 @@ func (f *Flags) Register(c *cobra.Command) {
 	fl.StringVar(&f.idempotencyKey, "idempotency-key", "", "send this Idempotency-Key with the write, so that the command can be retried safely for 24 h")
 	fl.StringVar(&f.wrapTTL, "wrap-ttl", "", "wrap the response with this TTL and print the wrapping token; also GROVE_WRAP_TTL or VAULT_WRAP_TTL")
 	fl.StringArrayVar(&f.headers, "header", nil, "additional HTTP header as NAME=VALUE; repeatable")
+	fl.StringArrayVar(&f.passcodes, "mfa", nil, "MFA passcode of a login as METHOD:PASSCODE; repeatable; also GROVE_MFA or VAULT_MFA")
 	fl.BoolVar(&f.noRedirects, "disable-redirects", false, "do not follow a redirect; also VAULT_DISABLE_REDIRECTS")
 	fl.BoolVar(&f.curl, "output-curl-string", false, "print the request as a curl command, and do not send it")
 	f.registerCompatibility(c)
@@ -44,10 +46,9 @@ func (f *Flags) registerCompatibility(c *cobra.Command) {
 	const namespaceUse = "only root is accepted, because Grove has no namespaces"
 	fl.StringVar(&f.namespace, "namespace", "", namespaceUse)
 	fl.StringVar(&f.namespace, "ns", "", namespaceUse)
-	fl.StringArray("mfa", nil, use)
 	fl.String("unlock-key", "", use)
 	fl.Bool("policy-override", false, use)
-	for _, name := range []string{"namespace", "ns", "mfa", "unlock-key", "policy-override"} {
+	for _, name := range []string{"namespace", "ns", "unlock-key", "policy-override"} {
 		fl.Lookup(name).Hidden = true
 	}
 }
@@ -78,9 +79,12 @@ func (f *Flags) NewClient(env *process.Env) (*Client, error) {
 	return c, err
 }
 
-// setHeaders applies the -header flags.
-func (f *Flags) setHeaders(_ *process.Env, c *Client) error {
+// setHeaders applies the flags -header and -mfa.
+func (f *Flags) setHeaders(env *process.Env, c *Client) error {
 	c.header = http.Header{}
+	if passcodes := cmp.Or(strings.Join(f.passcodes, ","), env.Setting("", "MFA")); passcodes != "" {
+		c.header["X-Vault-Mfa"] = strings.Split(passcodes, ",")
+	}
 	for _, h := range f.headers {
 		name, value, ok := strings.Cut(h, "=")
 		if !ok || name == "" || strings.HasPrefix(http.CanonicalHeaderKey(name), "X-Vault-") {

@@ -66,6 +66,9 @@ func leaseRows(raw map[string]any) []Row {
 }
 
 func authRows(auth map[string]any) []Row {
+	if requirement, ok := auth["mfa_requirement"].(map[string]any); ok {
+		return mfaRows(requirement)
+	}
 	var life any = "∞" // a root token does not expire
 	if n, ok := auth["lease_duration"].(json.Number); ok && n != "0" {
 		life = formatSeconds(n)
@@ -77,6 +80,25 @@ func authRows(auth map[string]any) []Row {
 	meta, _ := auth["metadata"].(map[string]any)
 	for _, k := range slices.Sorted(maps.Keys(meta)) {
 		rows = append(rows, Row{"token_meta_" + k, meta[k]})
+	}
+	return rows
+}
+
+// mfaRows describes a login that waits for passcodes, with Vault's keys.
+func mfaRows(requirement map[string]any) []Row {
+	rows := []Row{{"mfa_request_id", requirement["mfa_request_id"]}}
+	constraints, _ := requirement["mfa_constraints"].(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(constraints)) {
+		constraint, _ := constraints[name].(map[string]any)
+		methods, _ := constraint["any"].([]any)
+		for _, m := range methods {
+			method, _ := m.(map[string]any)
+			for _, key := range []string{"id", "uses_passcode", "name"} {
+				if method[key] != nil {
+					rows = append(rows, Row{"mfa_constraint_" + name + "_" + Text(method["type"]) + "_" + key, method[key]})
+				}
+			}
+		}
 	}
 	return rows
 }
@@ -93,6 +115,9 @@ func fieldOf(a *client.Response, name string) any {
 		return info[key]
 	}
 	auth, ok := a.Fields["auth"].(map[string]any)
+	if requirement, pending := auth["mfa_requirement"].(map[string]any); pending {
+		return requirement[name] // there is no token yet
+	}
 	if key := authFields[name]; ok && key != "" {
 		return auth[key]
 	}

@@ -227,7 +227,8 @@ objects:
       entity_id: (string) The [entity](identity.md) that owns the token, or an empty text.
       identity_policies: (list of string; optional) The policies that the token has now through its
         entity and the entity's groups.
-      mfa_requirement: (any) It is always null.
+      mfa_requirement: (mfa_requirement or null) The passcodes that a login still needs. If it is set,
+        there is no token yet, and the other fields are empty.
   - name: wrap_info
     summary: A wrapping token, which stands for a stored response.
     fields:

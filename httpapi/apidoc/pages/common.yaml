@@ -8,6 +8,7 @@ pages:
   - owners
   - leases
   - mounts
+  - mfa
   - audit
   - search
   - gateways

@@ -281,7 +281,8 @@ routes:
       from_entity_ids: (required) The entities that end, at most 128.
       conflicting_alias_ids_to_keep: The aliases that stay where two are for the same mount. The
         others are deleted.
-      force: (compat) It has no effect.
+      force: Allows that several of the entities have a [TOTP secret](mfa.md) for one method. The one of
+        `to_entity_id` stays, or else that of the first other entity.
     errors:
       400: An entity does not exist, or two aliases are for one mount and neither is to be kept.
     example: {to_entity_id: <entity ID>, from_entity_ids: [<ID of another entity>]}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 //go:embed templates
@@ -23,6 +24,7 @@ func Family() page.Family {
 	return page.Family{Name: "signin", Files: files, Routes: []page.Route{
 		{Pattern: "GET " + page.SignIn, Handle: withForm(showForm), Public: true},
 		{Pattern: "POST " + page.SignIn, Handle: withForm(signIn), Public: true},
+		{Pattern: "POST " + passcodePath, Handle: withForm(checkPasscodes), Public: true},
 		{Pattern: "GET " + callbackPrefix + "{mount...}", Handle: withForm(finishOIDC), Public: true},
 		{Pattern: "POST " + callbackPrefix + "{mount...}", Handle: withForm(receiveOIDCForm), Public: true, CrossSite: true},
 		{Pattern: "POST /ui/sign-out", Handle: signOut, WithoutQuorum: true, EndsSession: true},
@@ -92,13 +94,19 @@ func login(c *page.Context, f *form, call page.Call) error {
 	if err != nil {
 		return err
 	}
-	var auth struct {
-		Token string `json:"client_token"`
-	}
+	return acceptLogin(c, f, rs)
+}
+
+// acceptLogin starts a session with the token in a response, or asks for the passcodes that it needs.
+func acceptLogin(c *page.Context, f *form, rs *page.Response) error {
+	var auth wire.Auth
 	if err := json.Unmarshal(rs.Auth, &auth); err != nil {
 		return err
 	}
-	return startSession(c, f, auth.Token)
+	if auth.MFARequirement != nil {
+		return askForPasscodes(c, f, auth.MFARequirement, nil)
+	}
+	return startSession(c, f, string(auth.ClientToken))
 }
 
 func startSession(c *page.Context, f *form, token string) error {
