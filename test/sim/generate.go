@@ -128,6 +128,9 @@ func (g *generator) plain() fsm.Command {
 	if n := g.r.IntN(100); n < 1 || g.raised && n < 20 {
 		return g.secretCommand()
 	}
+	if g.r.IntN(80) == 0 || g.raised && g.r.IntN(8) == 0 {
+		return g.mfaCommand()
+	}
 	switch n := g.r.IntN(108); {
 	case n < 4:
 		return g.wrapCommand()

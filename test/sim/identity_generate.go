@@ -104,7 +104,7 @@ func (g *generator) entityCommand(mount string) fsm.Command {
 		if id, a := s.aliasOf(s.entity(merge.To), mount); a != nil {
 			merge.Keep = []identity.ID{id}
 		}
-		return &fsm.MergeEntities{Caller: g.caller(), Merge: merge}
+		return &fsm.MergeEntities{Caller: g.caller(), Merge: merge, Force: g.r.IntN(2) == 0}
 	case 4, 5:
 		change := identity.AliasChange{ID: someID(g, s.aliases), Mount: mount, Name: oneOf(g, userNames), Entity: g.entityID()}
 		if change.Create = n == 4; change.Create {

@@ -25,6 +25,7 @@ type model struct {
 	filters    filterModel
 	identities identityModel
 	secrets    secretModel
+	mfa        mfaModel
 }
 
 // stage is the lifecycle stage of the cluster.
@@ -38,7 +39,7 @@ const (
 func newModel() *model {
 	return &model{
 		tokens: map[token.Hash]*modelToken{}, accessors: map[token.Accessor]*modelToken{},
-		config: newConfigModel(), identities: newIdentityModel(),
+		config: newConfigModel(), identities: newIdentityModel(), mfa: newMFAModel(),
 		audits: newAuditModel(), mounts: newMountModel(),
 		secrets: secretModel{mounts: map[string]*modelKV{}, selections: map[kv.Digest]string{}},
 		filters: filterModel{locks: map[string]fsm.Lock{}},
@@ -144,7 +145,12 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.createWithEntity(c, caller)
 	case *fsm.EntityLogin:
 		return m.entityLogin(c)
-	case *fsm.PutEntity, *fsm.DeleteEntities, *fsm.MergeEntities, *fsm.PutEntityAlias, *fsm.DeleteEntityAlias,
+	case *fsm.MergeEntities:
+		return m.mergeWithSecrets(c), nil
+	case *fsm.PutMFAMethod, *fsm.DeleteMFAMethod, *fsm.PutMFAEnforcement, *fsm.DeleteMFAEnforcement, *fsm.AddMFASecret, *fsm.DestroyMFASecret,
+		*fsm.UnlockMFASecret, *fsm.VerifyMFA:
+		return m.applyMFA(c), nil
+	case *fsm.PutEntity, *fsm.DeleteEntities, *fsm.PutEntityAlias, *fsm.DeleteEntityAlias,
 		*fsm.PutGroup, *fsm.DeleteGroup, *fsm.PutGroupAlias, *fsm.DeleteGroupAlias:
 		return m.applyIdentity(c), nil
 	case *fsm.RenewToken:
@@ -229,6 +235,8 @@ func (m *model) preconditionsHold(c fsm.Command) bool {
 		return m.readsCurrent(&c.Transact) && !m.claimOutdated(&c.Claim)
 	case *fsm.PutEntity, *fsm.PutEntityAlias:
 		return !m.identities.conflicts(c)
+	case *fsm.PutMFAMethod, *fsm.PutMFAEnforcement, *fsm.AddMFASecret, *fsm.VerifyMFA:
+		return !m.mfaConflicts(c)
 	case *fsm.AddKey:
 		return int(c.Key.Term) == len(m.batches.keys)+1
 	case *fsm.RotateSealKey:

@@ -137,6 +137,9 @@ func (m *model) readsCurrent(c *fsm.Transact) bool {
 	if m.mounts.uuid[c.Mount] != c.UUID || c.UUID == "" || m.config.changed["mount "+c.Mount] > c.Caller.Epoch {
 		return false
 	}
+	if strings.HasPrefix(c.Mount, "auth/") && m.config.changed[enforcementsChanged] > c.Caller.Epoch {
+		return false
+	}
 	all := m.mounts.storage[c.UUID]
 	for _, r := range c.Reads {
 		if all[r.Key].version != r.Version {
