@@ -104,6 +104,12 @@ var bugs = []bug{
 	{"lock-spares-descendants", "a lock ignores its option to cover descendants", []string{"lock"}, []edit{
 		{"httpapi/searchapi/lock.go", `rq.Fields.Boolean("descendants")`, "false"},
 	}},
+	{"disable-spares-children", "a disabled entity loses only the tokens of its logins", []string{"disabled"}, []edit{
+		{"fsm/token_entity.go", "s := a.store.Standing(id); s != identity.Active {", `s := a.store.Standing(id); s != identity.Active && l.Mount != "" {`},
+	}},
+	{"first-logins-race", "apply accepts a first login although another one has made the entity meanwhile", []string{"entity"}, []edit{
+		{"fsm/entity_login.go", "case !a.store.Expects(c, &outcome):", "case false:"},
+	}},
 	{"repeat-charged", "a gateway's repeat of a check consumes another use", []string{"P2", "lin", "lost"}, []edit{
 		{"fsm/token_charge.go", "case ts.receipts.Has(c.Key, x.at):", "case false:"},
 	}},

@@ -40,8 +40,8 @@ type Report struct {
 	Tokens                    int
 	// Groups is the number of groups of secrets that porcupine has decided.
 	Groups, UndecidedGroups int
-	// Judged counts the operations to which each rule about locks, stale reads, gateways, restores
-	// and idle phases applied.
+	// Judged counts the operations to which each rule about locks, entities, stale reads, gateways,
+	// restores and idle phases applied.
 	Judged []CaseCount
 }
 
@@ -54,7 +54,7 @@ var checkers = []func(*World) []Violation{
 func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	run := newIndex(h)
 	r := &Report{Tokens: len(run.parents) - 1}
-	r.Violations = slices.Concat(run.unfinishedRestores(), run.lockViolations(), unexplainedErrors(h, s))
+	r.Violations = slices.Concat(run.unfinishedRestores(), run.lockViolations(), run.entityViolations(), unexplainedErrors(h, s))
 	run.linearizeSecrets(r, time.Now().Add(budget))
 	deadline := time.Now().Add(budget)
 	for b := range run.branches() {

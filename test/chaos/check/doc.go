@@ -17,14 +17,16 @@
 //
 // Further promises have names:
 //
-//	lock     a locked token was served, or a token was refused for a lock that was not in force
-//	stale    a stale read missed a revocation or a lock that is older than max_stale_age
-//	repeat   a gateway's repeat of a paid check was refused without a cause
-//	restore  a token outlived the restore of an earlier backup, or a restore never succeeded
-//	lost     an acknowledged token is dead without a cause
-//	lin      no order of a tree's operations explains the answers (porcupine)
-//	kv       no order of the operations on a group of secrets, with the restores, explains the
-//	         answers (porcupine); a folder that was moved in part is such a case
+//	lock      a locked token was served, or a token was refused for a lock that was not in force
+//	entity    two logins of one person got different entities
+//	disabled  a token of a disabled entity or a descendant was served, or one of an enabled was refused
+//	stale     a stale read missed a revocation or a lock that is older than max_stale_age
+//	repeat    a gateway's repeat of a paid check was refused without a cause
+//	restore   a token outlived the restore of an earlier backup, or a restore never succeeded
+//	lost      an acknowledged token is dead without a cause
+//	lin       no order of a tree's operations explains the answers (porcupine)
+//	kv        no order of the operations on a group of secrets, with the restores, explains the
+//	          answers (porcupine); a folder that was moved in part is such a case
 //
 // A restore undoes the operations since its backup, except those on locks. The rules about tokens
 // therefore apply to each branch of a history: a sequence of operations without the undone ones.

@@ -9,6 +9,9 @@ const (
 	caseUnderLock          Case = "lock: requests of a token that was certainly locked"
 	caseUnderTreeLock      Case = "lock:   of them, covered as a descendant by the lock's option"
 	caseAfterUnlock        Case = "lock: requests after the token's locks were certainly deleted"
+	caseSimultaneousLogin  Case = "entity: logins that overlapped the first login of their person"
+	caseDisabled           Case = "disabled: requests of a person whose entity was certainly disabled"
+	caseEnabled            Case = "disabled: requests of a person whose entity was certainly enabled"
 	caseStaleOverdue       Case = "stale: reads of a token that was dead for longer than max_stale_age"
 	caseStaleAfterFault    Case = "stale:   of them, at a node that a fault had hit"
 	caseStaleUnderLock     Case = "stale: reads of a token that was locked for longer than max_stale_age"
@@ -38,6 +41,7 @@ const (
 // cases lists the cases in the order of a report.
 var cases = []Case{
 	caseUnderLock, caseUnderTreeLock, caseAfterUnlock,
+	caseSimultaneousLogin, caseDisabled, caseEnabled,
 	caseStaleOverdue, caseStaleAfterFault, caseStaleUnderLock, caseStaleAllowed,
 	caseCharged, caseFreeRepeat, caseRepeatAfterFailure, caseRepeatOfLastUse, caseRepeatRevoked,
 	caseRestore, caseRestoreInFault, caseGone, caseReturned, caseStillDead, caseLockSurvived, caseLockReturned,

@@ -57,12 +57,31 @@ const (
 	CopyFolder Kind = 19
 	// DeleteFolder deletes all secrets of a folder with their history.
 	DeleteFolder Kind = 20
+
+	// The following kinds concern the person Request.ID, and have no Token.
+
+	// Login logs the person in. Answer.Entity is the entity of the new token.
+	Login Kind = 21
+	// EntityUse is a request with the token of a login, or with one of its descendants.
+	EntityUse Kind = 22
+	// StaleEntityUse is an EntityUse that accepts a stale answer.
+	StaleEntityUse Kind = 23
+	// DisableEntity disables the person's entity.
+	DisableEntity Kind = 24
+	// EnableEntity enables it again.
+	EnableEntity Kind = 25
+	// ManagePerson creates the user before all other operations, or cleans up after them.
+	ManagePerson Kind = 26
 )
+
+// IsOfPerson reports whether operations of kind k concern a person.
+func (k Kind) IsOfPerson() bool { return Login <= k && k <= ManagePerson }
 
 var kinds = []string{
 	"", "create", "use", "lookup", "renew", "revoke", "revoke-prefix", "replay", "attempt", "stale-use", "authorize",
 	"lock", "unlock", "save", "restore",
 	"write-secret", "read-secret", "list-secrets", "move-folder", "copy-folder", "delete-folder",
+	"login", "entity-use", "stale-entity-use", "disable-entity", "enable-entity", "manage-person",
 }
 
 // Scope selects the tokens that a lock covers, relative to one token.
@@ -163,7 +182,7 @@ type Request struct {
 	ByFilter bool `json:"by_filter,omitempty"`
 	// Sent is the number of requests, if more than one.
 	Sent int32 `json:"sent,omitempty"`
-	// ID numbers a lock, a backup, or a request that a gateway checks, from 1.
+	// ID numbers a lock, a backup, a person, or a request that a gateway checks, from 1.
 	ID    uint64 `json:"id,omitempty"`
 	Scope Scope  `json:"scope,omitempty"` // of a lock
 
@@ -180,6 +199,7 @@ type Answer struct {
 	Left     int32         `json:"left,omitempty"`
 	TTL      time.Duration `json:"ttl,omitempty"`
 	Accessor string        `json:"accessor,omitempty"` // of Create and Replay
+	Entity   string        `json:"entity,omitempty"`   // of a new token
 	Index    uint64        `json:"index,omitempty"`    // X-Grove-Index
 
 	Secret SecretAnswer `json:"secret,omitzero"`

@@ -69,6 +69,8 @@ type body struct {
 	Auth *struct {
 		ClientToken   string `json:"client_token"`
 		Accessor      string `json:"accessor"`
+		Entity        string `json:"entity_id"`
+		Orphan        bool   `json:"orphan"`
 		LeaseDuration int64  `json:"lease_duration"`
 	} `json:"auth"`
 	Data struct {
@@ -78,6 +80,7 @@ type body struct {
 		Meta     map[string]string `json:"meta"`
 		Orphan   bool              `json:"orphan"`
 		Path     string            `json:"path"`
+		Entity   string            `json:"entity_id"`
 		Keys     []string          `json:"keys"`
 
 		// Fields of the KV engine.
@@ -171,6 +174,7 @@ func parseResponse(status int, text []byte) response {
 	d := &r.body.Data
 	r.answer.Secret = history.SecretAnswer{Version: max(d.Version, d.Metadata.Version), Value: d.Data.Value, Keys: strings.Join(d.Keys, " "), Count: d.Secrets}
 	if a := r.body.Auth; a != nil {
+		r.answer.Entity = a.Entity
 		r.answer.Accessor, r.answer.TTL = a.Accessor, time.Duration(a.LeaseDuration)*time.Second
 	}
 	return r

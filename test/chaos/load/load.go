@@ -40,7 +40,7 @@ type Load struct {
 	permits    chan struct{} // permits to send, issued at Config.Rate; nil for no limit
 	idempotent bool          // the servers support Idempotency-Key
 	keyPrefix  string
-	lastID     atomic.Uint64 // of a lock, a backup, a gateway's request, or a secret's value
+	lastID     atomic.Uint64 // of a lock, a backup, a person, a gateway's request, or a secret's value
 	heldLocks  sync.Map      // has the IDs of the locks that a client is going to delete
 	// backupEpoch increases before a backup is saved and after it is restored. While it is odd,
 	// writes are going to be undone.
@@ -54,7 +54,8 @@ const policyText = `
 path "auth/token/*" { capabilities = ["create", "read", "update"] }
 path "app/chaos/*"  { capabilities = ["read"] }`
 
-// New prepares the servers with a policy, a gateway, a KV mount, and a role for each source path.
+// New prepares the servers with a policy, a gateway, a KV mount, a login method, and a role for each
+// source path.
 func New(ctx context.Context, cfg Config) (*Load, error) {
 	l := &Load{cfg: cfg, transport: newTransport(cfg.Nodes), pool: newTokenPool(cfg.Clients), keyPrefix: fmt.Sprintf("chaos-%d-", cfg.Seed)}
 	if cfg.Rate > 0 {
@@ -66,6 +67,7 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 		{method: "POST", path: "sys/mounts/" + secretMount, key: l.keyPrefix + "mount", body: map[string]any{"type": "kv-v2"}},
 		{method: "POST", path: secretMount + "/config", body: map[string]any{"max_versions": groupRequests}},
 	}
+	requests = append(requests, personSetup(l.keyPrefix)...)
 	for i := range paths {
 		requests = append(requests, request{method: "POST", path: "auth/token/roles/" + role(i), body: map[string]any{"allowed_policies": "chaos", "renewable": true}})
 	}
@@ -136,6 +138,7 @@ func (l *Load) Run(ctx context.Context) {
 	for range secretClients {
 		start((*client).changeSecrets)
 	}
+	start((*client).managePersons)
 	if l.cfg.RestoreInterval > 0 {
 		start((*client).restoreBackups)
 	}
