@@ -26,7 +26,7 @@ func NewID(rand io.Reader) (ID, error) {
 	return id, nil
 }
 
-// isRandom reports whether NewID has made id. One of 2^38 derived IDs passes, too; the old tokens
+// isRandom reports whether NewID has made id. One of 2^32 derived IDs passes, too; the old tokens
 // of that user are then refused until the next login.
 func (id ID) isRandom() bool {
 	return id[6]>>4 == 4 && id[8]>>6 == 2 && binary.BigEndian.Uint32(id[12:]) == crc32.ChecksumIEEE(id[:12])

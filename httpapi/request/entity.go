@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -22,7 +23,9 @@ var ErrEntityDisabled = apierror.New(http.StatusForbidden, "permission denied: t
 func (rq *Context) DerivedEntityID(accessor, alias string) identity.ID {
 	m := hmac.New(sha256.New, rq.State.Identity.Salt[:])
 	m.Write([]byte("entity\x00" + accessor + "\x00" + alias))
-	return identity.ID(m.Sum(nil))
+	// FormatUUID sets the bits of the version, as it did in those releases.
+	id, _ := identity.ParseID(tokencrypto.FormatUUID([16]byte(m.Sum(nil))))
+	return id
 }
 
 // UnusedDerivedID returns the DerivedEntityID that a new alias takes over, zero if there is none.
