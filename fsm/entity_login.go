@@ -67,7 +67,7 @@ func (a *identityArea) login(c *identity.Claim, rest func() Result) Result {
 	}
 	r := rest()
 	if r.Code == 0 && a.store.RecordLogin(&outcome, a.nextStamp()) {
-		a.rules.epoch++
+		a.beginEpoch(outcome.GroupsChanged)
 	}
 	return r
 }
@@ -117,7 +117,7 @@ func (c *EntityRenewal) apply(m *Machine, x *applyContext) Result {
 	}
 	r := c.Transact.apply(m, x)
 	if r.Code == 0 && m.identities.store.RefreshGroups(&c.Claim, m.identities.nextStamp()) {
-		m.rules.epoch++
+		m.identities.beginEpoch(true)
 	}
 	return r
 }

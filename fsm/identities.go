@@ -45,8 +45,20 @@ func (a *identityArea) write(change func(identity.Stamp) error) Result {
 	if err := change(a.nextStamp()); err != nil {
 		return refuseFor(Invalid, err)
 	}
-	a.rules.epoch++
+	a.beginEpoch(true)
 	return Result{}
+}
+
+// causeIdentity is the cause of an EventPolicyChanged for a write of an entity or a group. The
+// clients of earlier releases empty their caches for that type of event.
+const causeIdentity = "identity"
+
+// beginEpoch begins the epoch of nextStamp, with an event if the rights of tokens may have changed.
+func (a *identityArea) beginEpoch(rightsChanged bool) {
+	a.rules.epoch++
+	if rightsChanged {
+		a.meta.events.add(Event{Type: EventPolicyChanged, Cause: causeIdentity, More: true})
+	}
 }
 
 // deleteEntity deletes an entity with all that belongs to it, and reports whether it existed. Its

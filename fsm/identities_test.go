@@ -235,6 +235,9 @@ func TestIdentityChangesMakeOnlyTheirTokensStale(t *testing.T) {
 			login, bob := b.logIn(mt, "bob", "ops")
 			write := b.createCommand(login, nil)
 			tc.change(b, mt, bob)
+			if announced := slices.ContainsFunc(b.m.meta.events.list, func(e Event) bool { return e.Type == EventPolicyChanged }); tc.stale && !announced {
+				t.Error("no event tells caches of the change")
+			}
 			b.snapshotAndRestore()
 			if r := b.apply(write); r.Stale != tc.stale || r.Code != 0 {
 				t.Errorf("got %+v, want stale %v", r, tc.stale)

@@ -87,6 +87,10 @@ func TestLogin(t *testing.T) {
 			t.Errorf("metadata %s is %q, want %q", name, got, want)
 		}
 	}
+	w.Write("config", values{"enable_identity_alias_metadata": true})
+	if enabled := w.Login(nil); l.AliasData != nil || enabled.AliasData["1-2-3-4"] != "blue" {
+		t.Errorf("the alias has the metadata %v by default and %v if enabled, want none and the certificate's", l.AliasData, enabled.AliasData)
+	}
 	workload := func(c *x509.Certificate) { c.URIs = []*url.URL{{Scheme: "spiffe", Host: "grove", Path: "/web"}} }
 	w.presentCert(w.ca.Issue("", workload))
 	if l := w.Login(nil); l.Alias != "spiffe://grove/web" {
@@ -337,7 +341,7 @@ func TestRenew(t *testing.T) {
 func TestConfig(t *testing.T) {
 	w := newTestMount(t, nil)
 	w.Is(w.Must(engine.Read, "config", nil), "disable_binding", false)
-	w.Warns("config", values{"enable_identity_alias_metadata": true}, "enable_identity_alias_metadata")
+	w.Write("config", values{"enable_identity_alias_metadata": true})
 	w.Is(w.Must(engine.Read, "config", nil), "enable_identity_alias_metadata", true)
 	w.Warns("config", values{"enable_identity_alias_metadata": false, "ocsp_cache_size": int64(100)}, "ocsp_cache_size")
 }

@@ -54,6 +54,12 @@ func TestLogin(t *testing.T) {
 	if l.Alias != "Amy" || l.DisplayName != "Amy" || l.TTL != time.Minute || l.Metadata["username"] != "Amy" || l.Metadata["org"] != "acme" || len(l.Metadata) != 2 {
 		t.Errorf("logged in as %+v", l)
 	}
+	if !slices.Contains(l.Groups, "site-reliability") || slices.Contains(l.Groups, "admins") {
+		t.Errorf("groups %q, want the teams of the organization only", l.Groups)
+	}
+	if terms, err := w.Renew(l); err != nil || terms.User.Alias != l.Alias || !slices.Equal(terms.User.Groups, l.Groups) {
+		t.Errorf("a renewal reports %+v, %v, want the user with the groups %q", terms.User, err, l.Groups)
+	}
 	if want := []string{"all", "amy", "ops", "sre"}; !slices.Equal(l.Policies, want) {
 		t.Errorf("policies %v, want %v", l.Policies, want)
 	}

@@ -48,13 +48,14 @@ func (c *Claim) Check() error {
 
 // Outcome is the effect of a login on its entity.
 type Outcome struct {
-	Entity Entity // after the login, apart from the time of that login
+	Entity        Entity // after the login, apart from the time of that login
+	GroupsChanged bool
 
-	created, groupsChanged, metadataChanged bool
+	created, metadataChanged bool
 }
 
 // Changes reports whether the login changes more than the time of the last login.
-func (o *Outcome) Changes() bool { return o.created || o.groupsChanged || o.metadataChanged }
+func (o *Outcome) Changes() bool { return o.created || o.GroupsChanged || o.metadataChanged }
 
 // Preview returns the effect of a login, and changes nothing.
 func (s *Store) Preview(c *Claim, at token.Instant) Outcome {
@@ -65,7 +66,7 @@ func (s *Store) Preview(c *Claim, at token.Instant) Outcome {
 		e.Implicit = true
 	}
 	metadata, custom, groups := PackPairs(c.Metadata), withCustom(a.Custom, c.Custom), s.withExternalGroups(e.groups, c.Mount, c.Groups)
-	o := Outcome{Entity: e, created: !exists, groupsChanged: groups != e.groups, metadataChanged: metadata != a.Metadata || custom != a.Custom}
+	o := Outcome{Entity: e, created: !exists, GroupsChanged: groups != e.groups, metadataChanged: metadata != a.Metadata || custom != a.Custom}
 	if o.created || o.metadataChanged {
 		a.Metadata, a.Custom, a.Updated = metadata, custom, at
 		o.Entity.Aliases = e.Aliases.with(a)
@@ -106,7 +107,7 @@ func (s *Store) RecordLogin(o *Outcome, stamp Stamp) (newEpoch bool) {
 		s.records.edit(at).lastLogin = stamp.At
 		return false
 	case o.created && e.ID.isRandom(): // it has no tokens yet
-	case o.created, o.groupsChanged:
+	case o.created, o.GroupsChanged:
 		e.epoch, newEpoch = stamp.Epoch, true
 	default:
 		e.loginEpoch, newEpoch = stamp.Epoch, true

@@ -47,7 +47,7 @@ func (c *Check) Response() *wire.Response {
 	}
 	d := &decision{Allowed: c.rq.Auth.Decision.Allowed}
 	if c.rq.Op == acl.Update {
-		rec := c.rq.Vouched(&c.rq.Caller, c.rq.Input.Token)
+		rec := c.rq.VouchedWithPolicies(&c.rq.Caller, c.rq.Input.Token)
 		d.Results, d.Index, d.Token = c.questions, c.index, &tokenData{
 			Accessor: rec.Accessor, DisplayName: rec.DisplayName, Policies: wire.OrEmpty(rec.Policies), Meta: rec.Meta,
 			Type: rec.Type.String(), Limited: rec.Limited(), UsesLeft: rec.UsesLeft, BoundCIDRs: wire.OrEmpty(rec.BoundCIDRs),
@@ -69,7 +69,7 @@ func (c *Check) SetHeaders(h http.Header, err error) {
 		if c.gateway != nil {
 			headers = c.gateway.headers
 		}
-		rec := c.rq.Vouched(&c.rq.Caller, c.rq.Input.Token)
+		rec := c.rq.VouchedWithPolicies(&c.rq.Caller, c.rq.Input.Token)
 		var owner fsm.Owner
 		if slices.ContainsFunc(headers, func(h responseHeader) bool { return isOwnerField(h.field) }) {
 			owner = c.rq.Node.Owner(rec.Login.Entity)

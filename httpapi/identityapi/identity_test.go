@@ -170,6 +170,15 @@ func TestNamesIgnoreCaseAlsoInPolicies(t *testing.T) {
 	s.Post(id, "identity/group/name/a/b", obj{"id": s.Get(root, "identity/group/name/admins").Text("data.id")}).Want(200).Is("data.name", "a/b")
 }
 
+func TestOtherSystemsSeeThePoliciesOfTheEntity(t *testing.T) {
+	s := newServer(t)
+	id, entity := logIn(s)
+	s.Post(root, entity, obj{"name": "bob", "policies": "door"}).Want(204)
+	s.Post(root, "sys/grove/oauth2/introspect", obj{"token": id}).Want(200).Is("scope", "creator default door")
+	s.Post(root, "identity/group", obj{"name": "ops", "policies": "door"}).Want(200)
+	s.Delete(root, door).Advises(`the group "ops", the entity "bob"`)
+}
+
 func TestListsArePaged(t *testing.T) {
 	s := newServer(t)
 	s.List(root, "identity/entity/name").Want(404)

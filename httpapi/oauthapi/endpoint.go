@@ -60,7 +60,7 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	}
 	var claims map[string]any
 	if t != nil && isActive(rq, t, address) {
-		claims = describe(rq, new(rq.Vouched(&t.Record, token.ID(rq.Fields.Text("token")))))
+		claims = describe(rq, new(rq.VouchedWithPolicies(&t.Record, token.ID(rq.Fields.Text("token")))))
 	} else if looksLikeJWT(rq.Fields.Text("token")) {
 		if claims, err = a.verifyIdentityToken(rq, ""); err != nil && !apierror.IsRefusal(err) {
 			return nil, err

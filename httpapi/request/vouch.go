@@ -45,6 +45,16 @@ func (rq *Context) Vouched(rec *token.Record, id token.ID) token.Record {
 	return rq.Identity(rec, id).replaceIn(*rec)
 }
 
+// VouchedWithPolicies is Vouched with all policies that apply to the token, for a system that
+// decides by their names.
+func (rq *Context) VouchedWithPolicies(rec *token.Record, id token.ID) token.Record {
+	vouched := rq.Vouched(rec, id)
+	if rec.Login.Entity != "" {
+		vouched.Policies = rq.Node.PolicyNames(rec)
+	}
+	return vouched
+}
+
 // Vouched is Context.Vouched for a service token.
 func (n *Node) Vouched(rec *token.Record) token.Record {
 	identity, _ := n.ServiceIdentity(rec)

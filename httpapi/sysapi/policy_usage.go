@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -18,12 +19,12 @@ import (
 // Bounds of the search for the users of a policy. It reads immutable copies, so it delays no other
 // request.
 const (
-	maxUsageTokens  = 1 << 20
+	maxUsageTokens  = 1 << 20  // and entities
 	maxUsageEntries = 1 << 16  // mounts, token roles and entries of login methods
 	maxUsageBytes   = 16 << 20 // of those roles and entries
 )
 
-// policyUsage collects the tokens, roles and users that have a policy.
+// policyUsage collects the tokens, entities, groups, roles and users that have a policy.
 type policyUsage struct {
 	policy         string
 	users          []string // descriptions for a warning
@@ -37,6 +38,7 @@ func adviseOfPolicyUsage(rq *request.Context, name string) {
 	state, err := rq.Node.Store.Freeze()
 	if u.incomplete = err != nil; err == nil {
 		u.addTokens(rq, state)
+		u.addIdentities(state.Identities())
 		u.addTokenRoles(state)
 		u.addLoginMethods(rq, state)
 	}
@@ -71,6 +73,26 @@ func (u *policyUsage) addTokens(rq *request.Context, state *fsm.Frozen) {
 	case n > 1:
 		u.users = append(u.users, fmt.Sprintf("%d tokens", n))
 	}
+}
+
+func (u *policyUsage) addIdentities(state *identity.Frozen) {
+	for g := range state.Groups {
+		if slices.Contains(g.Policies, u.policy) {
+			u.users = append(u.users, "the group "+request.QuoteName(g.Name))
+		}
+	}
+	if state.Len() > maxUsageTokens {
+		u.incomplete = true
+		return
+	}
+	var names []string
+	for e := range state.Entities {
+		if slices.Contains(e.Policies.List(), u.policy) {
+			names = append(names, "the entity "+request.QuoteName(e.Name))
+		}
+	}
+	slices.Sort(names)
+	u.users = append(u.users, names...)
 }
 
 func (u *policyUsage) addTokenRoles(state *fsm.Frozen) {

@@ -57,7 +57,8 @@ routes:
     parameters:
       token: (required) The token or identity token to check.
       scope: The scopes that the token must have, separated by spaces. A token that lacks one is
-        inactive. The scopes of a token are its policies. A `scope` in the query counts too.
+        inactive. The scopes of a token are its policies, with those of its entity and groups. A
+        `scope` in the query counts too.
       client_address: The IP address of the token's bearer. A token that is bound to networks is
         inactive without it.
       client_id: (direct; type string) The role ID of the client, unless it uses Basic

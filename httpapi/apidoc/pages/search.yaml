@@ -295,7 +295,8 @@ objects:
         `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`.
-      cause: (string; optional) The reason for which a token or a lease has ended.
+      cause: (string; optional) The reason for which a token or a lease has ended. For
+        `policy.changed`, `identity` means that an entity or a group has changed.
       more: (boolean; optional) Whether the event stands for further tokens that have no events of
         their own.
       count: (integer; optional) The number of tokens of a mass revocation. For a prefix, it

@@ -1,0 +1,15 @@
+package ldap
+
+import "testing"
+
+// A directory accepts all these spellings for one user, who must not get a second entity.
+func TestSpellingsOfANameGiveOneAlias(t *testing.T) {
+	for spelling, want := range map[string]string{
+		"amy lee": "amy lee", " amy\t lee ": "amy lee", "\uff41my\u00a0lee": "amy lee", "a\u00admy lee\u200b": "amy lee",
+		"jose\u0301": "jos\u00e9", "Amy": "Amy",
+	} {
+		if got := prepareName(spelling); got != want {
+			t.Errorf("%+q: got %+q, want %+q", spelling, got, want)
+		}
+	}
+}
