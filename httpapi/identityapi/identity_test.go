@@ -102,6 +102,17 @@ func TestDisabledEntityIsRefusedEverywhere(t *testing.T) {
 	}
 }
 
+func TestDisabledOAuthClientIsRefused(t *testing.T) {
+	s := apitest.NewServer(t).AddOAuthClient(nil)
+	s.OAuth("introspect", "token="+root).Want(200)
+	alias := s.Post(root, "identity/entity-alias", obj{"name": "shop", "mount_accessor": s.Get(root, "sys/auth/approle").Text("data.accessor")}).Want(200)
+	s.OAuth("introspect", "token="+root).Want(200)
+	s.Store.Lagging = true
+	s.Post(root, "identity/entity/id/"+alias.Text("data.canonical_id"), obj{"disabled": true}).Want(204)
+	s.OAuth("introspect", "token="+root).Want(401)
+	s.OAuth("token", "grant_type=client_credentials").Want(401)
+}
+
 func TestLaggingNodeDoesNotWriteWithALostPolicy(t *testing.T) {
 	for _, kind := range []string{"service", "batch"} {
 		s := newServer(t, obj{"token_type": kind})

@@ -28,6 +28,9 @@ func issueLoginToken(rq *request.Context, l *engine.Login, claim *request.Entity
 	rec.Login.Entity = entityID(rq, l, claim)
 	if rq.Input.EphemeralLogin {
 		rec.Type, rec.NumUses, rec.TTL = token.Batch, 0, ephemeralTTL
+		if claim != nil && !claim.Claim.NewAlias.IsZero() { // an introspection creates no entity
+			rec.Login.Entity, claim = "", nil
+		}
 	}
 	if rec.Type == token.Batch {
 		return finishBatchLogin(rq, l, claim, &rec)
@@ -150,7 +153,7 @@ func finishBatchLogin(rq *request.Context, l *engine.Login, claim *request.Entit
 		return nil, err
 	}
 	switch {
-	case failed || s.Request.Storage.Written() || claim != nil && claim.Changes:
+	case failed || s.Request.Storage.Written() || claim != nil && claim.Changes && !rq.Input.EphemeralLogin:
 		t := transaction(rq)
 		t.Caller.Token = token.Hash{}
 		if _, err := proposeLogin(rq, loginCommand(claim, t, l.CountedAs)); err != nil {

@@ -43,7 +43,8 @@ func newIssuer(l *load) *issuer {
 func (i *issuer) login(user, role string) (token, entity string) {
 	i.t.Helper()
 	encode := base64.RawURLEncoding.EncodeToString
-	signed := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":%q,"aud":"grove","exp":%d}`, user, time.Now().Add(time.Hour).Unix()))
+	claims := fmt.Appendf(nil, `{"sub":%q,"aud":"grove","iat":%d,"exp":%d}`, user, time.Now().Unix(), time.Now().Add(time.Hour).Unix())
+	signed := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode(claims)
 	r := i.send(post("auth/jwt/login", "", fields{"role": role, "jwt": signed + "." + encode(ed25519.Sign(i.key, []byte(signed)))}), 200)
 	return r.Text("auth", "client_token"), r.Text("auth", "entity_id")
 }
@@ -80,6 +81,7 @@ func TestUsersKeepTheirEntities(t *testing.T) {
 	jwt := newIssuer(c.load)
 	upper, lower, deleted, moved, prepared := jwt.newUser("Bob"), jwt.newUser("bob"), jwt.newUser("cy"), jwt.newUser("di"), jwt.newUser("ed")
 	users := []*earlierUser{upper, lower, deleted, moved, prepared}
+	c.stopIfFailed()
 	backup := c.saveBackup(c.Nodes[0])
 
 	c.Kill()

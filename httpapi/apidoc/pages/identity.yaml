@@ -375,7 +375,7 @@ objects:
       merged_entity_ids: (list of string or null) Former IDs, whose tokens belong to this entity.
       implicit: (boolean) Whether a login has created it, and no operator has written it since.
       last_login_time: (time or null) The last login. For batch tokens and `entity_alias`, it is
-        accurate to an hour.
+        accurate to an hour. The introspections of an OAuth2 client do not count.
       creation_time: (time) The time of the creation.
       last_update_time: (time) The last change by an operator.
       namespace_id: (string) It is always `root`.
