@@ -29,8 +29,8 @@ func (r *Record) FromLogin() bool { return r.Login.Mount != "" }
 
 // Entities yields Entity and Creators.
 func (l Login) Entities(yield func(id string) bool) {
-	if l.Entity != "" && yield(l.Entity) && l.Creators != "" {
-		strings.SplitSeq(l.Creators, " ")(yield)
+	for id, rest := l.Entity, l.Creators; id != "" && yield(id); {
+		id, rest, _ = strings.Cut(rest, " ")
 	}
 }
 
