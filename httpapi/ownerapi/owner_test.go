@@ -163,7 +163,7 @@ func TestEventsHaveTheOwner(t *testing.T) {
 	}
 	o.ChildOf(o.token, nil)
 	o.Token(nil)
-	events, _ := o.Get(root, "sys/grove/events?follow=false&filter="+url.QueryEscape(`group == "shop,all"`)).At("data.events").(arr)
+	events, _ := o.Get(root, "sys/grove/events?follow=false&types=token&filter="+url.QueryEscape(`group == "shop,all"`)).At("data.events").(arr)
 	if len(events) != 1 {
 		t.Fatalf("got the events %v, want that of the child", events)
 	}
