@@ -102,7 +102,7 @@ func (j *joiner) findLeaders(servers []raft.Server) []string {
 			note(in.Leader)
 		}
 	}
-	for _, api := range j.cfg.Join.Addresses {
+	for _, api := range j.cfg.Join.currentAddresses(j.tasks.Context()) {
 		if p, err := j.locateCluster(j.tasks.Context(), api); err == nil && p.ClusterID == j.identity.clusterID() {
 			note(p.Leader)
 		}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -57,6 +58,8 @@ type Config struct {
 type Join struct {
 	// Addresses are API addresses of members. The node tries them until it has joined.
 	Addresses []string
+	// Discover, if set, returns further addresses. It is called often, and from several goroutines.
+	Discover func(context.Context) []string
 	// HTTP is the client for Addresses. The default has a short timeout.
 	HTTP *http.Client
 	// NonVoter makes the node replicate without a vote.
@@ -173,4 +176,15 @@ func (t *Tuning) setDefaults() {
 	t.AddressTakeoverDelay = cmp.Or(t.AddressTakeoverDelay, time.Minute)
 	t.ClockSkew = cmp.Or(t.ClockSkew, clockskew.DefaultLimit)
 	t.CertificateLife = cmp.Or(t.CertificateLife, 30*24*time.Hour)
+}
+
+// automatic reports whether the node can look for its cluster without an operator.
+func (j *Join) automatic() bool { return len(j.Addresses) > 0 || j.Discover != nil }
+
+// currentAddresses returns the configured addresses and the discovered ones.
+func (j *Join) currentAddresses(ctx context.Context) []string {
+	if j.Discover == nil {
+		return j.Addresses
+	}
+	return slices.Concat(j.Addresses, j.Discover(ctx))
 }

@@ -37,7 +37,7 @@ type joiner struct {
 // startOrJoin starts Raft if the node is a member. Otherwise it starts looking for a cluster.
 func (j *joiner) startOrJoin() error {
 	if j.identity.current.ClusterID == "" {
-		if len(j.cfg.Join.Addresses) > 0 {
+		if j.cfg.Join.automatic() {
 			j.tasks.Go(j.retryJoin)
 		}
 		return nil
@@ -214,7 +214,7 @@ func (j *joiner) retryJoin() {
 	defer tick.Stop()
 	warned := time.Now()
 	for last := map[string]string{}; ; {
-		for _, api := range j.cfg.Join.Addresses {
+		for _, api := range j.cfg.Join.currentAddresses(j.tasks.Context()) {
 			if j.tasks.Context().Err() != nil || j.hasConfiguration() {
 				return
 			}
@@ -250,7 +250,7 @@ func (j *joiner) hasConfiguration() bool {
 
 // rejoinWithoutLog joins again with an empty log.
 func (j *joiner) rejoinWithoutLog() {
-	if len(j.cfg.Join.Addresses) == 0 {
+	if !j.cfg.Join.automatic() {
 		j.cfg.Logger.Error("this node has no log: it was lost or never received. Without retry_join the node cannot rejoin automatically: use `grove operator raft join`", "cluster", j.identity.current.ClusterID)
 		return
 	}

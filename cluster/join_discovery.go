@@ -65,7 +65,7 @@ const joinDiscoveryTimeout = time.Second
 
 // queryJoinAddresses queries the other nodes' retry_join addresses concurrently and yields the
 // answers as they arrive. An address that does not answer in time yields an empty location.
-func (j *joiner) queryJoinAddresses(ctx context.Context) iter.Seq2[string, clusterLocation] {
+func (j *joiner) queryJoinAddresses(ctx context.Context, addresses []string) iter.Seq2[string, clusterLocation] {
 	return func(yield func(api string, p clusterLocation) bool) {
 		ctx, cancel := context.WithTimeout(ctx, joinDiscoveryTimeout)
 		defer cancel()
@@ -73,9 +73,9 @@ func (j *joiner) queryJoinAddresses(ctx context.Context) iter.Seq2[string, clust
 			api string
 			p   clusterLocation
 		}
-		answers := make(chan answer, len(j.cfg.Join.Addresses))
+		answers := make(chan answer, len(addresses))
 		asked := 0
-		for _, api := range j.cfg.Join.Addresses {
+		for _, api := range addresses {
 			if strings.TrimRight(api, "/") != j.raft.Self().APIAddr && j.tasks.Go(func() {
 				// p can be valid despite an error, if the cluster has no leader.
 				p, err := j.locateCluster(ctx, api)
@@ -101,7 +101,8 @@ func (j *joiner) queryJoinAddresses(ctx context.Context) iter.Seq2[string, clust
 func (j *joiner) checkForeignCluster() error {
 	var other error
 	unsure := false
-	for api, p := range j.queryJoinAddresses(j.tasks.Context()) {
+	// Discovered addresses are left out, so that a member starts without the provider.
+	for api, p := range j.queryJoinAddresses(j.tasks.Context(), j.cfg.Join.Addresses) {
 		switch p.ClusterID {
 		case j.identity.current.ClusterID:
 			return nil
@@ -125,7 +126,7 @@ func (j *joiner) checkNoExistingCluster(ctx context.Context) error {
 	if j.identity.clusterID() != "" {
 		return nil // bootstrap resumes or refuses
 	}
-	for api, p := range j.queryJoinAddresses(ctx) {
+	for api, p := range j.queryJoinAddresses(ctx, j.cfg.Join.currentAddresses(ctx)) {
 		if p.Initialized {
 			return fsm.Errorf(fsm.Invalid, "retry_join names %s, which is in a cluster: this node should join it. To create a separate cluster, remove the address from the configuration", api)
 		}

@@ -115,7 +115,7 @@ func (rc *recovery) othersHaveLog(found *raftlog.Recovery, latest raft.SnapshotM
 		c = raft.DecodeConfiguration(found.Configuration.Data)
 	}
 	if len(c.Servers) == 0 {
-		return len(rc.cfg.Join.Addresses) > 0
+		return rc.cfg.Join.automatic()
 	}
 	return slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != rc.raft.ID() })
 }

@@ -155,6 +155,8 @@ var libraries = map[string][]string{
 	"cloud.google.com/go/kms": {"tests"},
 	// They render the chart and decode its objects, in a module of their own.
 	"helm.sh/helm": {"test/helm"}, "k8s.io": {"test/helm"}, "github.com/prometheus-operator": {"test/helm"},
+	// Credentials and signatures for EC2. The seal awskms has brought this version.
+	"github.com/aws/aws-sdk-go": {"cmd/grove/discover"},
 	// Checks histories for linearizability.
 	"github.com/anishathalye/porcupine": {"tests"},
 	// Lines and a bitmap font for PNG files. None of its decoders is imported.

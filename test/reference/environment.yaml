@@ -54,6 +54,8 @@ sections:
       LOG_FORMAT: It overrides `log_format`.
       RAFT_PATH: It overrides `path` in the storage block.
       RAFT_NODE_ID: It overrides `node_id` in the storage block.
+      K8S_NAMESPACE: It overrides `namespace` in the block `service_registration`.
+      K8S_POD_NAME: It overrides `pod_name` in that block.
       DEV_LISTEN_ADDRESS: The address of the first node of `grove server -dev`.
       DEV_ROOT_TOKEN_ID: The root token of `grove server -dev`.
 
@@ -121,6 +123,8 @@ sections:
       NO_COLOR: With any value, the output has no colors.
       TERM: With `dumb`, the output has no colors.
       TMPDIR: The folder in which `grove server -dev` keeps its data, unless it has `-dev-data`.
+      KUBERNETES_SERVICE_HOST: The host of the Kubernetes API, which every pod is told.
+      KUBERNETES_SERVICE_PORT: The port of that API.
       NOTIFY_SOCKET: The socket on which the server tells systemd that it is ready.
       GOGC: The growth of the heap between two garbage collections, in percent. By default, the
         server lets it grow by 96 MiB or by an eighth, whichever is more.

@@ -58,6 +58,8 @@ sections:
       allow_audit_log_prefixing: Permits audit devices with a `prefix`.
       listener: An address on which the node serves. See [`listener "tcp"`](#listener-tcp) and
         [`listener "ext_authz"`](#listener-ext_authz). It can be repeated.
+      service_registration: The pod whose labels show the state of this node. See
+        [`service_registration`](#service_registration-kubernetes). Other types have no effect.
       storage: The data directory and the membership. See [`storage "raft"`](#storage-raft).
       backend: An older name of `storage`.
       audit: An audit device that is enabled before the first request. See [`audit`](#audit).
@@ -191,7 +193,7 @@ sections:
       A node that is not a member yet tries these blocks until a cluster admits it, for which it
       needs the cluster key or a join token. All nodes can have the same list.
     entries:
-      leader_api_addr: The URL of the API of any member. It is required.
+      leader_api_addr: The URL of the API of any member. A block needs either this or `auto_join`.
       leader_ca_cert_file: A PEM file with the authority of that member's listener. By default,
         those of the system are trusted.
       leader_ca_cert: The same as a text.
@@ -201,7 +203,18 @@ sections:
       leader_client_key: The same as a text.
       leader_tls_servername: The name in the listener's certificate, if it differs from the host of
         the URL.
-      auto_join: Any value is an error, because Grove does not discover nodes in clouds.
+      auto_join: A description of the hosts to try, by Kubernetes labels, AWS tags or DNS. See
+        [Finding the members](../discovery.md).
+      auto_join_scheme: (default https) The scheme of the API at these hosts, `https` or `http`.
+      auto_join_port: (default 8200) The port of the API at these hosts.
+
+  - title: service_registration "kubernetes"
+    intro: |
+      With this block, a node [labels its own pod](../discovery.md#labels-of-pods). A failure is
+      logged and never stops the node.
+    entries:
+      namespace: The namespace of the pod. The variable `GROVE_K8S_NAMESPACE` overrides it.
+      pod_name: The name of the pod. The variable `GROVE_K8S_POD_NAME` overrides it.
 
   - title: telemetry
     intro: |

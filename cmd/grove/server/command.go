@@ -8,11 +8,13 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
+	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/tuning"
@@ -112,6 +114,8 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 		log.Warn(w)
 	}
 	defer c.Seal.close()
+	var started atomic.Pointer[cluster.Node]
+	defer c.registerService(ctx, env, log, &started)()
 	if err := waitForKeyService(ctx, env, nc); err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -119,6 +123,7 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	if in == nil {
 		return err
 	}
+	started.Store(in.node)
 	removePID, err := writePID(c.PIDFile)
 	if err != nil {
 		return errors.Join(err, in.stop())

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/cmd/grove/discover"
+	"github.com/tokengrove/grove/cmd/grove/kubeapi"
 	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
@@ -36,6 +38,8 @@ type config struct {
 	Seal                              sealConfig
 	Limits                            httpapi.Limits
 	Audit                             auditOptions
+	Discovery                         discover.Services  // for auto_join
+	Registration                      *registrationBlock // nil: none
 	Initialize                        []initializeBlock
 	Lockouts                          []item // user_lockout blocks
 }
@@ -116,7 +120,7 @@ type joinBlock struct {
 	APIAddr, ServerName       string
 	CAFile, CertFile, KeyFile string
 	CAText, CertText, KeyText string
-	AutoJoin                  string
+	AutoJoin                  autoJoinOptions
 }
 
 // defaultConfig returns the configuration before the first file.
@@ -202,6 +206,7 @@ func (c *config) parse(text string) ([]string, error) {
 
 // applyEnvironment overrides options with environment variables, as Vault does.
 func (c *config) applyEnvironment(env *process.Env) {
+	c.Discovery = discover.Services{Kubernetes: kubeapi.InCluster(env.Getenv), DNS: net.DefaultResolver}
 	over := map[string]*string{"API_ADDR": &c.APIAddr, "CLUSTER_ADDR": &c.ClusterAddr, "LOG_LEVEL": &c.LogLevel, "LOG_FORMAT": &c.LogFormat,
 		"CLUSTER_KEY": &c.Join.Key, "CLUSTER_KEY_FILE": &c.Join.KeyFile, "JOIN_TOKEN": &c.Join.Token}
 	if c.Storage != nil {

@@ -29,7 +29,7 @@ func ConfigBlocks() map[string]ConfigBlock {
 	for _, d := range []*decoder{
 		newListenerBlock("tcp").decoder(nil), newListenerBlock("ext_authz").decoder(nil),
 		new(listenerBlock).telemetryDecoder(nil),
-		new(storageBlock).decoder(nil), new(joinBlock).decoder(nil),
+		new(storageBlock).decoder(nil), new(joinBlock).decoder(nil), new(registrationBlock).decoder(nil),
 		auditDecoder(new(table.Device), nil), lockoutDecoder(new(mount.Lockout), new(int64), nil),
 	} {
 		blocks[d.where] = d.describe()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,7 +17,7 @@ var (
 	ignoredTop = []string{
 		"disable_mlock", "enable_ui", "telemetry", "raw_storage_endpoint", "disable_cache", "cache_size",
 		"plugin_directory", "plugin_tmpdir", "plugin_file_uid", "plugin_file_permissions", "introspection_endpoint",
-		"enable_response_header_hostname", "enable_response_header_raft_node_id", "service_registration", "entropy", "license_path",
+		"enable_response_header_hostname", "enable_response_header_raft_node_id", "entropy", "license_path",
 		"disable_clustering", "disable_performance_standby", "disable_sealwrap", "disable_indexing", "disable_printable_check",
 		"disable_sentinel_trace",
 		"log_requests_level", "detect_deadlocks", "imprecise_lease_role_tracking", "experiments", "enable_unauthenticated_access",
@@ -45,7 +46,6 @@ var (
 		"autopilot_reconcile_interval", "autopilot_update_interval", "autopilot_redundancy_zone", "autopilot_upgrade_version",
 		"raft_wal", "raft_log_verifier_enabled", "raft_log_verification_interval", "max_transaction_size", "disable_clustering",
 	}
-	ignoredJoin = []string{"auto_join_scheme", "auto_join_port"}
 )
 
 // topLevelDecoder returns the decoder for the top level of a file.
@@ -61,12 +61,13 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 	}}
 	storage := func(it item) error { return c.decodeStorage(it, warnings) }
 	d.blocks = map[string]func(item) error{
-		"listener":   func(it item) error { return c.decodeListener(it, warnings) },
-		"storage":    storage,
-		"backend":    storage,
-		"initialize": c.recordInitialize,
-		"autopilot":  ignoreAutopilot(warnings),
-		"audit":      func(it item) error { return c.Audit.decodeAudit(it, warnings) },
+		"listener":             func(it item) error { return c.decodeListener(it, warnings) },
+		"storage":              storage,
+		"backend":              storage,
+		"initialize":           c.recordInitialize,
+		"autopilot":            ignoreAutopilot(warnings),
+		"audit":                func(it item) error { return c.Audit.decodeAudit(it, warnings) },
+		"service_registration": func(it item) error { return c.decodeRegistration(it, warnings) },
 		"user_lockout": func(it item) error {
 			c.Lockouts = append(c.Lockouts, it)
 			return decodeLockout(it, new(mount.Lockout), warnings)
@@ -204,8 +205,9 @@ func (c *config) decodeStorage(it item, warnings *[]string) error {
 }
 
 func (j *joinBlock) decoder(warnings *[]string) *decoder {
-	return &decoder{where: "retry_join", ignored: ignoredJoin, warnings: warnings, values: map[string]any{
-		"leader_api_addr": &j.APIAddr, "leader_tls_servername": &j.ServerName, "auto_join": &j.AutoJoin,
+	return &decoder{where: "retry_join", warnings: warnings, values: map[string]any{
+		"leader_api_addr": &j.APIAddr, "leader_tls_servername": &j.ServerName,
+		"auto_join": &j.AutoJoin.Text, "auto_join_scheme": &j.AutoJoin.Scheme, "auto_join_port": &j.AutoJoin.Port,
 		"leader_ca_cert_file": &j.CAFile, "leader_client_cert_file": &j.CertFile, "leader_client_key_file": &j.KeyFile,
 		"leader_ca_cert": &j.CAText, "leader_client_cert": &j.CertText, "leader_client_key": &j.KeyText,
 	}}
@@ -216,15 +218,27 @@ func (s *storageBlock) decodeRetryJoin(it item, warnings *[]string) error {
 	if err := j.decoder(warnings).decodeBlock(it); err != nil {
 		return err
 	}
-	if j.AutoJoin != "" {
-		return it.errorf("retry_join: auto_join is not supported, name the members with leader_api_addr")
-	}
-	if j.APIAddr == "" {
-		return it.errorf("retry_join needs leader_api_addr")
-	}
-	if err := checkURL("leader_api_addr", j.APIAddr); err != nil {
-		return it.errorf("retry_join: %v", err)
+	if err := j.checkTarget(); err != nil {
+		return it.errorf("%v", err)
 	}
 	s.Joins = append(s.Joins, j)
+	return nil
+}
+
+// checkTarget checks the options that say where the members are.
+func (j *joinBlock) checkTarget() (err error) {
+	switch {
+	case j.APIAddr == "" && j.AutoJoin.Text == "":
+		return errors.New("retry_join needs leader_api_addr or auto_join")
+	case j.APIAddr == "":
+		err = j.AutoJoin.parse()
+	case j.AutoJoin.Text != "":
+		err = errors.New("leader_api_addr and auto_join need a block each")
+	default:
+		err = checkURL("leader_api_addr", j.APIAddr)
+	}
+	if err != nil {
+		return fmt.Errorf("retry_join: %w", err)
+	}
 	return nil
 }

@@ -138,7 +138,7 @@ func TestBadConfiguration(t *testing.T) {
 		"no template":         {cmdtest.PlainListener + cmdtest.RaftStorage + `api_addr = "http://{{ GetLost }}:8200"`, `address "http://{{ GetLost }}:8200": `},
 		"same address":        {cmdtest.RaftStorage + cmdtest.PlainListener + cmdtest.PlainListener, `two listeners have the address 127.0.0.1:8200`},
 		"join without":        {"storage \"raft\" {\n  retry_join { }\n}", `x.hcl:2:3: retry_join needs leader_api_addr`},
-		"join by cloud":       {"storage \"raft\" {\n  retry_join { auto_join = \"provider=aws\" }\n}", `auto_join is not supported`},
+		"join by cloud":       {"storage \"raft\" {\n  retry_join { auto_join = \"provider=aws\" }\n}", `provider aws needs the argument tag_key`},
 		"join no URL":         {"storage \"raft\" {\n  retry_join { leader_api_addr = \"b:8200\" }\n}", `leader_api_addr = "b:8200": want http`},
 		"api_addr no URL":     {cmdtest.PlainListener + cmdtest.RaftStorage + `api_addr = "nope"`, `api_addr = "nope": want http://host:port`},
 		"default above max":   {cmdtest.PlainListener + cmdtest.RaftStorage + "default_lease_ttl = \"2h\"\nmax_lease_ttl = \"1h\"", `default_lease_ttl = 2h0m0s is above max_lease_ttl = 1h0m0s`},

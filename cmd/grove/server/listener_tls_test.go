@@ -178,7 +178,8 @@ func TestJoinTransportTrusts(t *testing.T) {
 	url := "https://" + l.Addr().String()
 	ask := func(j joinBlock) error {
 		j.APIAddr = url
-		client, err := (&storageBlock{Joins: []joinBlock{{APIAddr: "https://other:1"}, j}}).httpClient()
+		join, err := (&storageBlock{Joins: []joinBlock{{APIAddr: "https://other:1"}, j}}).join(new(discovery))
+		client := join.HTTP
 		if err != nil {
 			t.Fatal(err)
 		}

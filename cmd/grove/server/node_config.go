@@ -39,12 +39,12 @@ type nodeConfig struct {
 // nodeConfig converts the configuration into the input of startNode. Its only file access is
 // reading certificates, the cluster key and the seal key.
 func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
-	client, err := c.Storage.httpClient()
+	join, err := c.Storage.join(&discovery{services: c.Discovery, log: log})
 	if err != nil {
 		return nil, err
 	}
-	key, err := c.Join.key(log)
-	if err != nil {
+	join.Token = c.Join.Token
+	if join.Key, err = c.Join.key(log); err != nil {
 		return nil, err
 	}
 	sealKey, err := readSealKey(c.SealKeyFile)
@@ -54,7 +54,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	n := &nodeConfig{
 		cluster: cluster.Config{
 			DataDir: c.Storage.Path, NodeID: c.Storage.NodeID, Multiplier: c.Storage.Multiplier, Logger: log, SealKey: sealKey,
-			Join: cluster.Join{HTTP: client, NonVoter: c.Storage.NonVoter, Key: key, Token: c.Join.Token},
+			Join: join,
 			Tune: cluster.Tuning{
 				SnapshotThreshold: uint64(c.Storage.Snapshots.Threshold), TrailingLogs: uint64(c.Storage.Snapshots.Trailing),
 				SnapshotInterval: c.Storage.Snapshots.Interval, ClockSkew: c.Storage.ClockSkew, CheckInterval: c.Storage.CheckInterval,
@@ -68,9 +68,6 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	n.auditDevices, n.api.Engines.Lockouts = c.Audit.Devices, lockoutDefaults(c.Lockouts)
 	if n.api.Limits.StaleAge == 0 {
 		n.api.Limits.StaleAge = -1
-	}
-	for _, j := range c.Storage.Joins {
-		n.cluster.Join.Addresses = append(n.cluster.Join.Addresses, strings.TrimRight(j.APIAddr, "/"))
 	}
 	for _, l := range c.Listeners {
 		t, err := l.TLS.open()

@@ -1,14 +1,17 @@
 package server
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 	"github.com/tokengrove/grove/httpapi"
 )
@@ -18,34 +21,46 @@ const joinTimeout = 5 * time.Second
 
 // joinTransport selects the TLS settings for contacting a member: those of the join request, if
 // any, or else those of the address's retry_join block.
-type joinTransport map[string]*http.Transport // by host:port of the URL
+type joinTransport struct {
+	named      map[string]*http.Transport // by host:port of the URL
+	discovered *discovery
+}
 
 // RoundTrip implements http.RoundTripper.
 func (t joinTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if c := httpapi.JoinTLS(r.Context()); c != nil { // single use, so no keep-alive
 		return (&http.Transport{TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, DisableKeepAlives: true}).RoundTrip(r)
 	}
-	if tr, ok := t[r.URL.Host]; ok {
+	if tr, ok := t.named[r.URL.Host]; ok {
+		return tr.RoundTrip(r)
+	}
+	if tr := t.discovered.transportFor(r.URL.Host); tr != nil {
 		return tr.RoundTrip(r)
 	}
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// httpClient returns the client that looks for a cluster at the retry_join addresses.
-func (s *storageBlock) httpClient() (*http.Client, error) {
-	t := joinTransport{}
+// join returns where and how the node looks for a cluster. It adds the auto_join blocks to d.
+func (s *storageBlock) join(d *discovery) (cluster.Join, error) {
+	t := joinTransport{named: map[string]*http.Transport{}, discovered: d}
+	join := cluster.Join{HTTP: &http.Client{Timeout: joinTimeout, Transport: t}, NonVoter: s.NonVoter}
 	for _, j := range s.Joins {
 		u, err := url.Parse(j.APIAddr)
 		if err != nil {
-			return nil, fmt.Errorf("leader_api_addr: %w", err)
+			return join, fmt.Errorf("leader_api_addr: %w", err)
 		}
 		c, err := j.tls()
 		if err != nil {
-			return nil, fmt.Errorf("retry_join %s: %w", j.APIAddr, err)
+			return join, fmt.Errorf("retry_join %s: %w", cmp.Or(j.APIAddr, "with auto_join"), err)
 		}
-		t[u.Host] = &http.Transport{TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true}
+		transport := &http.Transport{TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true}
+		if j.APIAddr == "" {
+			d.blocks, join.Discover = append(d.blocks, &autoJoin{options: j.AutoJoin, transport: transport}), d.addresses
+			continue
+		}
+		t.named[u.Host], join.Addresses = transport, append(join.Addresses, strings.TrimRight(j.APIAddr, "/"))
 	}
-	return &http.Client{Timeout: joinTimeout, Transport: t}, nil
+	return join, nil
 }
 
 func (j *joinBlock) tls() (*tls.Config, error) {

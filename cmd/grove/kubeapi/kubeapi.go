@@ -1,0 +1,119 @@
+// Package kubeapi calls the API server of the Kubernetes cluster in which the process runs, with
+// the service account of its pod. It lists pods and sets their labels. Two requests do not justify
+// client-go with its many dependencies.
+package kubeapi
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+const (
+	serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
+	requestTimeout    = 5 * time.Second
+	maxResponseBytes  = 16 << 20
+	// MaxPods is the largest number of pods that ListPods asks for.
+	MaxPods = 100
+)
+
+// Client sends requests to the API server. It reads its files for each request, because Kubernetes
+// replaces the token every hour.
+type Client struct {
+	// Address is the host and port of the API server; "" outside a pod.
+	Address string
+	// Dir holds the files token and ca.crt.
+	Dir string
+}
+
+// InCluster returns the client that the variables and files of a pod describe.
+func InCluster(getenv func(string) string) Client {
+	c := Client{Dir: serviceAccountDir}
+	if host := getenv("KUBERNETES_SERVICE_HOST"); host != "" {
+		c.Address = net.JoinHostPort(host, getenv("KUBERNETES_SERVICE_PORT"))
+	}
+	return c
+}
+
+// Pod has the fields of a pod by which other nodes reach it.
+type Pod struct {
+	Status struct{ Phase, PodIP, HostIP string }
+}
+
+// ListPods returns the pods of a namespace that match both selectors. An empty selector matches all.
+func (c Client) ListPods(ctx context.Context, namespace, labels, fields string) ([]Pod, error) {
+	query := url.Values{"labelSelector": {labels}, "fieldSelector": {fields}, "limit": {fmt.Sprint(MaxPods)}}
+	body, err := c.call(ctx, http.MethodGet, podsPath(namespace)+"?"+query.Encode(), nil)
+	var list struct{ Items []Pod }
+	if err == nil {
+		err = json.Unmarshal(body, &list)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("listing the pods of the namespace %q: %w", namespace, err)
+	}
+	return list.Items, nil
+}
+
+// LabelPod sets labels of a pod, and keeps its other ones.
+func (c Client) LabelPod(ctx context.Context, namespace, name string, labels map[string]string) error {
+	patch, err := json.Marshal(map[string]map[string]map[string]string{"metadata": {"labels": labels}})
+	if err == nil {
+		_, err = c.call(ctx, http.MethodPatch, podsPath(namespace)+"/"+url.PathEscape(name), patch)
+	}
+	if err != nil {
+		return fmt.Errorf("labelling the pod %s/%s: %w", namespace, name, err)
+	}
+	return nil
+}
+
+func podsPath(namespace string) string {
+	return "/api/v1/namespaces/" + url.PathEscape(namespace) + "/pods"
+}
+
+func (c Client) call(ctx context.Context, method, path string, patch []byte) ([]byte, error) {
+	if c.Address == "" {
+		return nil, errors.New("KUBERNETES_SERVICE_HOST is not set: this process does not run in a pod")
+	}
+	token, err := os.ReadFile(filepath.Join(c.Dir, "token"))
+	if err != nil {
+		return nil, fmt.Errorf("the pod needs the token of its service account (automountServiceAccountToken): %w", err)
+	}
+	roots, err := textfile.ReadCertPool(filepath.Join(c.Dir, "ca.crt"))
+	if err != nil {
+		return nil, err
+	}
+	rq, err := http.NewRequestWithContext(ctx, method, "https://"+c.Address+path, bytes.NewReader(patch))
+	if err != nil {
+		return nil, err
+	}
+	rq.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	if patch != nil {
+		rq.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	client := http.Client{Timeout: requestTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+	r, err := client.Do(rq)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxResponseBytes))
+	if err != nil || r.StatusCode == http.StatusOK {
+		return body, err
+	}
+	var status struct{ Message string }
+	json.Unmarshal(body, &status) // the answer of a proxy has no message
+	return nil, fmt.Errorf("the API server answers %s: %.500q", r.Status, status.Message)
+}

@@ -1,0 +1,124 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cmd/grove/discover"
+)
+
+const (
+	// discoveryInterval is the shortest time between two questions to a provider.
+	discoveryInterval = 3 * time.Second
+	// maxDiscovered bounds the hosts of one block, in case its selector is too wide.
+	maxDiscovered = 32
+)
+
+// autoJoinOptions are the options of a retry_join block that discovers its addresses.
+type autoJoinOptions struct {
+	Text, Scheme string
+	Port         int
+	source       *discover.Source
+}
+
+func (o *autoJoinOptions) parse() (err error) {
+	switch {
+	case o.Scheme != "" && o.Scheme != "http" && o.Scheme != "https":
+		return fmt.Errorf("auto_join_scheme is %q, and must be http or https", o.Scheme)
+	case o.Port < 0 || o.Port > 65535:
+		return errors.New("auto_join_port must be from 1 to 65535")
+	}
+	if o.source, err = discover.Parse(o.Text); err != nil {
+		return fmt.Errorf("auto_join: %w", err)
+	}
+	return nil
+}
+
+// hostPort adds the port to a discovered host that has none.
+func (o *autoJoinOptions) hostPort(host string) string {
+	if _, _, err := net.SplitHostPort(host); err == nil {
+		return host
+	}
+	return net.JoinHostPort(host, strconv.Itoa(cmp.Or(o.Port, 8200)))
+}
+
+// autoJoin holds the last result of a block's provider.
+type autoJoin struct {
+	options   autoJoinOptions
+	transport *http.Transport
+	hosts     []string // with ports
+	reported  string   // the last result in the log
+}
+
+// discovery finds the addresses of all auto_join blocks.
+type discovery struct {
+	services discover.Services
+	log      hclog.Logger
+
+	mu     sync.Mutex
+	blocks []*autoJoin
+	asked  time.Time
+}
+
+// addresses implements cluster.Join.Discover. If a provider fails, its last hosts stay in use.
+func (d *discovery) addresses(ctx context.Context) (urls []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.asked) >= discoveryInterval {
+		for _, b := range d.blocks {
+			d.refresh(ctx, b)
+		}
+		d.asked = time.Now()
+	}
+	for _, b := range d.blocks {
+		for _, host := range b.hosts {
+			urls = append(urls, cmp.Or(b.options.Scheme, "https")+"://"+host)
+		}
+	}
+	return urls
+}
+
+func (d *discovery) refresh(ctx context.Context, b *autoJoin) {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	found, err := b.options.source.Find(ctx, d.services)
+	if err == nil {
+		b.hosts = nil
+		for _, host := range found[:min(len(found), maxDiscovered)] {
+			b.hosts = append(b.hosts, b.options.hostPort(host))
+		}
+	}
+	result, provider := fmt.Sprint(b.hosts, err), b.options.source.Provider()
+	switch {
+	case result == b.reported:
+	case err != nil:
+		d.log.Warn("auto_join cannot look for nodes", "provider", provider, "error", err)
+	case len(found) == 0 || len(found) > maxDiscovered:
+		d.log.Warn("auto_join found no host or too many: check its arguments", "provider", provider, "found", len(found), "limit", maxDiscovered)
+	default:
+		d.log.Info("auto_join found hosts", "provider", provider, "hosts", b.hosts)
+	}
+	b.reported = result
+}
+
+// transportFor returns the transport of the block that has found a host, or nil.
+func (d *discovery) transportFor(host string) *http.Transport {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, b := range d.blocks {
+		if slices.Contains(b.hosts, host) {
+			return b.transport
+		}
+	}
+	return nil
+}
