@@ -206,11 +206,16 @@ func (c *config) parse(text string) ([]string, error) {
 
 // applyEnvironment overrides options with environment variables, as Vault does.
 func (c *config) applyEnvironment(env *process.Env) {
-	c.Discovery = discover.Services{Kubernetes: kubeapi.InCluster(env.Getenv), DNS: net.DefaultResolver}
+	if c.Storage != nil && slices.ContainsFunc(c.Storage.Joins, func(j joinBlock) bool { return j.APIAddr == "" }) {
+		c.Discovery = discover.Services{Kubernetes: kubeapi.InCluster(env.Getenv), DNS: net.DefaultResolver}
+	}
 	over := map[string]*string{"API_ADDR": &c.APIAddr, "CLUSTER_ADDR": &c.ClusterAddr, "LOG_LEVEL": &c.LogLevel, "LOG_FORMAT": &c.LogFormat,
 		"CLUSTER_KEY": &c.Join.Key, "CLUSTER_KEY_FILE": &c.Join.KeyFile, "JOIN_TOKEN": &c.Join.Token}
 	if c.Storage != nil {
 		over["RAFT_PATH"], over["RAFT_NODE_ID"] = &c.Storage.Path, &c.Storage.NodeID
+	}
+	if r := c.Registration; r != nil {
+		over["K8S_NAMESPACE"], over["K8S_POD_NAME"] = &r.Namespace, &r.PodName
 	}
 	for name, dst := range over {
 		if v := env.Setting("", name); v != "" {

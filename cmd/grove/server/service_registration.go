@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"regexp"
@@ -116,7 +115,7 @@ func (c *config) registerService(ctx context.Context, env *process.Env, log hclo
 	if c.Registration == nil {
 		return func() {}
 	}
-	pod := registrationBlock{cmp.Or(env.Setting("", "K8S_NAMESPACE"), c.Registration.Namespace), cmp.Or(env.Setting("", "K8S_POD_NAME"), c.Registration.PodName)}
+	pod := *c.Registration
 	if pod.Namespace == "" || pod.PodName == "" {
 		log.Warn("service_registration has no effect: set namespace and pod_name, or GROVE_K8S_NAMESPACE and GROVE_K8S_POD_NAME")
 		return func() {}
