@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -66,12 +67,14 @@ func fill(v reflect.Value, n *int) {
 }
 
 // laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec,
-// TestInheritanceBytes and TestDialectBytes cover them.
+// TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[token.Record](): {"Settled", "Inherited"},
 	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited"},
 
-	reflect.TypeFor[token.Login](): {"Creators"},
+	reflect.TypeFor[token.Login]():   {"Creators"},
+	reflect.TypeFor[policy.Policy](): {"Templates"},
+	reflect.TypeFor[Schedule]():      {"S3"},
 
 	reflect.TypeFor[Lock]():           {"Dialect", "Descendants"},
 	reflect.TypeFor[Notice]():         {"Dialect"},
@@ -204,6 +207,26 @@ func TestGoldenKinds(t *testing.T) {
 	}
 	if golden, err := os.ReadFile(file); err != nil || !bytes.Equal(golden, now.Bytes()) {
 		t.Errorf("the commands differ from %s (%v); scripts/golden adds a new kind. Got\n%s", file, err, &now)
+	}
+}
+
+// TestLaterFieldBytes fixes the encoding of the fields that cluster version 5 has added to commands
+// of earlier releases.
+func TestLaterFieldBytes(t *testing.T) {
+	for _, c := range []struct {
+		command Command
+		want    string // part of the body
+	}{
+		{&PutPolicy{Policy: policy.Policy{Templates: &policy.Templates{AllowSlashes: true, Mounts: []string{"m"}}}}, "\x04\xa2\x01\xf5\x02\x81\x61m"},
+		{&PutSchedule{Schedule: Schedule{S3: &S3Target{Bucket: "b"}}}, "\x01\x61b"},
+	} {
+		kind, body, err := EncodeCommand(c.command)
+		if err != nil || !bytes.Contains(body, []byte(c.want)) {
+			t.Errorf("%T: got %x, %v, want a part %x", c.command, body, err, c.want)
+		}
+		if got, err := DecodeCommand(kind, body); err != nil || !reflect.DeepEqual(got, c.command) {
+			t.Errorf("got %+v, %v, want %+v", got, err, c.command)
+		}
 	}
 }
 
