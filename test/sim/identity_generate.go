@@ -94,7 +94,9 @@ func (g *generator) identityCommand() fsm.Command {
 
 func (g *generator) entityCommand(mount string) fsm.Command {
 	s := &g.m.identities
-	switch n := g.r.IntN(12); n {
+	switch n := g.r.IntN(13); n {
+	case 12:
+		return g.offboardCommand()
 	case 0:
 		return &fsm.DeleteEntities{Caller: g.caller(), IDs: []identity.ID{g.entityID()}}
 	case 1:

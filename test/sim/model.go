@@ -150,6 +150,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 	case *fsm.PutMFAMethod, *fsm.DeleteMFAMethod, *fsm.PutMFAEnforcement, *fsm.DeleteMFAEnforcement, *fsm.AddMFASecret, *fsm.DestroyMFASecret,
 		*fsm.UnlockMFASecret, *fsm.VerifyMFA:
 		return m.applyMFA(c), nil
+	case *fsm.Offboard:
+		return m.offboard(c), nil
 	case *fsm.PutEntity, *fsm.DeleteEntities, *fsm.PutEntityAlias, *fsm.DeleteEntityAlias,
 		*fsm.PutGroup, *fsm.DeleteGroup, *fsm.PutGroupAlias, *fsm.DeleteGroupAlias:
 		return m.applyIdentity(c), nil
