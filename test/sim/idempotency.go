@@ -26,7 +26,7 @@ func (m *model) replayable(k *idempotentRequest) bool {
 	case k.final || n.alive(m.at):
 		return true
 	}
-	return n.usedUp && !n.rec.Expired(m.at) && (n.parent == nil || n.parent.alive(m.at))
+	return n.usedUp && (n.chargedDeadline == 0 || n.chargedDeadline > m.at) && (n.parent == nil || n.parent.alive(m.at))
 }
 
 func (m *model) findRequest(h token.Hash, key book.Key) *idempotentRequest {

@@ -88,7 +88,7 @@ func (m *model) stepPlain(c fsm.Command) outcome {
 	}
 	if n != nil && n.rec.NumUses > 0 && !freeOfCharge(c) {
 		n.rec.UsesLeft--
-		a.uses = int(n.rec.UsesLeft)
+		a.uses, n.chargedDeadline = int(n.rec.UsesLeft), n.rec.Deadline
 	}
 	a.code, a.record = m.apply(c, n)
 	if a.uses == 0 {

@@ -19,6 +19,8 @@ type modelToken struct {
 	lastUsed  token.Instant
 	epoch     uint64 // at its creation
 	cubbyhole map[string]string
+	// chargedDeadline is the deadline before the last charged request, which may be a renewal.
+	chargedDeadline token.Instant
 }
 
 // alive reports whether n and all its ancestors are neither revoked nor expired.
