@@ -7,13 +7,14 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mfa"
 )
 
 func TestPruningSparesEntitiesThatMatter(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	ci, ids := b.enableAuthMount("ci"), map[string]identity.ID{}
-	for _, user := range []string{"unused", "has a token", "disabled", "named", "in a group", "locked", "returns"} {
+	for _, user := range []string{"unused", "has a token", "disabled", "named", "in a group", "locked", "enrolled", "enforced", "returns"} {
 		login := b.entityLogin(ci, user)
 		login.Transact.Login.Token.TTL = 100 * time.Hour
 		if h := b.mustApply(login).Token.Hash; user != "has a token" {
@@ -25,6 +26,9 @@ func TestPruningSparesEntitiesThatMatter(t *testing.T) {
 	b.mustApply(&PutEntity{Change: identity.EntityChange{ID: ids["named"], Name: new("amy")}})
 	b.mustApply(&PutGroup{Change: identity.GroupChange{ID: idOf("g"), Create: true, Members: &[]identity.ID{ids["in a group"]}}})
 	b.mustApply(&PutLock{Lock: Lock{Name: "l", Filter: OwnerFilter(ids["locked"]), Dialect: filter.Current}})
+	b.mustApply(b.putMFAMethod("m"))
+	b.mustApply(b.addMFASecret(ids["enrolled"].String(), "s"))
+	b.mustApply(&PutMFAEnforcement{Enforcement: mfa.Enforcement{ID: "e", Name: "e", Methods: []string{"m"}, Entities: []string{ids["enforced"].String()}}})
 	b.at = b.at.Add(3 * time.Hour)
 	before := b.at.Add(-MinUnusedTime)
 

@@ -103,7 +103,8 @@ const (
 	changeOfGroup          = "group"
 )
 
-// merge takes the identities of the snapshot. Disabled entities stay disabled, as locks stay.
+// merge takes the identities of the snapshot. Disabled entities stay disabled, as locks stay. An
+// entity with a TOTP secret stays too, because its password alone could otherwise enroll again.
 func (a *identityArea) merge(mg *restoreMerge) {
 	if a.meta.version < IdentityVersion {
 		return
@@ -114,9 +115,15 @@ func (a *identityArea) merge(mg *restoreMerge) {
 	if !mg.sameCluster {
 		return
 	}
-	present := mg.present.identities.store
-	for _, name := range a.store.KeepDisabled(present, identity.Stamp{At: a.meta.at, Epoch: a.rules.epoch}) {
+	present, stamp := mg.present.identities.store, identity.Stamp{At: a.meta.at, Epoch: a.rules.epoch}
+	for _, name := range a.store.KeepDisabled(present, stamp) {
 		mg.kept.add(changeOfDisabledEntity, RestoreKeeps, name)
+	}
+	for _, secret := range mg.present.mfa.secrets.All {
+		_, missing := a.mfa.missingMethod(secret.Method)
+		if e, ok := present.OfToken(secret.Entity); ok && !missing {
+			a.store.KeepAccounts(e, stamp)
+		}
 	}
 	if !mg.preview {
 		a.store.KeepRetired(present)

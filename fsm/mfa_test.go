@@ -86,6 +86,22 @@ func TestRestoreKeepsPresentMFASecrets(t *testing.T) {
 	wantChanges(t, report, "mfa_secret kept m/"+late, "mfa_secret omitted m/"+destroyed, "mfa_secret returns m/"+deleted)
 }
 
+func TestRestoreKeepsTheSecretOfANewerEntity(t *testing.T) {
+	b, mt := newIdentityFixture(t)
+	b.mustApply(b.putMFAMethod("m"))
+	past := b.clone()
+	_, amy := b.logIn(mt, "amy")
+	b.mustApply(b.addMFASecret(amy.String(), "s"))
+	b.mustApply(&PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: amy, Policies: &[]string{"admin"}}})
+	b.restore(past, 0)
+
+	if _, got := b.logIn(mt, "amy"); got != amy {
+		t.Errorf("got the entity %s, want %s, which has the secret", got, amy)
+	}
+	b.mustApply(b.verifyMFA(amy.String(), "s", 100))
+	b.wantIdentityPolicies(amy)
+}
+
 // mfaWorkCases returns the cases of TestEveryCommandHasABound.
 func mfaWorkCases() []workCase {
 	entity := identity.ID{0xfa, 1}.String()

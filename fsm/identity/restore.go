@@ -1,10 +1,14 @@
 package identity
 
-import "slices"
+import (
+	"bytes"
+	"crypto/sha256"
+	"slices"
+)
 
-// KeepDisabled disables the entities of a restored snapshot that are disabled in the present state,
-// and returns their names. An entity that the snapshot lacks is added, without its groups: its user
-// could otherwise log in as a new one.
+// KeepDisabled disables the entities of a restored snapshot that have an ID or an account of an
+// entity that is disabled in the present state, and returns their names. The IDs and accounts that
+// the snapshot lacks are added: their user could otherwise log in as a new entity.
 func (s *Store) KeepDisabled(present *Store, stamp Stamp) (names []string) {
 	var disabled []Entity
 	for at := range present.records.all {
@@ -13,35 +17,94 @@ func (s *Store) KeepDisabled(present *Store, stamp Stamp) (names []string) {
 		}
 	}
 	slices.SortFunc(disabled, func(a, b Entity) int { return a.ID.Compare(b.ID) })
+	disable := func(restored Entity, found bool) {
+		if found && !restored.Disabled {
+			restored.Disabled = true
+			s.write(&restored, stamp)
+			names = append(names, restored.Name)
+		}
+	}
 	for _, e := range disabled {
 		for id := range e.Merged.with(e.ID).All {
-			if restored, at := s.findID(id); at != 0 && !restored.Disabled {
-				restored.Disabled = true
-				s.write(&restored, stamp)
-				names = append(names, restored.Name)
+			restored, at := s.findID(id)
+			disable(restored, at != 0)
+		}
+		for a := range e.Aliases.All {
+			disable(s.EntityByAlias(a.Mount, a.Name))
+		}
+		if e = s.withoutUsedKeys(e); s.Used(e.ID) {
+			if e.Aliases == "" && e.Merged == "" || s.addKeys(&e, stamp) {
+				continue
 			}
+			e = Entity{ID: s.unusedID(e.ID), Name: e.Name, Disabled: true, Created: stamp.At, Merged: e.Merged, Aliases: e.Aliases}
 		}
-		if !s.Used(e.ID) {
-			names = append(names, s.addDisabled(e, stamp))
+		if _, taken := s.EntityByName(e.Name); taken {
+			e.Name = s.NewEntityName(e.ID)
 		}
+		s.write(&e, stamp)
+		names = append(names, e.Name)
 	}
 	return names
 }
 
-// addDisabled adds an entity without the keys that others have, and returns its name.
-func (s *Store) addDisabled(e Entity, stamp Stamp) string {
-	if _, taken := s.EntityByName(e.Name); taken {
-		e.Name = s.NewEntityName(e.ID)
+// KeepAccounts adds an entity of the present state that a restored snapshot lacks. It gets only its
+// IDs and accounts, so it grants nothing that a first login would not.
+func (s *Store) KeepAccounts(e Entity, stamp Stamp) {
+	if s.Used(e.ID) {
+		return
 	}
+	e = s.withoutUsedKeys(e)
+	aliases := slices.Collect(e.Aliases.All)
+	for i := range aliases {
+		aliases[i].Metadata, aliases[i].Custom = "", ""
+	}
+	e.Name, e.Policies, e.Metadata, e.Aliases = s.NewEntityName(e.ID), "", "", packAliases(aliases)
+	e.Updated, e.epoch = stamp.At, stamp.Epoch
+	s.put(&e)
+}
+
+// withoutUsedKeys returns an entity of another state without its groups, and without the merged IDs
+// and the accounts that s has.
+func (s *Store) withoutUsedKeys(e Entity) Entity {
+	var aliases []Alias
+	for a := range e.Aliases.All {
+		if _, taken := s.EntityByAlias(a.Mount, a.Name); !taken {
+			a.ID = s.unusedID(a.ID) // a renamed alias has its ID in both states
+			aliases = append(aliases, a)
+		}
+	}
+	e.Aliases, e.groups, e.loginEpoch = packAliases(aliases), "", 0
 	e.Merged = packIDs(slices.DeleteFunc(slices.Collect(e.Merged.All), s.Used))
-	e.Aliases = packAliases(slices.DeleteFunc(slices.Collect(e.Aliases.All), func(a Alias) bool {
-		_, idTaken := s.EntityByAliasID(a.ID)
-		_, nameTaken := s.EntityByAlias(a.Mount, a.Name)
-		return idTaken || nameTaken
-	}))
-	e.groups, e.loginEpoch = "", 0
-	s.write(&e, stamp)
-	return e.Name
+	return e
+}
+
+// addKeys adds the aliases and merged IDs of e to the stored entity with its ID, and reports whether
+// that entity has room for them.
+func (s *Store) addKeys(e *Entity, stamp Stamp) bool {
+	to, at := s.findID(e.ID)
+	for a := range e.Aliases.All {
+		if _, clash := to.Aliases.On(a.Mount); clash {
+			return false
+		}
+		to.Aliases = to.Aliases.with(a)
+	}
+	if to.Merged = to.Merged.with(slices.Collect(e.Merged.All)...); at == 0 || to.checkSize() != nil {
+		return false
+	}
+	s.write(&to, stamp)
+	return true
+}
+
+// unusedID returns id if no entity or alias has it, and otherwise a free ID that all replicas
+// compute from it.
+func (s *Store) unusedID(id ID) ID {
+	for {
+		if _, taken := s.EntityByAliasID(id); !taken && !s.Used(id) {
+			return id
+		}
+		seed := sha256.Sum256(id[:])
+		id, _ = NewID(bytes.NewReader(seed[:])) // the seed is long enough
+	}
 }
 
 // KeepRetired retires the derived IDs that are retired in the present state, unless the restored
