@@ -365,3 +365,71 @@ func TestRestoreKeepsEntitiesDisabled(t *testing.T) {
 	b.wantStanding(identity.Disabled, login)
 	b.wantRefused(Forbidden, "permission denied", b.entityLogin(mt, "amy"))
 }
+
+func TestRestoreKeepsEveryAccountOfADisabledEntityOut(t *testing.T) {
+	// Each change returns the entity to disable, and an account of it that the backup treats otherwise.
+	for name, change := range map[string]func(b *fixture, mt mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string){
+		"added alias": func(b *fixture, _ mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
+			lab := b.m.mounts.byPath.At("auth/lab/")
+			b.mustApply(b.newAlias(1, bob.ID, lab, "robert"))
+			return bob.ID, lab, "robert"
+		},
+		"merged newer entity": func(b *fixture, _ mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
+			lab := b.m.mounts.byPath.At("auth/lab/")
+			_, newer := b.logIn(lab, "robert")
+			b.mustApply(&MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: bob.ID, From: []identity.ID{newer}}})
+			return bob.ID, lab, "robert"
+		},
+		"renamed alias": func(b *fixture, mt mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
+			a, _ := bob.Aliases.On(mt.Accessor)
+			b.mustApply(&PutEntityAlias{Caller: b.as(b.root), Change: identity.AliasChange{ID: a.ID, Entity: bob.ID, Mount: mt.Accessor, Name: "robert"}})
+			return bob.ID, mt, "robert"
+		},
+		"deleted and created again": func(b *fixture, mt mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
+			b.mustApply(&DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{bob.ID}})
+			_, again := b.logIn(mt, "bob")
+			return again, mt, "bob"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, mt := newIdentityFixture(t)
+			b.enableAuthMount("lab")
+			login, id := b.logIn(mt, "bob")
+			bob, _ := b.m.Identities().Entity(id)
+			backup := b.clone()
+			entity, at, user := change(b, mt, bob)
+			b.setDisabled(entity, true)
+			b.restore(backup, 0)
+			b.snapshotAndRestore()
+			b.wantStanding(identity.Disabled, login)
+			b.wantRefused(Forbidden, "permission denied", b.entityLogin(mt, "bob"))
+			b.wantRefused(Forbidden, "permission denied", b.entityLogin(at, user))
+		})
+	}
+}
+
+func TestRestoreKeepsAdoptedEarlierTokensDisabled(t *testing.T) {
+	b, mt, tree, _ := earlierState(t)
+	b.upgradeCluster()
+	b.mustApply(b.newEntity(1))
+	backup := b.clone()
+	alias := b.newAlias(2, nthID(1), mt, "bob")
+	alias.Change.Derived = derivedID("bob")
+	b.mustApply(alias)
+	b.setDisabled(nthID(1), true)
+	b.restore(backup, 0)
+	b.wantStanding(identity.Disabled, tree...)
+}
+
+func TestOwnersOfAUserAreFoundInAnyCase(t *testing.T) {
+	b := newFixture(t)
+	mt, other := b.enableAuthMount("directory"), b.enableAuthMount("other")
+	for user, at := range map[string]mount.Mount{"Bob": mt, "bobby": mt, "bob": other} {
+		c := b.login(at, user)
+		c.Login.Token.Login.Entity, c.Login.Token.Meta = derivedID(user).String(), map[string]string{"username": user}
+		b.mustApply(c)
+	}
+	if got, want := b.m.Freeze().OwnersOfUser(mt.UUID, "BOB", b.at), []string{derivedID("Bob").String()}; !slices.Equal(got, want) {
+		t.Errorf("got the owners %q, want %q", got, want)
+	}
+}

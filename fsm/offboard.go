@@ -1,11 +1,14 @@
 package fsm
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/revokedpath"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Offboard revokes all service and batch tokens of an entity, with their descendants, and disables
@@ -50,6 +53,18 @@ func (c *Offboard) apply(m *Machine, x *applyContext) Result {
 		new(PutEntity{Change: identity.EntityChange{ID: c.Entity, Disabled: new(true)}}).apply(m, x)
 	}
 	return r
+}
+
+// OwnersOfUser returns the sorted entity IDs of the live logins of a user at the mount with that
+// UUID. It compares the metadata "username" without regard to case.
+func (f *Frozen) OwnersOfUser(mount, user string, now token.Instant) (ids []string) {
+	for login, meta := range f.forest().LiveView(max(f.header.At, now)).LoginsAt(mount) {
+		if strings.EqualFold(meta["username"], user) {
+			ids = append(ids, login.Entity)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // ownerPath returns the name under which revokedPaths holds the revocation of an entity's batch

@@ -6,7 +6,7 @@ import "testing"
 func TestSpellingsOfANameGiveOneAlias(t *testing.T) {
 	for spelling, want := range map[string]string{
 		"amy lee": "amy lee", " amy\t lee ": "amy lee", "\uff41my\u00a0lee": "amy lee", "a\u00admy lee\u200b": "amy lee",
-		"jose\u0301": "jos\u00e9", "Amy": "Amy",
+		"jose\u0301": "jos\u00e9", "Amy": "Amy", "\u00c9mile": "\u00e9mile", "E\u0301mile": "\u00e9mile",
 	} {
 		if got := prepareName(spelling); got != want {
 			t.Errorf("%+q: got %+q, want %+q", spelling, got, want)

@@ -37,9 +37,9 @@ func foldName(name string) string {
 	return strings.ToValidUTF8(name[:min(len(name), lockout.MaxAlias)], "")
 }
 
-// prepareName removes the differences other than case that a directory ignores in a name (RFC 4518).
-// Otherwise another spelling would give a disabled user a new entity. Unlike foldName it keeps
-// accents, which tell two users apart.
+// prepareName removes the differences that a directory ignores in a name (RFC 4518). Otherwise
+// another spelling would give a disabled user a new entity. Unlike foldName it keeps accents, which
+// tell two users apart, and the case of ASCII letters, which aliases ignore themselves.
 func prepareName(name string) string {
 	name = strings.Map(func(r rune) rune {
 		if !unicode.IsSpace(r) && unicode.In(r, unicode.Cf, unicode.Cc, unicode.Variation_Selector) {
@@ -47,7 +47,13 @@ func prepareName(name string) string {
 		}
 		return r
 	}, name)
-	return strings.Join(strings.Fields(norm.NFKC.String(name)), " ")
+	name = strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII {
+			return unicode.ToLower(r)
+		}
+		return r
+	}, norm.NFKC.String(name))
+	return strings.Join(strings.Fields(name), " ")
 }
 
 var placeholder = regexp.MustCompile(`\{\{.*?\}\}`)

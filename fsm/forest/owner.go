@@ -1,6 +1,10 @@
 package forest
 
-import "github.com/tokengrove/grove/fsm/token"
+import (
+	"iter"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 func (p *properties) decodeLogin() token.Login {
 	d := p.login()
@@ -10,13 +14,33 @@ func (p *properties) decodeLogin() token.Login {
 // Logins yields the logins of the live tokens, once for each set of properties, in an order that
 // differs between replicas.
 func (c *LiveView) Logins(yield func(token.Login) bool) {
+	c.liveProperties(func(p *properties) bool { return yield(p.decodeLogin()) })
+}
+
+// LoginsAt yields the logins at the mount with that UUID as Logins does, each with its metadata.
+func (c *LiveView) LoginsAt(mount string) iter.Seq2[token.Login, map[string]string] {
+	return func(yield func(token.Login, map[string]string) bool) {
+		for p := range c.liveProperties {
+			if p.decodeLogin().Mount != mount {
+				continue
+			}
+			var rec token.Record
+			if p.copyTo(&rec); !yield(rec.Login, rec.Meta) {
+				return
+			}
+		}
+	}
+}
+
+// liveProperties yields each set of properties that a live token has.
+func (c *LiveView) liveProperties(yield func(*properties) bool) {
 	seen := newRefSet(len(c.properties.pages))
 	for r := range c.Tokens {
 		i := c.nodes.at(uint32(r)).properties
 		if seen.has(Ref(i)) {
 			continue
 		}
-		if seen.add(Ref(i)); !yield(c.properties.at(i).decodeLogin()) {
+		if seen.add(Ref(i)); !yield(c.properties.at(i)) {
 			return
 		}
 	}

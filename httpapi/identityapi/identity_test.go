@@ -67,6 +67,14 @@ func TestAliasCreatesTheEntityOfEarlierTokens(t *testing.T) {
 	s.Get(id, self).Refused(403, "disabled")
 }
 
+func TestEntityAliasIsAValidName(t *testing.T) {
+	s := newServer(t)
+	s.Post(root, "auth/token/roles/r", obj{"allowed_entity_aliases": "ci-*"}).Want(204)
+	for _, alias := range []string{"ci-a\nb", "ci-" + strings.Repeat("x", 512)} {
+		s.Post(root, create+"/r", obj{"entity_alias": alias}).Refused(400, "invalid 'entity_alias'")
+	}
+}
+
 func TestDisabledEntityIsRefusedEverywhere(t *testing.T) {
 	s := newServer(t).OpenShop()
 	id, entity := logIn(s)

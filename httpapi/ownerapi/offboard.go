@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/searchapi"
@@ -37,7 +38,43 @@ func decodeOffboard(rq *request.Context) (c *fsm.Offboard, scope fsm.Scope, err 
 	case !c.Disable && !e.Disabled && e.Aliases != "":
 		rq.Warn("the entity is not disabled, so its user can log in again")
 	}
+	if err == nil {
+		err = warnOfEarlierTokens(rq, &e)
+	}
 	return c, scope, err
+}
+
+// warnOfEarlierTokens names the owners of tokens from before fsm.IdentityVersion that belong to an
+// account of e, but not to e. Their ID is derived from the directory's spelling of the name, and
+// an operator may have created the alias with another one.
+func warnOfEarlierTokens(rq *request.Context, e *identity.Entity) error {
+	for a := range e.Aliases.All {
+		var mt mount.Mount
+		var derives bool
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			mt, _ = m.MountTable().ByAccessor(a.Mount)
+			derives = m.Identities().DerivesIDs(a.Mount)
+		})
+		if !derives || mt.Type != "ldap" && mt.Type != "github" {
+			continue
+		}
+		state, err := rq.Node.Store.Freeze()
+		if err != nil {
+			return err
+		}
+		for _, owner := range state.OwnersOfUser(mt.UUID, a.Name, rq.State.Now) {
+			var unclaimed bool
+			rq.Node.Store.View(func(m *fsm.Machine) {
+				_, stored := m.Identities().OfToken(owner)
+				unclaimed = !stored && m.Identities().Standing(owner) == identity.Active
+			})
+			if unclaimed {
+				rq.Warn("the user %q of %s has tokens from before the upgrade that belong to another ID and keep working: "+
+					"end them with `grove identity offboard %s`", a.Name, mt.Path, owner)
+			}
+		}
+	}
+	return nil
 }
 
 func offboardScope(rq *request.Context) (fsm.Scope, error) {

@@ -36,6 +36,9 @@ func claimAlias(rq *request.Context, alias string) (string, error) {
 	if !rq.State.BarrierPassed {
 		return "", apierror.ErrStale // the alias may have moved
 	}
+	if err := new(identity.AliasChange{Name: alias}).Check(); err != nil {
+		return "", apierror.BadRequest("invalid 'entity_alias': %v", err)
+	}
 	c := identity.Claim{Name: alias}
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		mt, _ := m.MountTable().Get(request.TokenMount)

@@ -48,7 +48,14 @@ func (s *session) printKeyInfo(a *client.Response, columns []column) error {
 	info, _ := a.Data()["key_info"].(map[string]any)
 	var rows []any
 	for _, key := range slices.Sorted(maps.Keys(info)) {
-		rows = append(rows, info[key])
+		row, _ := info[key].(map[string]any)
+		cells := map[string]any{}
+		for _, c := range columns {
+			if cells[c.key] = row[c.key]; row[c.key] == nil {
+				cells[c.key] = "n/a"
+			}
+		}
+		rows = append(rows, cells)
 	}
 	return s.printColumns(rows, columns)
 }
