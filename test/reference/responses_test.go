@@ -133,6 +133,9 @@ var fixedWords = regexp.MustCompile(`^[a-z_/ .-]+$`)
 // varying are the fields whose presence or words depend on timing.
 var varying = []string{"last_used", "hostname", "status", "node_status", "state", "voters", "non_voters", "waiting_for", "last_error", "next_attempt"}
 
+// randomID matches the IDs that are the keys of key_info in lists.
+var randomID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
 // shapeOf describes a JSON value by its fields, its fixed words, and the first element of a list.
 func shapeOf(value any) string {
 	switch v := value.(type) {
@@ -140,9 +143,10 @@ func shapeOf(value any) string {
 		var fields []string
 		for _, name := range slices.Sorted(maps.Keys(v)) {
 			if !slices.Contains(varying, name) {
-				fields = append(fields, name+":"+shapeOf(v[name]))
+				fields = append(fields, randomID.ReplaceAllString(name, "ID")+":"+shapeOf(v[name]))
 			}
 		}
+		slices.Sort(fields) // the order of random IDs differs between runs
 		return "{" + strings.Join(fields, " ") + "}"
 	case []any:
 		if len(v) == 0 {
