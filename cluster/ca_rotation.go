@@ -37,14 +37,15 @@ import (
 
 // caService rotates the cluster's certificate authority (CA), and issues and renews certificates.
 type caService struct {
-	cfg      *Config
-	tasks    *task.Group
-	replica  *replica.Replica
-	peers    *peerNetwork
-	raft     *localraft.Handle
-	leader   *leadership.Tracker
-	members  *membership.Service
-	proposer *propose.Proposer
+	cfg       *Config
+	tasks     *task.Group
+	replica   *replica.Replica
+	peers     *peerNetwork
+	raft      *localraft.Handle
+	leader    *leadership.Tracker
+	members   *membership.Service
+	admission *admissionService
+	proposer  *propose.Proposer
 
 	enrollSem task.Semaphore // limits concurrent enrollments
 }

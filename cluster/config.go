@@ -65,7 +65,7 @@ type Join struct {
 	// NonVoter makes the node replicate without a vote.
 	NonVoter bool
 	// Key is the cluster key. Nodes with the same key admit each other. A member without a key
-	// admits only nodes with a join token.
+	// admits only nodes with a join token, unseal keys or the same seal.
 	Key string
 	// Token is a join token, for a node without the cluster key.
 	Token string

@@ -43,6 +43,7 @@
 //	raftlog        the log and the votes on disk
 //	snapshotstore  Raft's snapshots on disk
 //	seal           the seal key, its envelope, and the data keys
+//	shamir         the shares that operators know as unseal keys
 //	task, disk     helpers for goroutines and files
 //
 // # Bounds

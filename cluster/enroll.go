@@ -20,10 +20,11 @@ import (
 
 // Enrollment gives a new node its certificate and the cluster's shared secrets. It uses a dedicated
 // connection: the node sends one frame with a certificate request, and the leader answers with a
-// status and the grant. The TLS handshake has already proved one of two things:
+// status and the grant. The TLS handshake has already proved one of three things:
 //   - Both sides know the cluster key.
 //   - The new node holds a join token, and the member has a certificate of the CA that the token
 //     names.
+//   - Both sides know a secret that comes from unseal keys or from a seal; see admission.go.
 
 const (
 	// tagCertificateRequest is the tag of the request frame.
@@ -34,29 +35,43 @@ const (
 	maxEnrollments = 8
 )
 
-// joinSecret authenticates a joining node: by the join token or, if that is nil, by the cluster
-// key.
+// joinSecret authenticates a joining node: by a join token, the cluster key, or a proof.
 type joinSecret struct {
 	token      *pki.JoinToken
 	clusterKey bool
+	proto      string // of proof: peertls.ProtoUnseal or peertls.ProtoSeal; "" without one
+	proof      pki.Proof
 }
 
-// errNoJoinSecret refuses a node that has neither a join token nor a cluster key.
-const errNoJoinSecret rpc.RefusedError = "this node has no credentials to join the cluster: give it a join token (run `grove operator join-token` on a member), or set cluster_key to the key of the members"
+// errNoJoinSecret refuses a node that has no way to be admitted.
+const errNoJoinSecret rpc.RefusedError = "this node has no credentials to join the cluster: give it a join token (run `grove operator join-token` on a member), set cluster_key to the key of the members, give it their seal, or create unseal keys with `grove operator rekey`"
 
-// empty reports whether there is neither a token nor a cluster key.
-func (t *joinSecret) empty() bool { return t.token == nil && !t.clusterKey }
+// empty reports whether there is no token, cluster key or proof.
+func (t *joinSecret) empty() bool { return t.token == nil && !t.clusterKey && t.proto == "" }
 
 // canRetry reports whether a node can enroll again after its credentials failed with err. Unlike a
-// join token, the cluster key can be used repeatedly.
-func (t *joinSecret) canRetry(err error) bool {
+// join token, the cluster key and a seal can be used repeatedly.
+func (t *joinSecret) canRetry(err error, hasSeal bool) bool {
 	var refused rpc.RefusedError
 	var unsent rpc.NotSentError
-	return t.clusterKey && (errors.As(err, &refused) || errors.As(err, &unsent))
+	return (t.clusterKey || t.empty() && hasSeal) && (errors.As(err, &refused) || errors.As(err, &unsent))
 }
 
-// findJoinSecret selects the given token, else the cluster key, else the configured token.
-func (j *joiner) findJoinSecret(token string) (*joinSecret, error) {
+// tlsConfig returns the configuration of a connection on which both sides prove the secret.
+func (t *joinSecret) tlsConfig(store *peertls.Store) (*tls.Config, error) {
+	if t.proto != "" {
+		return store.ProofConfig(t.proto, t.proof)
+	}
+	return store.EnrollConfig(t.token)
+}
+
+// findJoinSecret selects the secret or token of the request, else the cluster key, else the
+// configured token.
+func (j *joiner) findJoinSecret(req joinRequest) (*joinSecret, error) {
+	if req.secret != nil {
+		return req.secret, nil
+	}
+	token := req.token
 	if token == "" && !j.peers.tls.HasClusterKey() {
 		token = j.cfg.Join.Token
 	}
@@ -68,9 +83,12 @@ func (j *joiner) findJoinSecret(token string) (*joinSecret, error) {
 }
 
 // requestCertificate obtains credentials from the leader of p and stores them.
-func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *joinSecret) error {
+// If by is empty, the node answers the offer of the candidate.
+func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, found *candidate, by *joinSecret) (err error) {
 	if by.empty() {
-		return errNoJoinSecret
+		if by, err = j.findOfferedSecret(ctx, found, p.Leader); err != nil {
+			return err
+		}
 	}
 	a, err := j.peers.tls.LoadApplicant(j.raft.ID(), j.identity.incarnation())
 	if err != nil {
@@ -80,7 +98,7 @@ func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *
 	if err != nil {
 		return err
 	}
-	grant, err := j.fetchGrant(ctx, p.Leader, by.token, request)
+	grant, err := j.fetchGrant(ctx, p.Leader, by, request)
 	if err != nil {
 		return err
 	}
@@ -95,8 +113,8 @@ func (j *joiner) requestCertificate(ctx context.Context, p clusterLocation, by *
 }
 
 // fetchGrant sends a certificate request to the leader at addr and returns its response.
-func (j *joiner) fetchGrant(ctx context.Context, addr string, token *pki.JoinToken, request []byte) ([]byte, error) {
-	cfg, err := j.peers.tls.EnrollConfig(token)
+func (j *joiner) fetchGrant(ctx context.Context, addr string, by *joinSecret, request []byte) ([]byte, error) {
+	cfg, err := by.tlsConfig(j.peers.tls)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +125,11 @@ func (j *joiner) fetchGrant(ctx context.Context, addr string, token *pki.JoinTok
 	defer conn.Close()
 	deadline, _ := ctx.Deadline()
 	conn.SetDeadline(deadline)
+	if by.proto == peertls.ProtoSeal {
+		if err := j.challengeMember(conn, addr); err != nil {
+			return nil, err
+		}
+	}
 	if err := rpc.WriteFrame(conn, tagCertificateRequest, request); err != nil {
 		return nil, err
 	}
@@ -124,9 +147,18 @@ func (ca *caService) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
 	conn.SetDeadline(time.Now().Add(membership.ChangeTimeout))
 	ctx, cancel := context.WithTimeout(ca.tasks.Context(), membership.ChangeTimeout)
 	defer cancel()
+	if st.NegotiatedProtocol == peertls.ProtoSeal {
+		answer, err := ca.admission.answerChallenge(ctx, conn)
+		rpc.WriteOutcome(conn, answer, err)
+		if err != nil {
+			return
+		}
+	}
 	out, err := ca.issueCertificate(ctx, io.LimitReader(conn, maxCertificateRequest), st)
 	if err != nil {
 		ca.cfg.Logger.Warn("refused a join request", "from", conn.RemoteAddr(), "error", err)
+	} else {
+		ca.admission.admitted.Add(1)
 	}
 	rpc.WriteOutcome(conn, out, err)
 }
@@ -154,6 +186,11 @@ func (ca *caService) issueCertificate(ctx context.Context, r io.Reader, st tls.C
 	}
 	if st.NegotiatedProtocol == peertls.ProtoToken {
 		if err := ca.useJoinToken(ctx, st, pki.HashKey(key)); err != nil {
+			return nil, err
+		}
+	}
+	if st.NegotiatedProtocol == peertls.ProtoUnseal {
+		if err := ca.admission.checkUnsealProof(st); err != nil {
 			return nil, err
 		}
 	}

@@ -116,7 +116,7 @@ func (n *Node) OldLinks() (old int) {
 func (n *Node) Enroll(ctx context.Context, api, token string) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	by, err := n.joiner.findJoinSecret(token)
+	by, err := n.joiner.findJoinSecret(joinRequest{token: token})
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (n *Node) Enroll(ctx context.Context, api, token string) error {
 	if err != nil {
 		return err
 	}
-	return n.joiner.requestCertificate(ctx, p, by)
+	return n.joiner.requestCertificate(ctx, p, new(candidate), by)
 }
 
 // SampleClocks samples the clocks of the other voters now, and returns how many are still unknown.

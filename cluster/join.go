@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
@@ -31,7 +34,13 @@ type joiner struct {
 	votes    *voteGuard
 	reporter *infoReporter
 
-	requestMu sync.Mutex // held while an operator's join request is served
+	requestMu  sync.Mutex // held while an operator's join request is served
+	background backgroundJoin
+
+	// Admission by unseal keys or by a seal.
+	candidates *candidateList
+	sealCalls  *rate.Limiter
+	wrongKeys  atomic.Uint64
 }
 
 // startOrJoin starts Raft if the node is a member. Otherwise it starts looking for a cluster.
@@ -76,8 +85,10 @@ func (j *joiner) restartMember() error {
 }
 
 // Join makes this node a member of the cluster behind api, the API address of any member. If token
-// is empty, the node uses its configured secret or credentials that it already holds. nonVoter
-// makes it a permanent non-voter.
+// is empty, the node uses its configured secret, its seal, or credentials that it already holds.
+// nonVoter makes it a permanent non-voter.
+//
+// The error is fsm.ErrAwaitsUnsealKeys if SubmitUnsealKey can complete the join.
 //
 // The error is Invalid if the node has no secret, if a member refuses it, or if it is already in a
 // cluster. In the last case nothing is sent or changed. Any answer from an address that has not
@@ -90,7 +101,10 @@ func (n *Node) Join(ctx context.Context, api, token string, nonVoter bool) error
 		return fsm.Errorf(fsm.Unavailable, "joining: another join request is in progress")
 	}
 	defer n.joiner.requestMu.Unlock()
-	return n.joiner.join(ctx, joinRequest{api: api, token: token, nonVoter: nonVoter, keepCredentials: n.identity.clusterID() != ""})
+	return n.joiner.join(ctx, joinRequest{
+		api: api, token: token, nonVoter: nonVoter, keepCredentials: n.identity.clusterID() != "",
+		values: context.WithoutCancel(ctx),
+	})
 }
 
 const (
@@ -114,6 +128,20 @@ type joinRequest struct {
 	// keepCredentials forbids a new enrollment, because the node holds the credentials of a cluster
 	// that it has joined.
 	keepCredentials bool
+	// secret, if set, replaces the token and the configured secrets.
+	secret *joinSecret
+	// values holds the values of the context of an operator's request. It is nil for retry_join.
+	values context.Context
+}
+
+func (r joinRequest) byOperator() bool { return r.values != nil }
+
+// withValues adds the values of the original request to ctx.
+func (r joinRequest) withValues(ctx context.Context) context.Context {
+	if r.values == nil {
+		return ctx
+	}
+	return valueContext{ctx, r.values}
 }
 
 // join makes this node a member. Nothing is stored until the peer has proved its membership. The
@@ -122,25 +150,23 @@ type joinRequest struct {
 func (j *joiner) join(ctx context.Context, req joinRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	key, err := j.findJoinSecret(req.token)
+	key, err := j.findJoinSecret(req)
 	if err != nil {
 		return fsm.Errorf(fsm.Invalid, "joining: %v", err)
 	}
-	if key.empty() && j.peers.tls.ClusterID() == "" {
-		return fsm.Errorf(fsm.Invalid, "joining: %v", errNoJoinSecret)
-	}
 	var admitted uint64
-	for enroll := req.token != "" && !req.keepCredentials; ; {
-		p, err := j.locateCluster(ctx, req.api)
+	for enroll := (req.token != "" || req.secret != nil) && !req.keepCredentials; ; {
+		p, err := j.locateCluster(req.withValues(ctx), req.api)
 		if err != nil {
 			return fsm.Errorf(fsm.Unavailable, "joining: %v", err)
 		}
 		if own := j.identity.clusterID(); own != "" && own != p.ClusterID {
 			return fsm.Errorf(fsm.Unavailable, "joining: %s is in cluster %s, but the data directory of this node belongs to cluster %s", req.api, p.ClusterID, own)
 		}
+		found := j.candidates.add(req, p.ClusterID)
 		fresh := !req.keepCredentials && (enroll || j.peers.tls.ClusterID() != p.ClusterID)
 		if fresh {
-			err = j.requestCertificate(ctx, p, key)
+			err = j.requestCertificate(ctx, p, found, key)
 			enroll = enroll && err != nil
 		}
 		if err == nil {
@@ -150,7 +176,9 @@ func (j *joiner) join(ctx context.Context, req joinRequest) error {
 		switch {
 		case err == nil:
 			return j.completeJoin(p.ClusterID, admitted, req.nonVoter)
-		case !fresh && !req.keepCredentials && key.canRetry(err):
+		case errors.Is(err, fsm.ErrAwaitsUnsealKeys):
+			return err
+		case !fresh && !req.keepCredentials && key.canRetry(err, j.cfg.Seal.Type() != ""):
 			enroll = true // the stored credentials may predate a CA rotation
 			continue
 		case errors.As(err, &refused) && req.keepCredentials:
@@ -187,6 +215,7 @@ func (j *joiner) completeJoin(cluster string, admitted uint64, nonVoter bool) er
 		return fmt.Errorf("joining: %w", err)
 	}
 	j.peers.tls.ClearApplicant()
+	j.candidates.dropShares()
 	return nil
 }
 

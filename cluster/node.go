@@ -52,10 +52,11 @@ type Node struct {
 	freshness freshness
 
 	// Membership and keys.
-	joiner  *joiner
-	members *membership.Service
-	ca      *caService
-	keys    *dataKeyRotator
+	joiner    *joiner
+	members   *membership.Service
+	ca        *caService
+	keys      *dataKeyRotator
+	admission *admissionService
 
 	// The seal key, and its protection on this node.
 	sealKeys      *sealKeyService

@@ -38,7 +38,9 @@ func (p *peerNetwork) serve(conn *tls.Conn, ca *caService) {
 		default:
 			p.rpc.ServeConn(conn, peer.Node)
 		}
-	case peertls.ProtoKey, peertls.ProtoToken:
+	case peertls.ProtoOffer:
+		ca.admission.serveOffer(conn)
+	case peertls.ProtoKey, peertls.ProtoToken, peertls.ProtoUnseal, peertls.ProtoSeal:
 		ca.serveEnrollment(conn, st)
 	default:
 		conn.Close()

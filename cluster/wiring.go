@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/time/rate"
 
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/clockskew"
@@ -36,6 +37,7 @@ func (n *Node) loadCredentials(id identity) (err error) {
 		DataDir: n.cfg.DataDir, Now: n.cfg.Now, Rand: n.cfg.Rand, CertificateLife: n.cfg.Tune.CertificateLife,
 		ClusterKey: n.cfg.Join.Key, SealKey: n.cfg.SealKey, Seal: n.cfg.Seal,
 		CheckIncarnation: func(name pki.Name) error { return n.members.CheckIncarnation(name) },
+		MemberProof:      func(proto string) (pki.Proof, error) { return n.admission.memberProof(proto) },
 	}, peertls.Owner{NodeID: id.NodeID, ClusterID: id.ClusterID, Bootstrapping: id.Bootstrapping})
 	return err
 }
@@ -175,6 +177,8 @@ func (n *Node) wireServices() {
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, proposer: n.proposer,
 		keyring: seal.NewWithKeys(n.View, n.peers.tls.SealKeys, n.cfg.Rand),
 	}
+	n.admission = newAdmissionService(n.cfg, n.replica, n.keys.keyring)
+	n.ca.admission = n.admission
 	n.sealKeys = &sealKeyService{
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft, leader: n.leader,
 		members: n.members, proposer: n.proposer, callMembers: n.ca.callMembers,
@@ -228,7 +232,8 @@ func (n *Node) wireLifecycle() {
 	n.joiner = &joiner{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
 		members: n.members, identity: n.identity, runner: n.runner, votes: votes,
-		reporter: n.reporter,
+		reporter: n.reporter, candidates: newCandidateList(),
+		sealCalls: rate.NewLimiter(rate.Every(offerInterval), sealCallBurst),
 	}
 	n.peers.rpc.Register(n.handlers())
 }

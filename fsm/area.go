@@ -30,6 +30,7 @@ func (m *Machine) listAreas() []area {
 		&m.sessions,
 		&m.dedup,
 		&m.membership,
+		new(unsealArea),
 		&m.audit,
 		&m.budget,
 	}

@@ -67,6 +67,7 @@ import (
 //     gateways may use owners and groups, and Offboard and PruneEntities exist.
 //   - MFAVersion: TOTP methods, login enforcements and the secrets of entities exist.
 //   - SealVersion: the keyring may hold the wrapped seal key, and RotateSealKey replaces the seal key.
+//   - UnsealVersion: the state may describe the unseal keys, which admit nodes.
 //   - SnapshotReadVersion: the rule for saving snapshots may have the capability policy.SudoRead.
 //   - S3Version: a schedule of automatic snapshots may have a bucket.
 //   - SecretsVersion: KV mounts hold secrets. The storage of a mount may exceed storage.MaxBytes.

@@ -165,6 +165,9 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindPutJoinToken, func(c *largeState) Command {
 		return &PutJoinToken{Caller: c.as(c.root), Hash: JoinHash{1}, TTL: time.Hour}
 	}},
+	{KindPutUnsealKeys, func(c *largeState) Command {
+		return &PutUnsealKeys{Caller: c.as(c.root), Keys: sampleUnsealKeys(1, MaxUnsealKeys)}
+	}},
 	{KindUseJoinToken, func(*largeState) Command { return &UseJoinToken{Hash: JoinHash{1}, Node: NodeKey{1}} }},
 	{KindPutTrust, func(*largeState) Command { return &PutTrust{Trust: Trust{Version: 1, Authorities: [][]byte{{1}}}} }},
 	{KindPutAutopilot, func(c *largeState) Command { return &PutAutopilot{Caller: c.as(c.root)} }},

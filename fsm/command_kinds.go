@@ -129,6 +129,8 @@ const (
 	KindDestroyMFASecret     Kind = 275
 	KindUnlockMFASecret      Kind = 276
 	KindVerifyMFA            Kind = 277
+
+	KindPutUnsealKeys Kind = 285
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -255,4 +257,6 @@ var commandTypes = map[Kind]func() Command{
 	KindDestroyMFASecret:     func() Command { return new(DestroyMFASecret) },
 	KindUnlockMFASecret:      func() Command { return new(UnlockMFASecret) },
 	KindVerifyMFA:            func() Command { return new(VerifyMFA) },
+
+	KindPutUnsealKeys: func() Command { return new(PutUnsealKeys) },
 }

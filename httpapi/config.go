@@ -32,6 +32,8 @@ type (
 	Trust = clusterapi.Trust
 	// Seals manages the seal key of the cluster.
 	Seals = clusterapi.Seals
+	// Admission admits nodes by unseal keys.
+	Admission = clusterapi.Admission
 	// Autopilot reports the health of the members.
 	Autopilot = clusterapi.Autopilot
 	// Snapshots saves, restores and verifies the replicated state.
@@ -60,6 +62,7 @@ type Operations struct {
 	// SealRootKey, if set, turns the key into the content of RootKeyFile.
 	SealRootKey func(key []byte) ([]byte, error)
 	Seals       Seals
+	Admission   Admission
 }
 
 // Config configures New. Only Store and Cluster are required.

@@ -126,6 +126,9 @@ var accesses = []access{
 	{"DELETE sys/generate-root/attempt", ``, 204, 204, 204},
 	{"POST sys/generate-root/update", `{"nonce":"x","key":"x"}`, 400, 400, 400}, // a wrong key
 	{"GET sys/seal-status", ``, 200, 200, 200},
+	{"POST sys/unseal", `{"key":"x"}`, 404, 404, 404}, // the test server has no Admission
+	{"POST sys/grove/unseal-keys", `{"secret_shares":1}`, 403, 403, 403},
+	{"DELETE sys/grove/unseal-keys", ``, 403, 403, 403},
 	{"GET sys/leader", ``, 200, 200, 200},
 	{"GET sys/grove/cluster", ``, 200, 200, 200},
 	{"POST sys/storage/raft/join", `{"leader_api_addr":"http://127.0.0.1:1"}`, 400, 400, 400},

@@ -70,7 +70,8 @@ func New(cfg Config) (http.Handler, error) {
 		Genesis: cfg.Genesis, Version: cfg.Version, LoginRates: ro.limits.loginRates,
 		CertificateEnds: cfg.CertificateEnds,
 		Seals:           cfg.Seals,
-		RootGeneration:  clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
+		Admission:       cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
+		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
 	}
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) { cluster.CollectMetrics(node, yield) })
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)

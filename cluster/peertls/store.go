@@ -29,6 +29,8 @@ type Config struct {
 	Seal *seal.Keeper
 	// CheckIncarnation returns an error if the peer with this certificate name was replaced.
 	CheckIncarnation func(pki.Name) error
+	// MemberProof returns this node's side of ProtoUnseal or ProtoSeal. If it is nil, both are refused.
+	MemberProof func(proto string) (pki.Proof, error)
 }
 
 // Owner identifies the node and the cluster of a data directory.

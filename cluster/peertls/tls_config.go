@@ -61,6 +61,10 @@ func (t *Store) activate(c *pki.Credentials) error {
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLSChain()}, Time: t.cfg.Now,
 		NextProtos: []string{ProtoToken}, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 	}
+	forOffer := &tls.Config{
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now,
+		NextProtos: []string{ProtoOffer}, SessionTicketsDisabled: true,
+	}
 	s.server.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
 		switch {
 		case len(h.SupportedProtos) != 1:
@@ -69,6 +73,10 @@ func (t *Store) activate(c *pki.Credentials) error {
 			return byKey, nil
 		case h.SupportedProtos[0] == ProtoToken:
 			return byToken, nil
+		case h.SupportedProtos[0] == ProtoOffer:
+			return forOffer, nil
+		case h.SupportedProtos[0] == ProtoUnseal, h.SupportedProtos[0] == ProtoSeal:
+			return t.memberProofConfig(h.SupportedProtos[0])
 		}
 		return nil, nil // s.server serves members and refuses unknown protocols
 	}

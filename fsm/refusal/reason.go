@@ -192,6 +192,8 @@ const (
 	InvalidDataKey              Reason = 921
 	SealKeyUnsupported          Reason = 1050
 	InvalidSealKey              Reason = 1051
+	UnsealKeysUnsupported       Reason = 1240
+	InvalidUnsealKeys           Reason = 1241
 	RotationInterval            Reason = 922
 	RotationOperations          Reason = 923
 	InvalidCheckpoint           Reason = 924

@@ -224,6 +224,8 @@ var texts = map[Reason]string{
 	InvalidDataKey:              "a data key must name its seal key and have 1 to %d sealed bytes",
 	SealKeyUnsupported:          "wrapping or rotating the seal key needs cluster version %d",
 	InvalidSealKey:              "the data keys and the wrapped seal key must be complete, and the latter may have at most %d bytes",
+	UnsealKeysUnsupported:       "changing the unseal keys needs cluster version %d",
+	InvalidUnsealKeys:           "the description of the unseal keys must be complete, with at most %d keys and a threshold up to their number",
 	RotationInterval:            "interval must be greater or equal to %s",
 	RotationOperations:          "max_operations must be in the range [%d,%d]",
 	InvalidCheckpoint:           "the checkpoint at index %d cannot be confirmed at index %d",

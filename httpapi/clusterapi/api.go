@@ -18,6 +18,7 @@ type API struct {
 	Cluster         Cluster
 	Trust           Trust
 	Seals           Seals
+	Admission       Admission // nil for a node without unseal keys
 	Autopilot       Autopilot
 	Snapshots       Snapshots
 	Genesis         Genesis
@@ -27,6 +28,7 @@ type API struct {
 	CertificateEnds func() map[string]time.Time // may be nil
 	SecretWaits     func() int                  // counts the waiting KV reads; may be nil
 	LoginRates      *limit.Rate                 // also limits root token generation
+	WrongKeys       *limit.Rate                 // limits wrong unseal keys
 
 	tokenMetrics tokenMetrics
 }

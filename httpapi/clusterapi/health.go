@@ -113,8 +113,11 @@ func (a *API) sealStatus(rq *request.Context) (*wire.Response, error) {
 	st := a.Cluster.Status()
 	body := sealStatusBody(a.Version, st)
 	describeSeal(body, st.Seal)
+	describeAdmission(body, a.admissionStatus())
 	if st.Initialized {
-		body["cluster_name"], body["cluster_id"] = rq.State.Identity.ClusterName, rq.State.Identity.ClusterID
+		var id fsm.Identity // the node may have joined since the request began
+		rq.Node.Store.View(func(m *fsm.Machine) { id = m.Identity() })
+		body["cluster_name"], body["cluster_id"] = id.ClusterName, id.ClusterID
 	}
 	return &wire.Response{PlainBody: body}, nil
 }

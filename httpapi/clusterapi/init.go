@@ -10,7 +10,6 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -23,14 +22,15 @@ var initFields = engine.Fields{
 }
 
 func (a *API) readInit(rq *request.Context) (*wire.Response, error) {
-	return &wire.Response{PlainBody: map[string]any{"initialized": a.Cluster.Status().Initialized}}, nil
+	return &wire.Response{PlainBody: map[string]any{"initialized": a.Cluster.Status().Initialized || a.admissionStatus().Waiting}}, nil
 }
 
-// initialize creates the cluster and returns the root token. Grove is never sealed, so there are no
-// unseal keys.
+// initialize creates the cluster, and returns the root token and the requested unseal keys.
 func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
-	if rq.Fields.Text("root_token_pgp_key") != "" || len(rq.Fields.Strings("pgp_keys")) > 0 {
-		return nil, apierror.BadRequest("PGP keys are not supported: there are no unseal keys, and the root token is shown once")
+	hasSeal := a.Cluster.Status().Seal.Configured != ""
+	split, err := parseInitKeys(rq, hasSeal)
+	if err != nil {
+		return nil, err
 	}
 	id, c, err := newClusterState(rq.Node, a.Genesis)
 	if err != nil {
@@ -39,7 +39,40 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 	if err := a.Cluster.Init(rq.Ctx, *c); err != nil {
 		return nil, err
 	}
-	return &wire.Response{PlainBody: map[string]any{"keys": []string{}, "keys_base64": []string{}, "root_token": id}}, nil
+	body := map[string]any{"keys": []string{}, "keys_base64": []string{}, "root_token": id}
+	if split.shares > 0 && a.Admission != nil {
+		a.addFirstKeys(rq, body, split, hasSeal)
+	}
+	return &wire.Response{PlainBody: body}, nil
+}
+
+// parseInitKeys reads the request for keys. With a seal, Vault calls them recovery keys.
+func parseInitKeys(rq *request.Context, hasSeal bool) (keySplit, error) {
+	f := rq.Fields
+	switch {
+	case f.Text("root_token_pgp_key") != "", len(f.Strings("pgp_keys")) > 0, hasSeal && len(f.Strings("recovery_pgp_keys")) > 0:
+		return keySplit{}, errNoPGP
+	case hasSeal && f.Has("recovery_shares"):
+		return parseKeySplit(rq, "recovery")
+	}
+	return parseKeySplit(rq, "secret")
+}
+
+// addFirstKeys adds the keys of a new cluster to the body. A failure is only a warning, because an
+// error would lose the root token.
+func (a *API) addFirstKeys(rq *request.Context, body map[string]any, split keySplit, hasSeal bool) {
+	keys, err := a.Admission.InitUnsealKeys(rq.Ctx, split.shares, split.threshold)
+	if err != nil {
+		rq.Node.Log.Error("failed to create the unseal keys", "error", err)
+		body["warnings"] = []string{"the cluster is initialized, but creating its unseal keys failed: run `grove operator rekey`"}
+		return
+	}
+	field := "keys"
+	if hasSeal {
+		field = "recovery_keys"
+	}
+	body[field], body[field+"_base64"] = encodeKeys(keys)
+	body["note"] = keysNote
 }
 
 // newClusterState generates the root token and the command that initializes a cluster.

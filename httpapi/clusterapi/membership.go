@@ -61,13 +61,19 @@ func (a *API) joinRaft(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = a.Cluster.Join(ctx, addr, rq.Fields.Text("join_token"), rq.Fields.Boolean("non_voter"))
+	token, nonVoter := rq.Fields.Text("join_token"), rq.Fields.Boolean("non_voter")
+	err = a.Cluster.Join(ctx, addr, token, nonVoter)
 	var e *fsm.Error
 	switch {
 	case err == nil:
 		return &wire.Response{PlainBody: map[string]any{"joined": true}}, nil
+	case errors.Is(err, fsm.ErrAwaitsUnsealKeys): // Vault's runbooks expect "joined" before they unseal
+		return &wire.Response{PlainBody: map[string]any{"joined": true, "warnings": []string{fsm.ErrAwaitsUnsealKeys.Message}}}, nil
 	case errors.As(err, &e) && e.Code == fsm.Invalid:
 		return nil, err
+	case rq.Fields.Boolean("retry") && a.Admission != nil:
+		a.Admission.RetryJoin(ctx, addr, token, nonVoter)
+		return &wire.Response{PlainBody: map[string]any{"joined": false}}, nil
 	}
 	rq.Node.Log.Warn("failed to join a cluster", "leader_api_addr", addr, "error", err)
 	return nil, errNotJoined

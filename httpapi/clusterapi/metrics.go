@@ -70,6 +70,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	collectVersions(n, st.Release, yield)
 	collectBackups(n, yield)
 	collectSeal(st.Seal, yield)
+	collectAdmission(a.admissionStatus(), yield)
 	a.collectCertificates(yield)
 	leads := 0.0
 	if st.IsLeader {

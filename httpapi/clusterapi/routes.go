@@ -37,10 +37,15 @@ func (a *API) nodeRoutes() []request.Route {
 			acl.Update: request.Query(updateRootFields, a.updateRootGeneration),
 		}},
 		{Path: "sys/seal-status", Unauthenticated: true, NotAudited: true, Ops: request.Ops{acl.Read: request.Read(a.sealStatus)}},
+		{Path: "sys/unseal", Unauthenticated: true, NotAudited: true, Ops: request.Ops{acl.Update: request.Query(unsealFields, a.unseal)}},
 		{Path: "sys/leader", Unauthenticated: true, NotAudited: true, Ops: request.Ops{acl.Read: request.Read(a.leader)}},
 		{Path: "sys/grove/cluster", Unauthenticated: true, NotAudited: true, Ops: request.Ops{acl.Read: request.Read(a.readClusterInfo)}},
 		{Path: "sys/grove/join-token", Sudo: true, Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(joinTokenFields, a.makeJoinToken, showJoinToken),
+		}},
+		{Path: "sys/grove/unseal-keys", Sudo: true, Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(unsealKeyFields, a.replaceUnsealKeys, refuseKeyReplay),
+			acl.Delete: request.Write(nil, a.deleteUnsealKeys),
 		}},
 		{Path: "sys/grove/rotate-ca", Sudo: true, Ops: request.Ops{
 			acl.Read:   request.Read(a.readCA),

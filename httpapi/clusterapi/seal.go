@@ -71,7 +71,7 @@ func sealData(st fsm.SealStatus) map[string]any {
 // describeSeal adds the node's seal to the body of sys/seal-status.
 func describeSeal(body map[string]any, s fsm.NodeSeal) {
 	if s.Configured != "" {
-		body["type"] = s.Configured
+		body["type"], body["recovery_seal"] = s.Configured, true
 	}
 	if s.Pending != "" {
 		body["migration"], body["warnings"] = true, []string{s.Pending}
@@ -82,6 +82,7 @@ func describeSeal(body map[string]any, s fsm.NodeSeal) {
 func SealedStatus(version, sealType string, initialized bool, reason string) map[string]any {
 	body := sealStatusBody(version, fsm.ClusterStatus{Initialized: initialized})
 	body["type"], body["sealed"], body["warnings"] = sealType, true, []string{reason}
+	body["recovery_seal"] = true
 	return body
 }
 

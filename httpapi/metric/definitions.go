@@ -43,6 +43,9 @@ const (
 	Sealed
 	SealProtected
 	SealPending
+	UnsealKeys
+	WrongUnsealKeys
+	AdmittedNodes
 	ScheduleAge
 	ScheduleFailures
 	CertificateExpiry
@@ -241,6 +244,19 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_seal_migration_pending", Type: Gauge,
 		Help:    "1 while the node has not stored its keys as its seal blocks say, else 0.",
 		Details: "If it lasts, the key service fails or an upgrade is unfinished; `grove status` has the reason.",
+	},
+	UnsealKeys: {
+		Name: "grove_unseal_keys", Type: Gauge,
+		Help: "The number of unseal keys of the cluster, or 0 if it has none.",
+	},
+	WrongUnsealKeys: {
+		Name: "grove_wrong_unseal_keys_total", Type: Counter,
+		Help: "Unseal keys that this node has refused while it waited to join.",
+	},
+	AdmittedNodes: {
+		Name: "grove_admitted_nodes_total", Type: Counter,
+		Help:    "Certificates that this node has issued to joining nodes while it was the leader.",
+		Details: "A joining node receives all data, so alert on an increase that you do not expect.",
 	},
 	BackupAge: {
 		Name: "grove_backup_age_seconds", Type: Gauge,

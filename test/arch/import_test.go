@@ -69,6 +69,8 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/hcl": {"httpapi/acl", "engine/password", "cmd"},
 	// Address templates.
 	"github.com/hashicorp/go-sockaddr": {"cmd"},
+	// Shamir's secret sharing, for unseal keys.
+	"github.com/cloudflare/circl": {"cluster/shamir"},
 	// The PROXY protocol, versions 1 and 2.
 	"github.com/pires/go-proxyproto": {"cmd/grove/server"},
 	// S3 with its signatures, retries and multipart uploads; much lighter than the SDK of AWS.
@@ -120,7 +122,7 @@ var libraries = map[string][]string{
 	// Exchange of codes.
 	"golang.org/x/oauth2": {"engine/jwt"},
 	// How often keys are fetched.
-	"golang.org/x/time": {"engine/jwt"},
+	"golang.org/x/time": {"cluster", "engine/jwt"},
 	// Bounded caches.
 	"github.com/hashicorp/golang-lru": {"engine/jwt", "engine/ldap"},
 	// Filters, DNs, BER.

@@ -122,7 +122,7 @@ func TestRequests(t *testing.T) {
 		{"lease revoke l", "", recordedRequest{"PUT", "/v1/sys/leases/revoke", "t", `{"lease_id":"l","sync":false}`}},
 		{"lease revoke -prefix -sync p/q", "", recordedRequest{"PUT", "/v1/sys/leases/revoke-prefix/p/q", "t", `{"sync":true}`}},
 		{"lease revoke -prefix -force p", "", recordedRequest{"PUT", "/v1/sys/leases/revoke-force/p", "t", `{}`}},
-		{"operator init -key-shares=5", "", recordedRequest{"PUT", "/v1/sys/init", "t", `{"secret_shares":5,"secret_threshold":1}`}},
+		{"operator init -key-shares=5", "", recordedRequest{"PUT", "/v1/sys/init", "t", `{"secret_shares":5,"secret_threshold":3}`}},
 		{"operator members", "", recordedRequest{"GET", "/v1/sys/ha-status", "t", ""}},
 		{"operator step-down", "", recordedRequest{"PUT", "/v1/sys/step-down", "t", ""}},
 		{"operator raft list-peers", "", recordedRequest{"GET", "/v1/sys/storage/raft/configuration", "t", ""}},

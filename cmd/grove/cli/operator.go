@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 
 	"github.com/spf13/cobra"
@@ -11,8 +12,8 @@ import (
 
 // initFlags are the flags of `grove operator init`.
 type initFlags struct {
-	status            bool
-	shares, threshold int
+	status           bool
+	unseal, recovery *keySplitFlags
 }
 
 func newOperatorInit(env *process.Env) *cobra.Command {
@@ -20,11 +21,9 @@ func newOperatorInit(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "init", "Initialize a new cluster on this node", cobra.NoArgs, f.run)
 	fl := c.Flags()
 	fl.BoolVar(&f.status, "status", false, "only report whether the node is initialized: exit code 0 if so, 2 if not")
-	fl.IntVarP(&f.shares, "key-shares", "n", 1, "ignored, accepted for Vault compatibility; there are no unseal keys")
-	fl.IntVarP(&f.threshold, "key-threshold", "t", 1, "ignored, accepted for Vault compatibility; there are no unseal keys")
-	for _, name := range []string{"recovery-shares", "recovery-threshold", "stored-shares"} {
-		fl.Int(name, 0, "ignored, accepted for Vault compatibility; there are no such keys")
-	}
+	f.unseal = addKeySplitFlags(c, "key", "unseal keys", "n", "t")
+	f.recovery = addKeySplitFlags(c, "recovery", "recovery keys (with a seal)", "", "")
+	fl.Int("stored-shares", 0, "ignored, accepted for Vault compatibility; no keys are stored")
 	return c
 }
 
@@ -32,19 +31,49 @@ func (f *initFlags) run(s *session, _ []string) error {
 	if f.status {
 		return s.initStatus()
 	}
-	a, err := s.put("initializing", "sys/init", map[string]any{"secret_shares": f.shares, "secret_threshold": f.threshold})
-	if err != nil {
+	shares, threshold := f.unseal.values()
+	body := map[string]any{"secret_shares": shares, "secret_threshold": threshold}
+	recoveryThreshold := threshold
+	if hasShares, hasThreshold := f.recovery.given(); hasShares || hasThreshold {
+		shares, recoveryThreshold = f.recovery.values()
+		body["recovery_shares"], body["recovery_threshold"] = shares, recoveryThreshold
+	}
+	a, err := s.put("initializing", "sys/init", body)
+	switch {
+	case err != nil:
 		return err
+	case !s.print.ForHumans():
+		return s.print.Object(initObject(a.Fields, threshold, recoveryThreshold), nil)
 	}
-	root := a.Fields["root_token"]
-	if !s.print.ForHumans() { // field names of Vault's CLI
-		return s.print.Object(map[string]any{
-			"root_token": root, "unseal_keys_b64": a.Fields["keys_base64"], "unseal_keys_hex": a.Fields["keys"],
-			"unseal_shares": f.shares, "unseal_threshold": f.threshold,
-			"recovery_keys_b64": []any{}, "recovery_keys_hex": []any{}, "recovery_keys_shares": 0, "recovery_keys_threshold": 0,
-		}, nil)
+	// The token is in the first line, where scripts for earlier releases read it.
+	text := fmt.Sprintf("Initial Root Token: %v\n\n", a.Fields["root_token"])
+	if keys, _ := a.Fields["keys_base64"].([]any); len(keys) > 0 {
+		text += formatKeys("Unseal", keys, threshold) + "\n\n"
 	}
-	return s.printLine("Initial Root Token: %v\n\nThe cluster is initialized. Grove is never sealed: there are no unseal keys. Keep the root\ntoken in a safe place: it is shown only this once.", root)
+	if keys, _ := a.Fields["recovery_keys_base64"].([]any); len(keys) > 0 {
+		text += formatKeys("Recovery", keys, recoveryThreshold) + "\n\n"
+	}
+	return s.printLine("%sThe cluster is initialized. Keep the root token in a safe place: it is shown only this once.", text)
+}
+
+// initObject gives the response of sys/init the field names of Vault's command line.
+func initObject(response map[string]any, threshold, recoveryThreshold int) map[string]any {
+	out := map[string]any{
+		"root_token": response["root_token"], "unseal_keys_b64": response["keys_base64"], "unseal_keys_hex": response["keys"],
+		"unseal_shares": 1, "unseal_threshold": 1,
+		"recovery_keys_b64": []any{}, "recovery_keys_hex": []any{}, "recovery_keys_shares": 0, "recovery_keys_threshold": 0,
+	}
+	if keys, _ := response["keys"].([]any); len(keys) > 0 {
+		out["unseal_shares"], out["unseal_threshold"] = len(keys), threshold
+	}
+	if keys, _ := response["recovery_keys"].([]any); len(keys) > 0 {
+		out["recovery_keys_hex"], out["recovery_keys_b64"] = keys, response["recovery_keys_base64"]
+		out["recovery_keys_shares"], out["recovery_keys_threshold"] = len(keys), recoveryThreshold
+	}
+	if note, ok := response["note"]; ok {
+		out["note"] = note
+	}
+	return out
 }
 
 // initStatus exits with 1 on errors, because 2 means "not initialized".

@@ -92,7 +92,7 @@ ttl                 1h1m1s
 		"revoked":                 {args: "token revoke x", status: 204, out: "Success! Revoked token (if it existed)\n"},
 		"joined":                  {args: "operator raft join http://x", body: `{"joined":true}`, out: "Key       Value\n---       -----\nJoined    true\n"},
 		"initialized": {args: "operator init", body: `{"keys":[],"keys_base64":[],"root_token":"hvs.r"}`, out: "Initial Root Token: hvs.r\n\n" +
-			"The cluster is initialized. Grove is never sealed: there are no unseal keys. Keep the root\ntoken in a safe place: it is shown only this once.\n"},
+			"The cluster is initialized. Keep the root token in a safe place: it is shown only this once.\n"},
 		"initialized, field": {args: "operator init -field=root_token", body: `{"root_token":"hvs.r"}`, out: "hvs.r"},
 		"initialized, as JSON": {args: "operator init -format=json -recovery-shares=1 -recovery-threshold=1 -stored-shares=1", body: `{"keys":[],"keys_base64":[],"root_token":"hvs.r"}`, out: `{
   "recovery_keys_b64": [],

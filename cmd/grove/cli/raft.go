@@ -53,7 +53,7 @@ func newRaftJoin(env *process.Env) *cobra.Command {
 	fl.StringVar(&f.clientCert, "leader-client-cert", "", "client certificate to present to the other node: PEM, or @file")
 	fl.StringVar(&f.clientKey, "leader-client-key", "", "key of the client certificate: PEM, or @file")
 	fl.BoolVar(&f.nonVoter, "non-voter", false, "join as a non-voter")
-	fl.BoolVar(&f.retry, "retry", false, "ignored, accepted for Vault compatibility")
+	fl.BoolVar(&f.retry, "retry", false, "if the cluster is not reachable, let the node keep trying in the background")
 	return c
 }
 

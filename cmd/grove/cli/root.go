@@ -123,6 +123,8 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 			newLeaseRevoke(env)),
 		group("operator", "Administer a cluster",
 			newOperatorInit(env),
+			newOperatorUnseal(env),
+			newOperatorRekey(env),
 			newOperatorGenerateRoot(env),
 			newOperatorMembers(env),
 			newOperatorStepDown(env),

@@ -84,7 +84,7 @@ func TestConfiguredCluster(t *testing.T) {
 	by := token()
 	onC := map[string]string{"VAULT_ADDR": "https://" + c.addrs[0], "VAULT_CACERT": cert}
 	join := []string{"operator", "raft", "join", "-join-token=-", addr}
-	if r := runCLI(t.Context(), onC, "", "operator", "raft", "join", addr); r.code != 2 || !strings.Contains(r.errOut, "no credentials to join") {
+	if r := runCLI(t.Context(), onC, "", "operator", "raft", "join", "-leader-ca-cert=@"+cert, addr); r.code != 0 || !strings.Contains(r.errOut, "waits for the unseal keys") {
 		t.Errorf("join without a token: %+v", r)
 	}
 	if r := runCLI(t.Context(), onC, "gjt.nonsense\n", join...); r.code != 2 || !strings.Contains(r.errOut, "malformed join token") {

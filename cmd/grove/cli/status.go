@@ -84,9 +84,11 @@ func (s *session) status() (map[string]any, []output.Row, error) {
 		{Key: "Sealed", Value: whole["sealed"]},
 		{Key: "Total Shares", Value: whole["n"]},
 		{Key: "Threshold", Value: whole["t"]},
-		{Key: "Version", Value: whole["version"]},
-		{Key: "Storage Type", Value: whole["storage_type"]},
 	}
+	if whole["initialized"] == true && whole["sealed"] == true && !waitsForKeyService(whole) {
+		rows = append(rows, output.Row{Key: "Unseal Progress", Value: fmt.Sprintf("%v/%v", whole["progress"], whole["t"])})
+	}
+	rows = append(rows, output.Row{Key: "Version", Value: whole["version"]}, output.Row{Key: "Storage Type", Value: whole["storage_type"]})
 	if sealed, _ := whole["sealed"].(bool); sealed {
 		return whole, append(rows, output.Row{Key: "HA Enabled", Value: true}), nil
 	}

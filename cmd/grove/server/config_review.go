@@ -44,16 +44,3 @@ func (c *config) reviewPaths() (warnings []string) {
 	}
 	return warnings
 }
-
-// reviewAdmission warns of a node that looks for a cluster without any way to be admitted. A member
-// has its own credentials.
-func (c *config) reviewAdmission() []string {
-	if len(c.Storage.Joins) == 0 || c.Join.Key != "" || c.Join.KeyFile != "" || c.Join.Token != "" {
-		return nil
-	}
-	if _, err := os.Stat(filepath.Join(c.Storage.Path, "credentials.json")); err == nil {
-		return nil
-	}
-	return []string{"retry_join cannot admit this node without cluster_key, cluster_key_file or join_token: " +
-		"set one of them, or run `grove operator raft join -join-token=…` or `grove operator init` after the start"}
-}

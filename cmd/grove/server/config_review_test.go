@@ -27,7 +27,7 @@ func TestConfigWarnings(t *testing.T) {
 		"not yet valid":     {tls, -2 * time.Hour, "is not valid before"},
 		"other name":        {tls + `api_addr = "https://10.0.0.1:8200"`, 0, "valid for 127.0.0.1, not 10.0.0.1"},
 		"expired authority": {storage(strings.Replace(join, "}", fmt.Sprintf("leader_ca_cert_file = %q }", cert), 1)) + `join_token = "x"`, 2 * time.Hour, "leader_ca_cert"},
-		"join without key":  {storage(join), 0, "without cluster_key"},
+		"join without key":  {storage(join), 0, ""},
 		"join with key":     {storage(join) + `cluster_key = "x"`, 0, ""},
 		"join of a member":  {storage(strings.Replace(join, "/data", member, 1)), 0, ""},
 		"autopilot":         {storage("path = \"/data\"\n autopilot { min_quorum = 3 }"), 0, "autopilot set-config"},

@@ -12,26 +12,74 @@ routes:
     description: Send it once, to one node. The other nodes then join that node. Until then, anyone
       who reaches the API can initialize it.
     parameters:
-      secret_shares: (compat) It has no effect, because Grove has no unseal keys.
-      secret_threshold: (compat) It has no effect.
+      secret_shares: The number of [unseal keys](../cluster.md#unseal-keys), at most 255. Without
+        it, the cluster has none.
+      secret_threshold: The number of keys that admit a node. The default is a majority.
       stored_shares: (compat) It has no effect.
-      recovery_shares: (compat) It has no effect.
-      recovery_threshold: (compat) It has no effect.
-      recovery_pgp_keys: (compat) It has no effect.
+      recovery_shares: On a node with a seal, it replaces `secret_shares`. Otherwise it has no effect.
+      recovery_threshold: The threshold of `recovery_shares`.
+      recovery_pgp_keys: (compat) It is refused on a node with a seal.
       pgp_keys: (compat) It is refused.
       root_token_pgp_key: (compat) It is refused.
     plain:
       root_token: (string) A token that may do everything and never expires. Grove cannot show it
         again.
-      keys: (list of string) It is always empty.
-      keys_base64: (list of string) It is always empty.
+      keys: (list of string) The unseal keys, in hexadecimal. With a seal, the list is empty.
+      keys_base64: (list of string) The same keys in base64.
+      recovery_keys: (list of string; optional) The keys of a node with a seal, in hexadecimal.
+      recovery_keys_base64: (list of string; optional) The same keys in base64.
+      note: (string; optional) It says that the keys admit nodes and do not encrypt the disk.
+      warnings: (list of string; optional) It is present if the cluster was created without the
+        requested keys.
     errors:
       400: The node is already initialized, or its `retry_join` names a member of a cluster.
 
   - route: GET sys/init
     summary: Tells whether this node is part of a cluster.
     plain:
-      initialized: (boolean) Whether the node was initialized or has joined a cluster.
+      initialized: (boolean) Whether the node was initialized, has joined a cluster, or waits for the
+        unseal keys of one.
+
+  - route: POST sys/grove/unseal-keys
+    summary: Creates or replaces the unseal keys, which admit nodes to the cluster.
+    description: Earlier keys stop admitting nodes. Members are not affected.
+    parameters:
+      secret_shares: (required) The number of keys, at most 255.
+      secret_threshold: The number of keys that admit a node. The default is a majority.
+      pgp_keys: (compat) It is refused.
+    data:
+      keys: (list of string) The keys, in hexadecimal. Grove cannot show them again.
+      keys_base64: (list of string) The same keys in base64.
+      n: (integer) The number of keys.
+      t: (integer) The threshold.
+      note: (string) It says that the keys admit nodes and do not encrypt the disk.
+    errors:
+      400: A number is out of range, or an upgrade is unfinished.
+      409: The `Idempotency-Key` is that of a completed request, whose keys are not stored.
+    example: {secret_shares: 3, secret_threshold: 2}
+
+  - route: POST sys/unseal
+    summary: Gives one unseal key to a node that waits to join.
+    description: The node must have found its cluster through `retry_join` or
+      `sys/storage/raft/join`. It joins with the last required key. On a member, the request
+      succeeds and changes nothing. The response is that of `sys/seal-status`.
+    parameters:
+      key: One unseal key, in hexadecimal or base64. It is required without `reset`.
+      reset: Discards the keys that the node has received.
+      migrate: (compat) It has no effect.
+    plain:
+      sealed: (boolean) It is true until the node has joined.
+      t: (integer) The number of keys that admit a node.
+      progress: (integer) The number of keys that the node has received.
+      "*": (any) The other fields of `sys/seal-status`.
+    errors:
+      400: The key is malformed or is not one of the cluster, or the node has found no cluster.
+      429: The client's address has sent more than ten wrong keys, and more than one a second.
+      503: The cluster is not reachable, or has not accepted the keys. The node's log has the reason.
+    example: {key: <unseal key>}
+
+  - route: DELETE sys/grove/unseal-keys
+    summary: Ends the unseal keys without creating new ones.
 
   - route: POST sys/grove/join-token
     summary: Creates a join token, which admits one new node to the cluster.
@@ -48,23 +96,25 @@ routes:
     description: Send it to the new node. The response arrives when the leader has added the node,
       which gets its vote once it has caught up. A node with `retry_join` in its configuration needs
       no such request.
-    permission: The cluster admits the node only with a join token or with the cluster key from the
-      node's configuration.
+    permission: The cluster admits the node only with a join token, the cluster key, the same seal,
+      or unseal keys that the node receives afterwards.
     parameters:
       leader_api_addr: (required) The API address of any member of the cluster.
-      join_token: The join token, unless the configuration of the node has one or a cluster key.
+      join_token: The join token, unless the node is admitted in another way.
       non_voter: Makes the node a permanent non-voter.
       leader_ca_cert: The certificate authority of that member's listener, in PEM format.
       leader_client_cert: A client certificate for that listener, in PEM format.
       leader_client_key: The key of the client certificate, in PEM format.
       leader_tls_servername: The name in the listener's certificate, if it differs from the host of
         the address.
-      retry: (compat) It has no effect.
+      retry: If the cluster is not reachable, the node keeps trying until it joins or restarts.
       auto_join: (compat) It has no effect.
       auto_join_scheme: (compat) It has no effect.
       auto_join_port: (compat) It has no effect.
     plain:
-      joined: (boolean) It is true.
+      joined: (boolean) It is true if the node is a member or waits for unseal keys, and false if it
+        keeps trying because of `retry`.
+      warnings: (list of string; optional) It is present if the node waits for unseal keys.
     errors:
       400: The node is already a member of a cluster.
       503: No cluster was found at the address, or it did not admit the node. Only the node's log

@@ -59,12 +59,13 @@ routes:
       +: node_identity
       storage_type: (string) It is always `raft`.
       type: (string) The type of the node's seal, or `shamir` if it has none.
-      t: (integer) It is always 1.
-      n: (integer) It is always 1.
-      progress: (integer) It is always 0.
-      nonce: (string) It is always empty.
+      t: (integer) The number of [unseal keys](../cluster.md#unseal-keys) that admit a node, or 1 if
+        there are none.
+      n: (integer) The number of unseal keys, or 1 if there are none.
+      progress: (integer) The number of keys that a waiting node has received.
+      nonce: (string) It names the attempt while `progress` is not 0.
       migration: (boolean) It is true until the node has stored its keys under the configured seal.
-      recovery_seal: (boolean) It is always false.
+      recovery_seal: (boolean) Whether the node has a seal.
       build_date: (time) It is always the start of 1970, so that equal sources give equal binaries.
 
   - route: GET sys/leader
