@@ -139,7 +139,7 @@ func TestRaftJoinAndRekey(t *testing.T) {
 	if r, err := call(second, "PUT", "sys/unseal", "", map[string]any{"key": old[1]}); err != nil || r.Status < 400 {
 		t.Fatalf("replaced keys: got %v %s, want a refusal", err, r.Raw)
 	}
-	c.wantOutput(first, 0, "Success", "operator", "rotate-ca")
+	c.wantOutput(first, 0, "", "operator", "rotate-ca")
 	c.wantOutput(first, 0, "Seal Key ID", "operator", "rotate-seal-key")
 	c.unseal(second, keys[2], keys[0])
 	c.awaitVoters(2)

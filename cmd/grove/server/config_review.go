@@ -2,8 +2,6 @@ package server
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,7 +11,7 @@ import (
 // review returns warnings about a valid configuration that will not work as its author expects.
 // They are no errors, because a node that ran before must still start.
 func (c *config) review(now time.Time) []string {
-	return slices.Concat(c.reviewPaths(), c.reviewListeners(), c.reviewAdmission(), c.reviewCertificates(now))
+	return slices.Concat(c.reviewPaths(), c.reviewListeners(), c.reviewCertificates(now))
 }
 
 // reviewPaths warns of paths that are written for a shell.

@@ -15,7 +15,6 @@ func TestConfigWarnings(t *testing.T) {
 	tls := fmt.Sprintf("listener \"tcp\" {\n tls_cert_file = %q\n tls_key_file = %q\n}\n", cert, key) + cmdtest.RaftStorage
 	storage := func(options string) string { return cmdtest.PlainListener + "storage \"raft\" {\n" + options + "\n}\n" }
 	const join = "path = \"/data\"\n retry_join { leader_api_addr = \"http://a:8200\" }"
-	member := cmdtest.WriteFiles(t, map[string]string{"credentials.json": "{}"})
 	for name, c := range map[string]struct {
 		text  string
 		later time.Duration
@@ -28,8 +27,6 @@ func TestConfigWarnings(t *testing.T) {
 		"other name":        {tls + `api_addr = "https://10.0.0.1:8200"`, 0, "valid for 127.0.0.1, not 10.0.0.1"},
 		"expired authority": {storage(strings.Replace(join, "}", fmt.Sprintf("leader_ca_cert_file = %q }", cert), 1)) + `join_token = "x"`, 2 * time.Hour, "leader_ca_cert"},
 		"join without key":  {storage(join), 0, ""},
-		"join with key":     {storage(join) + `cluster_key = "x"`, 0, ""},
-		"join of a member":  {storage(strings.Replace(join, "/data", member, 1)), 0, ""},
 		"autopilot":         {storage("path = \"/data\"\n autopilot { min_quorum = 3 }"), 0, "autopilot set-config"},
 		"replication":       {storage(`path = "/data"`) + "replication { resolver_discover_servers = false }", 0, "has no effect"},
 		"storage addresses": {storage("path = \"/data\"\n redirect_addr = \"http://a:8200\"\n trailing_logs = 1e3"), 0, ""},
