@@ -191,7 +191,7 @@ sections:
   - title: retry_join
     intro: |
       A node that is not a member yet tries these blocks until a cluster admits it, for which it
-      needs the cluster key or a join token. All nodes can have the same list.
+      needs the cluster key, a join token, the same seal or unseal keys. All nodes can have the same list.
     entries:
       leader_api_addr: The URL of the API of any member. A block needs either this or `auto_join`.
       leader_ca_cert_file: A PEM file with the authority of that member's listener. By default,

@@ -42,6 +42,7 @@ func TestGainSeal(t *testing.T) {
 		data, _ := c.load.send(get("sys/grove/seal", c.Root), 200).Body["data"].(fields)
 		return data["protected"] == true && data["snapshot_seal"] == "transit"
 	})
+	c.run(c.current, c.Nodes[1], "operator", "rekey")
 	c.run(c.current, c.Nodes[1], "operator", "rotate-seal-key")
 	c.run(c.current, c.Nodes[1], "operator", "rotate-ca")
 	c.restart(1, c.current)

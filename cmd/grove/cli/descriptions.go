@@ -92,8 +92,8 @@ var descriptions = map[string]string{
 	"lease revoke": "Revoke a lease. With -prefix, revoke all leases and tokens that were issued at or below a path. " +
 		"They are dead on every node at once, and their resources are removed in the background.",
 
-	"operator init": "Create a new cluster on the node that the command addresses, and print its first root token. " +
-		"Run it once, against one node, and keep the token: it cannot be shown again.",
+	"operator init": "Create a new cluster on the node that the command addresses, and print its first root token and its unseal keys, which admit nodes. " +
+		"Run it once, against one node, and keep the output: it cannot be shown again.",
 	"operator join-token": "Create a token that admits one new node to the cluster. " +
 		"Put it into that node's configuration as join_token, or pass it to `grove operator raft join`.",
 	"operator members":                   "List the nodes of the cluster with their addresses and versions, and show which of them leads.",

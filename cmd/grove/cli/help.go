@@ -147,6 +147,8 @@ var examples = map[string]string{
 	"operator init":                      "grove operator init",
 	"operator join-token":                "grove operator join-token -ttl=1h",
 	"operator members":                   "grove operator members",
+	"operator unseal":                    "grove operator unseal",
+	"operator rekey":                     "grove operator rekey -key-shares=5 -key-threshold=3",
 	"operator rotate-ca":                 "grove operator rotate-ca",
 	"operator seal-key":                  "grove operator seal-key -data-dir=/var/lib/grove",
 	"operator step-down":                 "grove operator step-down",
