@@ -168,7 +168,7 @@ func prepareCluster(l *lab) {
 		})
 	}
 	l.before["POST sys/storage/raft/remove-peer"] = func() { l.asRoot("POST sys/step-down", nil) } // back to the first node
-	l.values["<unseal key>"] = func() string { return strings.Repeat("01", 33) } // a member ignores it
+	l.values["<unseal key>"] = func() string { return strings.Repeat("01", 33) }                   // a member ignores it
 	l.values["<nonce>"] = func() string { return l.last["POST sys/generate-root/attempt"].at("nonce") }
 	l.values["<content of generate-root.key>"] = func() string {
 		return strings.TrimSpace(cmdtest.ReadFile(l.T, filepath.Join(l.dir, "data", "generate-root.key")))
