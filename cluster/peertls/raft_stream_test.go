@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
 )
 
@@ -18,7 +19,7 @@ import (
 func TestRedirectEndsWithTheAddress(t *testing.T) {
 	t.Parallel()
 	store := &Store{cfg: Config{
-		DataDir: t.TempDir(), Now: time.Now, Rand: rand.Reader, CertificateLife: time.Hour,
+		DataDir: t.TempDir(), Now: time.Now, Rand: rand.Reader, CertificateLife: time.Hour, Seal: new(seal.Keeper),
 		CheckIncarnation: func(pki.Name) error { return nil },
 	}}
 	if err := store.Bootstrap(pki.Name{Cluster: "c", Node: "moved"}); err != nil {
