@@ -37,3 +37,11 @@ func (t *S3Target) check() error {
 	}
 	return nil
 }
+
+// sameAccess reports whether o, which may be nil, equals t. It ignores the secrets, because each
+// encryption of one gives other bytes.
+func (t *S3Target) sameAccess(o *S3Target) bool {
+	return o != nil && t.Bucket == o.Bucket && t.Region == o.Region && t.Endpoint == o.Endpoint &&
+		t.DisableTLS == o.DisableTLS && t.PathStyle == o.PathStyle && t.CACert == o.CACert &&
+		t.AccessKeyID == o.AccessKeyID && t.Encrypt == o.Encrypt && t.KMS == o.KMS && t.KMSKey == o.KMSKey
+}

@@ -58,6 +58,18 @@ func (s *Schedule) Next() token.Instant {
 	return s.Last.Start.Add(s.Interval)
 }
 
+// continueFrom takes over the results of the schedule that s replaces. A schedule for S3 is due at
+// once if it has failed or has another destination, so that a mistake does not hide behind the last
+// success for a whole interval.
+func (s *Schedule) continueFrom(old *Schedule) {
+	s.Good = old.Good
+	if s.S3 == nil || old.Failures == 0 && s.PathPrefix == old.PathPrefix && s.S3.sameAccess(old.S3) {
+		s.Last, s.Failures = old.Last, old.Failures
+	} else {
+		s.Last, s.Failures = SnapshotRun{}, 0
+	}
+}
+
 // check returns an error if the schedule is invalid.
 func (s *Schedule) check() error {
 	switch {
@@ -98,7 +110,7 @@ func (c *PutSchedule) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, refusal.TooManySchedules, maxSchedules)
 	}
 	s := c.Schedule
-	s.Last, s.Good, s.Failures = old.Last, old.Good, old.Failures
+	s.continueFrom(&old)
 	m.maintenance.schedules[s.Name] = s
 	return Result{}
 }

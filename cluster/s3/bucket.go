@@ -200,6 +200,12 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 	return nil
 }
 
+// IsMissing reports whether err says that an object does not exist.
+func IsMissing(err error) bool {
+	var response minio.ErrorResponse
+	return errors.As(err, &response) && response.Code == "NoSuchKey"
+}
+
 func transferTimeout(size int64) time.Duration {
 	return requestTimeout + time.Duration(max(0, size)/minTransferRate)*time.Second
 }

@@ -100,6 +100,9 @@ func TestBackupsToS3(t *testing.T) {
 
 	next.write(scheduleRoutes+"config/often", s3Schedule(store, "old"))
 	next.awaitSchedule(next.Nodes[0], "often", "a snapshot", func(text func(string) string) bool { return text("last_snapshot_url") != "" })
+	if out, _ := next.runWithStore(store, "operator", "raft", "snapshot", "inspect", "s3://backups/old"); !strings.Contains(out, "end the URL with a slash") {
+		t.Errorf("inspecting a folder without its slash: got %q, want a hint", out)
+	}
 	if out, _ := next.runWithStore(store, "operator", "raft", "snapshot", "inspect", "s3://backups/old/"); !strings.Contains(out, "of 2 clusters or schedules") {
 		t.Errorf("got %q, want a refusal to choose between two clusters", out)
 	}

@@ -80,6 +80,9 @@ func (f *s3Flags) openSnapshot(s *session, name string) (file *os.File, size int
 		file, size, err = copySnapshot(io.TeeReader(r, bar), "verifying the download")
 		return err
 	})
+	if s3.IsMissing(err) && path.Ext(key) != ".snap" {
+		err = fmt.Errorf("%s does not exist; for the latest snapshot in a folder, end the URL with a slash", name)
+	}
 	return file, size, err
 }
 
