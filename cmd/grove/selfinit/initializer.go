@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -91,8 +92,18 @@ func (si *Initializer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Retry-After", "1")
-	w.WriteHeader(http.StatusServiceUnavailable)
+	w.WriteHeader(foundingStatus(r))
 	io.WriteString(w, `{"errors":["this node is running its initialize blocks; nothing was done; try again"]}`+"\n")
+}
+
+// foundingStatus returns the status with which the founder refuses r. A health check can choose it
+// with uninitcode, so that a liveness probe does not restart the founder.
+func foundingStatus(r *http.Request) int {
+	code, err := strconv.Atoi(r.URL.Query().Get("uninitcode"))
+	if r.URL.Path != "/v1/sys/health" || err != nil || code < 200 || code > 599 {
+		return http.StatusServiceUnavailable
+	}
+	return code
 }
 
 // Run returns when the cluster is created, by this node or by another. After an error the API stays
@@ -221,6 +232,10 @@ func (si *Initializer) runRequest(ctx context.Context, e *evaluator, id requestI
 	switch {
 	case err == nil:
 		si.cfg.Logger.Info("initialize: request succeeded", "block", id.block, "request", id.request)
+		// A misspelled parameter is only a warning, and nobody else sees the response.
+		if warnings, _ := response["warnings"].([]any); len(warnings) > 0 {
+			si.cfg.Logger.Warn("initialize: the response has warnings", "block", id.block, "request", id.request, "warnings", warnings)
+		}
 	case c.AllowFailure && ctx.Err() == nil:
 		si.cfg.Logger.Warn("initialize: request failed, which is allowed", "block", id.block, "request", id.request, "error", err)
 	case statusOf(err) < http.StatusInternalServerError && ctx.Err() == nil:
