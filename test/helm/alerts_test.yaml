@@ -14,6 +14,8 @@ tests:
       - {series: 'grove_memory_used_bytes{job="g",instance="a"}', values: 900x100}
       - {series: 'grove_memory_budget_bytes{job="g",instance="a"}', values: 0x100}
       - {series: 'grove_http_request_duration_seconds_count{job="g",instance="a",code="501"}', values: 0+60x100}
+      - {series: 'grove_http_request_duration_seconds_count{job="g",instance="b",code="503",route="sys/health"}', values: 0+30x100}
+      - {series: 'grove_backup_schedule_failures{job="g",instance="a",schedule="s"}', values: 0x100}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 90m, exp_samples: []}
   - name: broken
@@ -32,9 +34,19 @@ tests:
       - {series: 'grove_certificate_expiry_timestamp_seconds{job="g",instance="a",certificate="tls.crt"}', values: 100000x1500}
       - {series: 'grove_clock_skew_seconds{job="g",instance="a"}', values: -5x1500}
       - {series: 'grove_revocations{job="g",instance="a",state="parked"}', values: 2x1500}
+      - {series: 'grove_backup_schedule_failures{job="g",instance="a",schedule="s"}', values: 3x1500}
       - {series: 'grove_cluster_version{job="g",instance="a"}', values: 4x1500}
       - {series: 'grove_max_cluster_version{job="g",instance="a"}', values: 5x1500}
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 1450m
-        exp_samples: [{labels: "{}", value: 13}]
+        exp_samples: [{labels: "{}", value: 15}]
+  - name: all targets disappear
+    interval: 1m
+    input_series:
+      - {series: 'up{job="g",instance="a"}', values: 1x10 stale}
+      - {series: 'grove_build_info{job="g",instance="a"}', values: 1x10 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="GroveDown"}', value: 1}]

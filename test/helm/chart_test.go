@@ -35,6 +35,8 @@ nodeSelector: {a: b}
 tolerations: [{key: a, operator: Exists}]
 topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule}]
 podAnnotations: {a: b}
+podLabels: {c: d}
+fixedUser: false
 monitoring: {serviceMonitor: true, prometheusRule: true, dashboard: true, tokenSecret: scrape, labels: {a: b}}
 `
 
@@ -103,6 +105,13 @@ func TestSelectorsFindTheirObjects(t *testing.T) {
 	}
 }
 
+func TestPodsTakeLabelsAndAnAssignedUser(t *testing.T) {
+	pod := find[*appsv1.StatefulSet](t, render(t, everything), "grove").Spec.Template
+	if s := pod.Spec.SecurityContext; pod.Labels["c"] != "d" || s.RunAsUser != nil || s.FSGroup != nil || !*s.RunAsNonRoot {
+		t.Errorf("got the labels %v and the context %v, want the label c and no user but runAsNonRoot", pod.Labels, s)
+	}
+}
+
 func TestUpgradeKeepsSecretsAndPods(t *testing.T) {
 	installed := render(t, "")
 	upgraded, err := tryRender("grove", "replicas: 5", installed)
@@ -114,6 +123,9 @@ func TestUpgradeKeepsSecretsAndPods(t *testing.T) {
 		before := find[*corev1.Secret](t, installed, name).Data
 		if !reflect.DeepEqual(before, find[*corev1.Secret](t, upgraded, name).Data) {
 			t.Errorf("the upgrade has changed the secret %s", name)
+		}
+		if got := find[*corev1.Secret](t, upgraded, name).Annotations["helm.sh/resource-policy"]; got != "keep" {
+			t.Errorf("the secret %s has the resource policy %q, want keep", name, got)
 		}
 		if reflect.DeepEqual(before, find[*corev1.Secret](t, other, name).Data) {
 			t.Errorf("two installations have the same secret %s", name)

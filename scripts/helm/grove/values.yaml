@@ -19,13 +19,15 @@ tls:
   # NAME.NAMESPACE.svc and *.NAME-internal.NAMESPACE.svc.CLUSTER_DOMAIN. By default, the chart
   # creates an authority and a certificate for ten years.
   existingSecret: ""
-  # Further names for the certificate that the chart creates.
+  # Further names for the certificate that the chart creates. An upgrade keeps the certificate, so
+  # a change has an effect only after you delete its secret, which also replaces the authority.
   extraNames: []
 
 clusterKey:
   # A secret whose entry `key` admits nodes to the cluster. By default, the chart creates one.
   existingSecret: ""
 
+# Kubernetes refuses an upgrade that changes these values. To grow a volume, edit its claim.
 storage:
   size: 10Gi
   # By default, the volumes have the default storage class.
@@ -65,6 +67,9 @@ tolerations: []
 topologySpreadConstraints: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
+# With false, the pods name no user or group. Use that on OpenShift, which assigns them.
+fixedUser: true
 
 monitoring:
   # The next two need the Prometheus operator.

@@ -9,6 +9,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no leader and serves no requests."
           description: Start a majority of the voters, and check the network between them.
+      - alert: GroveDown
+        # This also covers targets that have disappeared, for which "up" has no value.
+        expr: max by (job) (max_over_time(grove_build_info[1d])) unless max by (job) (up == 1)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} answers the scrapes of Prometheus."
+          description: All nodes are down or have restarted without a majority, or the token of Prometheus has expired.
       - alert: GroveNodeDown
         # The second part selects the targets that are nodes of Grove.
         expr: up == 0 and on (job) max_over_time(grove_build_info[1d])
@@ -38,9 +46,10 @@ groups:
           summary: "{{ $labels.job }} keeps electing leaders."
           description: Check disks, processors and the network, or raise performance_multiplier.
       - alert: GroveServerErrors
+        # The probes of a node that is not ready are no failures of clients.
         expr: >-
-          sum by (job) (rate(grove_http_request_duration_seconds_count{code=~"50[034]"}[5m]))
-          / sum by (job) (rate(grove_http_request_duration_seconds_count[5m])) > 0.02
+          sum by (job) (rate(grove_http_request_duration_seconds_count{code=~"50[034]",route!="sys/health"}[5m]))
+          / sum by (job) (rate(grove_http_request_duration_seconds_count{route!="sys/health"}[5m])) > 0.02
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -66,6 +75,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no backup of the last day."
           description: Create a schedule of snapshots, or read the last error of the existing one.
+      - alert: GroveBackupFails
+        expr: max by (job, schedule) (grove_backup_schedule_failures) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The snapshots of the schedule {{ $labels.schedule }} of {{ $labels.job }} fail."
+          description: The command grove operator raft snapshot schedules shows the error.
       - alert: GroveCertificateExpires
         # Nodes renew the certificates of their links by themselves.
         expr: grove_certificate_expiry_timestamp_seconds{certificate!="node"} - time() < 7 * 86400

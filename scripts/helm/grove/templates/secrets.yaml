@@ -1,4 +1,7 @@
-{{/* An upgrade keeps the secrets that the installation has created. */}}
+{{/*
+An upgrade keeps the secrets that the installation has created. Helm never deletes them: the volumes
+outlive a release, and a later upgrade may name one of them as existingSecret.
+*/}}
 {{- if not .Values.clusterKey.existingSecret }}
 {{- $present := lookup "v1" "Secret" .Release.Namespace (include "grove.keySecret" .) }}
 apiVersion: v1
@@ -7,6 +10,7 @@ metadata:
   name: {{ include "grove.keySecret" . }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "grove.labels" . | nindent 4 }}
+  annotations: {helm.sh/resource-policy: keep}
 data:
   key: {{ dig "data" "key" (randAlphaNum 48 | b64enc) $present | quote }}
 {{- end }}
@@ -20,6 +24,7 @@ metadata:
   name: {{ include "grove.tlsSecret" . }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "grove.labels" . | nindent 4 }}
+  annotations: {helm.sh/resource-policy: keep}
 data:
 {{- if $present }}
   {{- toYaml $present.data | nindent 2 }}

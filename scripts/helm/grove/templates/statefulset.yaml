@@ -16,7 +16,9 @@ spec:
     matchLabels: {{- include "grove.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "grove.labels" . | nindent 8 }}
+      labels:
+        {{- include "grove.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         checksum/config: {{ include "grove.config" . | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -48,9 +50,11 @@ spec:
           {{- end }}
       securityContext:
         runAsNonRoot: true
+        {{- if .Values.fixedUser }}
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        {{- end }}
         # Otherwise every start would make the keys in the data directory readable for the group.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
