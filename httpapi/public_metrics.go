@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -13,7 +14,7 @@ import (
 const metricsPath = "sys/metrics"
 
 // withPublicMetrics returns a handler that serves rt, the route of the metrics, without a token on
-// the listeners that allow it. Other requests go to withToken.
+// the listeners that allow it, and refuses it on those that forbid it. Other requests go to withToken.
 func (ro *router) withPublicMetrics(withToken http.Handler, rt request.Route, metrics *metric.Registry) http.Handler {
 	// Requests without a token take no request slot. They collect one at a time, so that a flood of
 	// them occupies at most one processor.
@@ -25,12 +26,19 @@ func (ro *router) withPublicMetrics(withToken http.Handler, rt request.Route, me
 		defer collecting.Unlock()
 		return read.Run(rq)
 	})}
-	public := ro.routeHandler(&rt, metrics)
+	closed := rt
+	closed.Ops = request.Ops{acl.Read: request.Query(read.Fields, func(*request.Context) (*wire.Response, error) {
+		return nil, apierror.New(http.StatusForbidden, "this listener does not serve the metrics: it has disallow_metrics")
+	})}
+	public, refused := ro.routeHandler(&rt, metrics), ro.routeHandler(&closed, metrics)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if request.ListenerOf(r.Context()).PublicMetrics {
+		switch l := request.ListenerOf(r.Context()); {
+		case l.NoMetrics:
+			refused.ServeHTTP(w, r)
+		case l.PublicMetrics:
 			public.ServeHTTP(w, r)
-			return
+		default:
+			withToken.ServeHTTP(w, r)
 		}
-		withToken.ServeHTTP(w, r)
 	})
 }

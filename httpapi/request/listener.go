@@ -9,6 +9,7 @@ import (
 // Listener holds the options of the listener that has received a request.
 type Listener struct {
 	PublicMetrics bool  // sys/metrics needs no token
+	NoMetrics     bool  // sys/metrics is refused
 	MaxBody       int64 // in bytes; see BodyLimit
 }
 

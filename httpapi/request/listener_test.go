@@ -22,6 +22,7 @@ func TestListenerOptions(t *testing.T) {
 		{public, "GET", "sys/metrics?format=prometheus", "an expired token", "", 200},
 		{public, "GET", "sys/grove/stats", "", "", 403},
 		{small, "GET", "sys/metrics", "", "", 403},
+		{request.Listener{NoMetrics: true, PublicMetrics: true}, "GET", "sys/metrics", apitest.RootID, "", 403},
 		{small, "POST", "auth/token/create", apitest.RootID, `{"ttl":10}`, 200},
 		{small, "POST", "auth/token/create", apitest.RootID, `{"ttl":100}`, 413},
 		{request.Listener{MaxBody: -1}, "POST", "auth/token/create", apitest.RootID, `{"ttl":100}`, 200},

@@ -222,6 +222,9 @@ sections:
     entries:
       unauthenticated_metrics_access: Serves `sys/metrics` on this listener without a token and
         without audit records. The metrics name policies and login methods.
+      disallow_metrics: Refuses `sys/metrics` on this listener with a 403.
+      metrics_only: Serves only `sys/metrics` on this listener, and answers all else with a 404.
+      metrics_path: With `metrics_only`, the path of the metrics in place of `/v1/sys/metrics`.
 
   - title: audit
     intro: |

@@ -69,6 +69,7 @@ type listenerBlock struct {
 	Proxies                 httpapi.Proxies
 	ProxyProtocol           proxyProtocol
 	Requests                request.Listener
+	MetricsOnly             metricsOnly
 	ExtAuthz                *extAuthzOptions // nil for a listener of the API
 }
 

@@ -92,6 +92,24 @@ func TestProxyProtocol(t *testing.T) {
 	}
 }
 
+func TestMetricsOnlyListener(t *testing.T) {
+	t.Parallel()
+	const refused = `{"errors":["this listener serves only the metrics"]}`
+	for _, c := range []struct{ path, target, want string }{
+		{"", "/v1/sys/metrics?format=prometheus", "/v1/sys/metrics?format=prometheus"},
+		{"", "/v1/sys/mounts", refused},
+		{"", "/v1/sys/metrics/../mounts", refused},
+		{"/metrics", "/metrics?format=prometheus", "/v1/sys/metrics?format=prometheus"},
+		{"/metrics", "/v1/sys/metrics", refused},
+	} {
+		addr := serveHTTP(t, listenerConfig{metricsOnly: metricsOnly{true, c.path}}, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.URL) })
+		_, r := cmdtest.SendRaw(t, addr, "GET "+c.target+" HTTP/1.1\r\nHost: a\r\n\r\n")
+		if _, got := cmdtest.ReadResponse(t, r); strings.TrimSpace(got) != c.want {
+			t.Errorf("%s with metrics_path %q: got %q, want %q", c.target, c.path, got, c.want)
+		}
+	}
+}
+
 func loadPlan(t *testing.T, text string) (string, error) {
 	dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.PlainListener + cmdtest.RaftStorage, "b.hcl": text})
 	c, _, err := loadConfig([]string{dir}, cmdtest.Env(nil))

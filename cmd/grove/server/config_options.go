@@ -26,7 +26,7 @@ var (
 		"request_limiter", "adaptive_overload_protection", "observations", "remove_irrevocable_lease_after",
 		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior", "plugin_oci_auth", "ha_backend", "cloud",
 		"sentinel", "replication", "kms_library", "enable_multiseal", "disable_ssc_tokens", "allow_unauthenticated_workflows",
-		"plugin", "plugin_auto_download", "plugin_auto_register", "plugin_download_max_size",
+		"plugin", "plugin_auto_download", "plugin_auto_register", "plugin_download_max_size", "unsafe_relative_paths",
 	}
 	ignoredListener = []string{
 		"tls_prefer_server_cipher_suites",
@@ -39,7 +39,8 @@ var (
 		"require_request_header", "profiling", "inflight_requests_logging", "custom_response_headers", "redact_version",
 		"redact_addresses", "redact_cluster_name", "disable_replication_status_endpoints", "disable_request_limiter", "chroot_namespace",
 		"purpose", "role", "type", "agent_api", "proxy_api", "socket_mode", "socket_user", "socket_group",
-		"tls_key_exchange_preferences",
+		"tls_key_exchange_preferences", "cors_allow_credentials", "x_forwarded_for_client_cert_decoders",
+		"x_forwarded_for_client_cert_keep_not_forwarded", "x_forwarded_for_client_cert_keep_unauthorized",
 	}
 	ignoredStorage = []string{
 		"max_entry_size", "max_mount_and_namespace_table_entry_size",

@@ -2,6 +2,8 @@ package server
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -11,7 +13,7 @@ import (
 // review returns warnings about a valid configuration that will not work as its author expects.
 // They are no errors, because a node that ran before must still start.
 func (c *config) review(now time.Time) []string {
-	return slices.Concat(c.reviewPaths(), c.reviewListeners(), c.reviewCertificates(now))
+	return slices.Concat(c.reviewPaths(), c.reviewLogFile(), c.reviewListeners(), c.reviewCertificates(now))
 }
 
 // reviewPaths warns of paths that are written for a shell.
@@ -41,4 +43,13 @@ func (c *config) reviewPaths() (warnings []string) {
 		check("leader_client_key_file", j.KeyFile)
 	}
 	return warnings
+}
+
+// reviewLogFile warns of a log file whose folder is missing.
+func (c *config) reviewLogFile() []string {
+	path := c.LogFile.Path
+	if _, err := os.Stat(filepath.Dir(path)); !os.IsNotExist(err) || textfile.UnexpandedPath(path) != "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("log_file = %q: the folder does not exist, and Grove does not create it", path)}
 }

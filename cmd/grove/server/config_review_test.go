@@ -31,6 +31,9 @@ func TestConfigWarnings(t *testing.T) {
 		"replication":       {storage(`path = "/data"`) + "replication { resolver_discover_servers = false }", 0, "has no effect"},
 		"storage addresses": {storage("path = \"/data\"\n redirect_addr = \"http://a:8200\"\n trailing_logs = 1e3"), 0, ""},
 		"tilde":             {storage(`path = "~/data"`), 0, `path = "~/data": Grove expands neither`},
+		"no log folder":     {storage(`path = "/data"`) + fmt.Sprintf("log_file = %q", t.TempDir()+"/missing/a.log"), 0, "the folder does not exist"},
+		"log folder":        {storage(`path = "/data"`) + fmt.Sprintf("log_file = %q", t.TempDir()+"/a.log"), 0, ""},
+		"metrics first":     {`listener "tcp" { tls_disable = true, telemetry { metrics_only = true } }` + "\n" + cmdtest.RaftStorage, 0, "set api_addr"},
 		"variable":          {storage(`path = "/data"`) + `pid_file = "$HOME/pid"`, 0, "pid_file"},
 	} {
 		t.Run(name, func(t *testing.T) {

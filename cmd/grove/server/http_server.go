@@ -27,6 +27,7 @@ type listenerConfig struct {
 	proxies       httpapi.Proxies
 	proxyProtocol proxyProtocol
 	requests      request.Listener
+	metricsOnly   metricsOnly
 	extAuthz      *extAuthzOptions // nil for a listener of the API
 }
 
@@ -67,7 +68,7 @@ func (in *instance) listen(cs []listenerConfig) ([]net.Listener, error) {
 }
 
 func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
-	h, t := c.proxies.Handler(api), c.timeouts
+	h, t := c.proxies.Handler(c.metricsOnly.wrap(api)), c.timeouts
 	s := &http.Server{
 		Handler: h, ReadHeaderTimeout: cmp.Or(t.ReadHeader, readHeaderTimeout), ReadTimeout: cmp.Or(t.Read, readTimeout),
 		WriteTimeout: cmp.Or(t.Write, writeTimeout), IdleTimeout: cmp.Or(t.Idle, idleTimeout),

@@ -76,7 +76,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		}
 		n.listeners = append(n.listeners, listenerConfig{
 			address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies, extAuthz: l.ExtAuthz,
-			proxyProtocol: l.ProxyProtocol, requests: l.Requests,
+			proxyProtocol: l.ProxyProtocol, requests: l.Requests, metricsOnly: l.MetricsOnly,
 		})
 	}
 	n.cluster.ClusterAddr, err = c.clusterBind()
