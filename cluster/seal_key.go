@@ -43,8 +43,11 @@ func (s *sealKeyService) ring() (r *keyring.Ring, supported bool) {
 	return r, supported
 }
 
+// revokeBatchTokensArg is the argument of a rotation that also revokes batch tokens.
+const revokeBatchTokensArg = "revoke batch tokens"
+
 // serveRotate rotates the seal key on the leader.
-func (s *sealKeyService) serveRotate(ctx context.Context, _ []byte) ([]byte, error) {
+func (s *sealKeyService) serveRotate(ctx context.Context, arg []byte) ([]byte, error) {
 	if _, err := s.leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
@@ -55,6 +58,7 @@ func (s *sealKeyService) serveRotate(ctx context.Context, _ []byte) ([]byte, err
 	if err != nil {
 		return nil, rpc.RefusedError(fmt.Sprintf("the seal key is not rotated: %v", err))
 	}
+	c.RevokeBatchTokens = string(arg) == revokeBatchTokensArg
 	result, err := s.proposer.Apply(ctx, c)
 	var refused *fsm.Error
 	switch {
@@ -65,7 +69,7 @@ func (s *sealKeyService) serveRotate(ctx context.Context, _ []byte) ([]byte, err
 	case err != nil:
 		return nil, err
 	}
-	s.cfg.Logger.Info("rotated the seal key", "id", fmt.Sprintf("%x", c.Next.Seal), "term", c.Next.Term)
+	s.cfg.Logger.Info("rotated the seal key", "id", fmt.Sprintf("%x", c.Next.Seal), "term", c.Next.Term, "revoked_batch_tokens", c.RevokeBatchTokens)
 	return nil, nil
 }
 
@@ -282,9 +286,13 @@ func (s *sealKeyService) memberSeals(ctx context.Context) []fsm.MemberSeal {
 }
 
 // RotateSealKey replaces the seal key on all members and starts a term of the keyring. After
-// fsm.Invalid, nothing has changed.
-func (n *Node) RotateSealKey(ctx context.Context) error {
-	_, err := n.leader.Call(ctx, rpc.CallRotateSealKey, nil)
+// fsm.Invalid, nothing has changed. revokeBatchTokens ends all batch tokens of earlier terms.
+func (n *Node) RotateSealKey(ctx context.Context, revokeBatchTokens bool) error {
+	var arg []byte
+	if revokeBatchTokens {
+		arg = []byte(revokeBatchTokensArg)
+	}
+	_, err := n.leader.Call(ctx, rpc.CallRotateSealKey, arg)
 	return err
 }
 

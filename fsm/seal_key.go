@@ -19,6 +19,8 @@ type RotateSealKey struct {
 	Keys    []keyring.Key      `cbor:"1,keyasint"` // of the present terms
 	Next    keyring.Key        `cbor:"2,keyasint"` // as in AddKey
 	Wrapped keyring.WrappedKey `cbor:"3,keyasint,omitzero"`
+	// RevokeBatchTokens ends all credentials that the keys of the present terms have sealed.
+	RevokeBatchTokens bool `cbor:"4,keyasint,omitempty"`
 }
 
 func (*RotateSealKey) Kind() Kind { return KindRotateSealKey }
@@ -36,6 +38,9 @@ func (c *RotateSealKey) apply(m *Machine, x *applyContext) Result {
 	r := *m.keys.ring
 	r.Keys, r.Wrapped = append(slices.Clone(c.Keys), next), c.Wrapped
 	r.SealKey = keyring.RotatedKey{ID: next.Seal, Generation: r.SealKey.Generation + 1, Installed: x.at}
+	if c.RevokeBatchTokens {
+		r.FirstCredentialTerm = next.Term
+	}
 	switch {
 	case len(r.Keys) > keyring.MaxKeys:
 		return refuse(Invalid, refusal.KeyringFull, keyring.MaxKeys)

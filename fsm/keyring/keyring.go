@@ -5,6 +5,7 @@
 package keyring
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"time"
@@ -85,6 +86,15 @@ type Ring struct {
 	Wrapped WrappedKey `cbor:"3,keyasint,omitzero"`
 	// SealKey is zero until the seal key is rotated.
 	SealKey RotatedKey `cbor:"4,keyasint,omitzero"`
+	// FirstCredentialTerm is the oldest term whose key may seal a credential that a client presents,
+	// such as a batch token. Anybody who knows a data key can forge those. 0 accepts all terms.
+	FirstCredentialTerm uint32 `cbor:"5,keyasint,omitempty"`
+}
+
+// AcceptsCredential reports whether the key of a sealed credential is still trusted. Sealed data
+// starts with a version byte and the term as a big-endian uint32.
+func (r *Ring) AcceptsCredential(sealed []byte) bool {
+	return r.FirstCredentialTerm == 0 || len(sealed) >= 1+4 && binary.BigEndian.Uint32(sealed[1:]) >= r.FirstCredentialTerm
 }
 
 // IsZero reports whether the ring has neither keys nor settings.
@@ -138,6 +148,9 @@ func (r *Ring) Check() error {
 		case k.Cluster == "" || k.Seal.IsZero() || len(k.Sealed) == 0 || len(k.Sealed) > MaxSealed:
 			return fmt.Errorf("the key of term %d is incomplete: cluster %q, %d sealed bytes", k.Term, k.Cluster, len(k.Sealed))
 		}
+	}
+	if r.FirstCredentialTerm > r.Last().Term {
+		return fmt.Errorf("credentials need term %d, but the keyring ends at %d", r.FirstCredentialTerm, r.Last().Term)
 	}
 	if !r.Wrapped.IsValid() {
 		return fmt.Errorf("the wrapped seal key is incomplete, or has more than %d bytes", MaxWrapped)

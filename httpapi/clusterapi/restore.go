@@ -44,7 +44,7 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 	warnOfEffects(rq, &c)
 	if keys := rq.Node.Keys; keys != nil {
 		if err := keys.Check(); err != nil {
-			rq.Warn("SEALED DATA CANNOT BE READ: %v", err)
+			rq.Warn("SEALED DATA CANNOT BE READ: %v. Restore again with the seal block of that cluster, or on a new cluster that has its seal key", err)
 		}
 	}
 	data := restoreData(&c)

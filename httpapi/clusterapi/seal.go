@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/metric"
@@ -16,17 +17,20 @@ import (
 // Seals manages the seal key of the cluster.
 type Seals interface {
 	// RotateSealKey replaces the seal key on all members. After fsm.Invalid, nothing has changed.
-	RotateSealKey(ctx context.Context) error
+	// revokeBatchTokens also ends all batch tokens that earlier data keys have sealed.
+	RotateSealKey(ctx context.Context, revokeBatchTokens bool) error
 	// SealStatus returns the leader's view of the seal key and of the members' seals.
 	SealStatus(ctx context.Context) (fsm.SealStatus, error)
 }
+
+var rotateSealKeyFields = engine.Fields{"revoke_batch_tokens": engine.Boolean}
 
 // rotateSealKey replaces the seal key and reports the new one's ID.
 func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 	if a.Seals == nil {
 		return nil, apierror.ErrUnsupportedPath
 	}
-	if err := a.Seals.RotateSealKey(rq.Ctx); err != nil {
+	if err := a.Seals.RotateSealKey(rq.Ctx, rq.Fields.Boolean("revoke_batch_tokens")); err != nil {
 		return nil, err
 	}
 	st, err := a.Seals.SealStatus(rq.Ctx)

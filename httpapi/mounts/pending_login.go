@@ -151,7 +151,7 @@ func openPendingLogin(rq *request.Context, id string) (*pendingLogin, error) {
 		return nil, apierror.BadRequest("missing request ID: send the mfa_request_id of the login's response")
 	}
 	sealed, err := base64.RawURLEncoding.Strict().DecodeString(id)
-	if err != nil || rq.Node.Keys == nil {
+	if err != nil || rq.Node.Keys == nil || !rq.Node.AcceptsCredential(sealed) {
 		return nil, errInvalidRequestID
 	}
 	plain, err := rq.Node.Keys.Open(sealed, pendingLoginContext)

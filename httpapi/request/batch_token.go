@@ -25,6 +25,13 @@ var maxBatchID = len(token.BatchPrefix) + batchEncoding.EncodedLen(fsm.MaxBatchB
 // IsBatchToken reports whether id has the prefix of a batch token. It does not validate id.
 func IsBatchToken(id token.ID) bool { return strings.HasPrefix(string(id), token.BatchPrefix) }
 
+// AcceptsCredential reports whether the data key of a credential that a client presents is still
+// trusted. A rotation of the seal key can end that trust, because an old disk reveals the old keys.
+func (n *Node) AcceptsCredential(sealed []byte) (ok bool) {
+	n.Store.View(func(m *fsm.Machine) { ok = m.Keyring().AcceptsCredential(sealed) })
+	return ok
+}
+
 // openBatch decrypts a batch token. It returns nil if this cluster did not issue id, and an error
 // if this node cannot tell.
 func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
@@ -33,7 +40,7 @@ func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
 		return nil, nil
 	}
 	sealed, err := batchEncoding.DecodeString(text)
-	if err != nil {
+	if err != nil || !n.AcceptsCredential(sealed) {
 		return nil, nil
 	}
 	plain, err := n.Keys.Open(sealed, batchSealContext)

@@ -277,6 +277,12 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	fresh.wantValid(before, after, fresh.batchToken())
 	fresh.wantOutput(fresh.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", older)
 	fresh.wantValid(before, fresh.batchToken())
+
+	fresh.wantOutput(fresh.Nodes[1], 0, "transit, done", "operator", "rotate-seal-key", "-revoke-batch-tokens")
+	fresh.wantValid(fresh.batchToken())
+	for _, nd := range fresh.Nodes {
+		fresh.expect(403, nd, "GET", "auth/token/lookup-self", before, nil)
+	}
 }
 
 // TestSealGuide runs the commands of the guide on a cluster with a seal.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/seal"
@@ -138,6 +139,17 @@ func (s *sealConfig) validate() error {
 		return fmt.Errorf("configuration: %w", s.unusable)
 	}
 	return nil
+}
+
+// checkStored refuses a configuration that lacks the seal of its data directory.
+func (s *sealConfig) checkStored(dataDir string) error {
+	stored := pki.SealType(dataDir)
+	opens := func(service *keyservice.Service) bool { return service != nil && service.Type() == stored }
+	if stored == "" || opens(s.active) || slices.ContainsFunc(s.disabled, opens) {
+		return nil
+	}
+	return fmt.Errorf("configuration: a seal %q encrypts the keys in %s, so the node does not start without that block. "+
+		"To change or remove a seal, keep its block with disabled = true for one start", stored, dataDir)
 }
 
 // keeper returns a Keeper of the services.

@@ -65,3 +65,22 @@ func TestUnusableSealStopsAllButMembersWithoutASeal(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigurationNeedsTheSealOfItsDataDirectory(t *testing.T) {
+	t.Parallel()
+	data := cmdtest.WriteFiles(t, map[string]string{"credentials.json": `{"format_version": 2, "seal": {"type": "static"}}`})
+	for block, valid := range map[string]bool{
+		``: false,
+		`seal "static" { ` + staticOptions + ` }`:                 true,
+		`seal "static" { disabled = true ` + staticOptions + ` }`: true,
+	} {
+		dir := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.PlainListener + cmdtest.RaftStorage + block})
+		c, _, err := loadConfig([]string{dir}, cmdtest.Env(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Seal.checkStored(data); (err == nil) != valid {
+			t.Errorf("%q: got %v, want it valid: %t", block, err, valid)
+		}
+	}
+}

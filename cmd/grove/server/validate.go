@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -23,7 +24,7 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.Seal.validate(); err != nil {
+			if err := cmp.Or(c.Seal.validate(), c.Seal.checkStored(c.Storage.Path)); err != nil {
 				return err
 			}
 			nc, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{Output: env.Stderr, Level: hclog.Warn, DisableTime: true}))

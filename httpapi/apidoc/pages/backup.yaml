@@ -145,6 +145,9 @@ routes:
     summary: Replaces the seal key on all nodes, and adds a data key.
     description: Without a seal, new snapshots need the new key, so save it with `grove operator
       seal-key`.
+    parameters:
+      revoke_batch_tokens: Ends all present batch tokens, and the logins that wait for a passcode.
+        Without it, the earlier data keys, which an old copy of a disk may reveal, can forge both.
     data:
       +: seal_status
     errors:
