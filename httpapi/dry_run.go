@@ -41,7 +41,7 @@ func (p *pipeline) routeDryRun() error {
 	case err != nil || !dryRun:
 		return err
 	case !declared:
-		return apierror.BadRequest("this operation has no dry run, and nothing was done; dry_run applies to locks, to restores and to the revocation of tokens and leases")
+		return apierror.BadRequest("this operation has no dry run, and nothing was done; dry_run applies to locks, to restores, to sys/grove/kv/ and to the revocation of tokens and leases")
 	case rq.Input.Data == nil:
 		rq.Input.Data = map[string]any{}
 	}

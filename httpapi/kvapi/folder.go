@@ -29,13 +29,18 @@ type folderData struct {
 }
 
 // beginFolder returns the caller's rights, on a replica that has passed a read barrier. It refuses
-// unknown fields: a misspelled dry_run or expect must not be ignored.
+// unknown fields: a misspelled or misplaced dry_run or expect must not be ignored.
 func beginFolder(rq *request.Context) (*secretRights, error) {
 	if !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale
 	}
 	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
 		return nil, apierror.BadRequest("unknown parameters %v, and nothing was done", unknown)
+	}
+	for name := range rq.Input.HTTP.URL.Query() {
+		if name != "dry_run" && !rq.Fields.Boolean("dry_run") {
+			return nil, apierror.BadRequest("%.40q belongs in the body and not in the query, and nothing was done", name)
+		}
 	}
 	return &secretRights{acl: rq.Node.TokenACL(&rq.Caller, 0)}, nil
 }

@@ -117,3 +117,11 @@ func TestRefusedFolderRequestsChangeNothing(t *testing.T) {
 	s.Post(root, "sys/grove/kv/delete?dry-run", obj{"path": "secret/a/"}).Want(200).Is("data.dry_run", true)
 	s.wantSecrets("a/1", "a/2", "b/2")
 }
+
+func TestExpectInTheQueryIsNotIgnored(t *testing.T) {
+	s := newServer(t)
+	s.write("team/a")
+	s.Post(root, "sys/grove/kv/delete?expect=9", obj{"path": "secret/team/"}).Refused(400, "belongs in the body")
+	s.Post(root, "sys/grove/kv/delete?dry_run=true", obj{"path": "secret/team/"}).Want(200).Is("data.dry_run", true)
+	s.wantSecrets("team/a")
+}

@@ -52,13 +52,13 @@ var (
 		Deletion: "All its tokens are revoked, with their descendants and leases. Its configuration, users and roles are deleted.",
 	}, loginGroup, lifetimeGroup, auditGroup)
 	secretSchema = enableSchema(engine.Schema{
-		Noun:     "lease engine",
-		Help:     "A lease engine ties resources in other systems to the lifetime of a token.",
-		Deletion: "All its leases end, and their resources are revoked. Its configuration and roles are deleted. A KV mount loses all its secrets.",
+		Noun:     "secrets engine",
+		Help:     "A secrets engine stores secrets (KV), or ties resources in other systems to the lifetime of a token.",
+		Deletion: "A KV mount loses all its secrets. The leases of any other engine end, their resources are revoked, and its configuration and roles are deleted.",
 	}, lifetimeGroup, auditGroup)
 )
 
-// All mount routes decode the fields of login methods, a superset of the fields of lease engines.
+// All mount routes decode the fields of login methods, a superset of the fields of secrets engines.
 // configFields are the content of the field "config" of a new mount.
 var (
 	enableFields = authSchema.Kinds()

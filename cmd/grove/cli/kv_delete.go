@@ -14,7 +14,10 @@ import (
 func newKVDelete(env *process.Env) *cobra.Command {
 	var versions versionList
 	c := kvCommand(env, "delete PATH", "Delete a secret, or versions of it", cobra.ExactArgs(1), func(s *kvSession, args []string) error {
-		p, err := s.locate(args[0])
+		if err := refuseFolder(args[0]); err != nil {
+			return err
+		}
+		p, err := s.locateSecret(args[0])
 		if err != nil {
 			return err
 		}
@@ -49,6 +52,9 @@ func versionsCommand(env *process.Env, verb, short string) *cobra.Command {
 	c := kvCommand(env, verb+" PATH", short, cobra.ExactArgs(1), func(s *kvSession, args []string) error {
 		if len(versions) == 0 {
 			return fmt.Errorf(`no versions provided, use the "-versions" flag to specify the version to %s`, verb)
+		}
+		if err := refuseFolder(args[0]); err != nil {
+			return err
 		}
 		p, err := s.locateVersioned(args[0], verb)
 		if err != nil {

@@ -57,6 +57,9 @@ func (o *folderOperation) command(env *process.Env, use, short string) *cobra.Co
 }
 
 func (o *folderOperation) run(s *kvSession, args []string) error {
+	if o.expect < -1 {
+		return fmt.Errorf("-expect=%d: want the number of secrets", o.expect)
+	}
 	body, paths := map[string]any{}, make([]string, len(args))
 	for i, arg := range args {
 		var err error
@@ -79,9 +82,17 @@ func (o *folderOperation) run(s *kvSession, args []string) error {
 	}
 	a, err := s.put(o.doing+" "+paths[0], "sys/grove/kv/"+o.route, body)
 	if err != nil {
-		return replaceNotFound(err, "no value found at %s", paths[0])
+		return o.explainMissing(err, paths[0])
 	}
 	return o.print(s, a, paths)
+}
+
+// explainMissing replaces the API's advice for a missing secret, a final slash, with that of the command.
+func (o *folderOperation) explainMissing(err error, path string) error {
+	if !o.recursive && hasStatus(err, http.StatusNotFound) {
+		return process.Exit(2, fmt.Errorf("no secret found at %s; add -recursive to %s a folder", path, o.verb))
+	}
+	return replaceNotFound(err, "no value found at %s", path)
 }
 
 // path returns an argument as the API takes it. Only -recursive selects a folder, so an unset
@@ -106,7 +117,7 @@ func (o *folderOperation) confirm(s *kvSession, paths []string) (int64, error) {
 	}
 	a, err := s.client.Preparatory().Call(s.ctx, http.MethodPut, "sys/grove/kv/"+o.route, nil, map[string]any{"path": paths[0], "dry_run": true})
 	if err != nil {
-		return 0, replaceNotFound(err, "no value found at %s", paths[0])
+		return 0, o.explainMissing(err, paths[0])
 	}
 	var r folderResult
 	if err := a.DecodeData(&r); err != nil {

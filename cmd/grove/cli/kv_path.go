@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
 // kvPath names a secret or a folder.
@@ -64,9 +65,27 @@ func (s *kvSession) locate(arg string) (kvPath, error) {
 	return p, nil
 }
 
-// locateVersioned is locate for a feature that only version 2 has.
-func (s *kvSession) locateVersioned(arg, feature string) (kvPath, error) {
+// locateSecret is locate for an argument that must name a secret, and not the top of a mount.
+func (s *kvSession) locateSecret(arg string) (kvPath, error) {
 	p, err := s.locate(arg)
+	if err == nil && p.name == "" {
+		err = process.Exit(2, fmt.Errorf("%s/ is a mount: want MOUNT/NAME, or -mount=MOUNT and NAME", p.mount))
+	}
+	return p, err
+}
+
+// refuseFolder refuses a final slash in the argument of a deletion. Otherwise an unset variable in
+// secret/team/$NAME would select the secret team.
+func refuseFolder(arg string) error {
+	if strings.HasSuffix(strings.TrimSpace(arg), "/") {
+		return fmt.Errorf("%q is a folder, and nothing was done: name a secret. `grove kv erase -recursive` erases a folder", arg)
+	}
+	return nil
+}
+
+// locateVersioned is locateSecret for a feature that only version 2 has.
+func (s *kvSession) locateVersioned(arg, feature string) (kvPath, error) {
+	p, err := s.locateSecret(arg)
 	if err == nil && !p.versioned {
 		err = fmt.Errorf("%s not supported on KV Version 1", feature)
 	}

@@ -16,7 +16,7 @@ import (
 func newKVGet(env *process.Env) *cobra.Command {
 	var version int
 	c := kvCommand(env, "get PATH", "Read a secret", cobra.ExactArgs(1), func(s *kvSession, args []string) error {
-		p, err := s.locate(args[0])
+		p, err := s.locateSecret(args[0])
 		if err != nil {
 			return err
 		}

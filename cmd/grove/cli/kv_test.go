@@ -173,6 +173,14 @@ func TestKVCommands(t *testing.T) {
 			{"kv put secret/f/a a=1", "", 0, ""},
 			{"kv put secret/f/deep/b a=1", "", 0, ""},
 			{"kv list secret/f", "", 0, "=Keys\n----\na\ndeep/\n"},
+			{"kv put secret/f a=1", "", 0, ""},
+			{"kv delete secret/f/", "", 1, "is a folder"},
+			{"kv destroy -versions=1 secret/f/", "", 1, "is a folder"},
+			{"kv metadata delete secret/f/", "", 1, "is a folder"},
+			{"kv get -field=a secret/f", "", 0, "=1"},
+			{"kv put secret/ a=1", "", 2, "is a mount"},
+			{"kv move secret/f/deep secret/g", "", 2, "add -recursive"},
+			{"kv move -r -expect=-2 secret/f secret/g", "", 1, "want the number"},
 			{"kv move secret/f/ secret/g/", "", 1, "add -recursive"},
 			{"kv move -r -dry-run secret/f secret/g", "", 0, "deep/b\n\nDry run: would move 2 secrets with 2 versions from secret/f/ to secret/g/"},
 			{"kv move -r -expect=1 secret/f secret/g", "", 2, "Code: 409"},
@@ -221,5 +229,22 @@ func TestKVWaitRepeats(t *testing.T) {
 	r := runAt(t, f.URL, "kv", "wait", "-field=a", "secret/db")
 	if last, n := f.requests(); r.out != "new" || n != 4 || last.uri != "/v1/secret/data/db?after_version=4&wait=30s" {
 		t.Errorf("got %+v after %d requests, the last %+v; want the new value after 4", r, n, last)
+	}
+}
+
+func TestKVWaitOutlastsAnOutage(t *testing.T) {
+	t.Parallel()
+	f := newFakeServer(t, func(n int, w http.ResponseWriter) {
+		switch n {
+		case 1:
+			w.Write([]byte(`{"data":{"path":"secret/","options":{"version":"2"}}}`))
+		case 2:
+			w.WriteHeader(http.StatusBadGateway)
+		default:
+			w.Write([]byte(`{"data":{"data":{"a":"new"},"metadata":{"version":5}}}`))
+		}
+	})
+	if r := runAt(t, f.URL, "kv", "wait", "-after-version=4", "-field=a", "secret/db"); r.out != "new" || !strings.Contains(r.errOut, "interrupted") {
+		t.Errorf("got %+v, want a warning and the new value", r)
 	}
 }

@@ -25,7 +25,7 @@ func newKVPut(env *process.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		p, err := s.locate(args[0])
+		p, err := s.locateSecret(args[0])
 		if err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func newKVPatch(env *process.Env) *cobra.Command {
 // locateForRewrite is locateVersioned with the message and exit code that Vault's CLI has for
 // patch and rollback.
 func (s *kvSession) locateForRewrite(arg, command string) (kvPath, error) {
-	p, err := s.locate(arg)
+	p, err := s.locateSecret(arg)
 	if err == nil && !p.versioned {
 		err = process.Exit(2, fmt.Errorf("K/V engine mount must be version 2 for %s support", command))
 	}

@@ -106,11 +106,12 @@ intro: |
 
   ## Dry runs
 
-  The revocations of tokens and leases, the creation of a lock, and the restore of a snapshot take
-  `dry_run` in the body or in the query. They then only report their effect. Deletions and other
-  destructive requests have no dry run, and refuse the parameter with a 400 instead of ignoring it.
+  The revocations of tokens and leases, the creation of a lock, the routes for KV folders, and the
+  restore of a snapshot take `dry_run` in the body or in the query. They then only report their
+  effect. Other deletions and destructive requests have no dry run, and refuse the parameter with a
+  400 instead of ignoring it.
 parameters:
-  table: (example audit) The kind of object, which is `auth` for login methods, `mounts` for lease
+  table: (example audit) The kind of object, which is `auth` for login methods, `mounts` for secrets
     engines, or `audit` for audit devices.
 routes:
   - route: GET sys/grove/help/{path}
@@ -173,7 +174,7 @@ routes:
     example: {generic_mount_paths: true}
 
   - route: GET sys/grove/schema/{table}
-    summary: Describes the fields of a new login method, lease engine or audit device.
+    summary: Describes the fields of a new login method, secrets engine or audit device.
     description: The web interface generates its forms from these descriptions.
     access: token
     permission: The request consumes no use and is not audited.
@@ -186,7 +187,7 @@ routes:
     permission: The request consumes no use and is not audited.
     parameters:
       table: (example auth) The kind of mount, which is `auth` for login methods or `mounts` for
-        lease engines.
+        secrets engines.
       type: (example userpass) The type of the mount.
     data:
       tune: (schema) The settings of the mount.

@@ -1,11 +1,11 @@
 title: Mounts
-summary: Enable, tune, move and disable login methods and lease engines, and unlock users.
+summary: Enable, tune, move and disable login methods and secrets engines, and unlock users.
 intro: |
-  A *login method* exchanges credentials, such as a password, for a token. A *lease engine* creates
-  resources in other systems, such as database users. Both must be enabled at a path before they can
-  be used, and such an instance is a *mount*. One type can be mounted several times with separate
-  settings. Login methods lie below `auth/`, and lease engines at the top level. Vault calls them
-  auth methods and secrets engines.
+  A *login method* exchanges credentials, such as a password, for a token. A *secrets engine* stores
+  secrets, as KV does, or is a *lease engine*, which creates resources in other systems, such as
+  database users. Both must be enabled at a path before they can be used, and such an instance is a
+  *mount*. One type can be mounted several times with separate settings. Login methods lie below
+  `auth/`, and secrets engines at the top level. Vault calls login methods auth methods.
 parameters:
   config: The initial settings. It takes the parameters of `tune`, and refuses unknown ones.
   user_lockout_config: The rules by which failed logins lock a user out, for `userpass`, `approle`
@@ -96,31 +96,31 @@ routes:
 
   - route: POST sys/mounts/{path}
     schema: mounts
-    summary: Enables a lease engine.
+    summary: Enables a secrets engine.
     parameters:
       path: (example builds) The path of the mount. It cannot lie at or below `auth/`, `sys/`,
         `cubbyhole/` or `identity/`.
-      type: The type of the lease engine, which is `database` or `webhook`.
+      type: The type of the secrets engine, which is `kv`, `kv-v2`, `database` or `webhook`.
     errors:
       400: The type is unknown, or the path is in use or lies above or below another mount.
     example: {type: webhook, description: Build machines}
 
   - route: GET sys/mounts/{path}
     like: POST sys/mounts/{path}
-    summary: Describes a lease engine.
+    summary: Describes a secrets engine.
     data:
       +: mount
     errors:
       400: Nothing is mounted at the path.
 
   - route: GET sys/mounts
-    summary: Lists the lease engines, and the built-in `sys/` and `cubbyhole/`.
+    summary: Lists the secrets engines, and the built-in `sys/` and `cubbyhole/`.
     data:
       "*": (mount) The mounts, by their path.
 
   - route: POST sys/mounts/{path}/tune
     schema: tune
-    summary: Changes the settings of a lease engine.
+    summary: Changes the settings of a secrets engine.
     description: It refuses `token_type` and `user_lockout_config`, which concern only login
       methods.
     parameters:
@@ -129,7 +129,7 @@ routes:
 
   - route: GET sys/mounts/{path}/tune
     like: POST sys/mounts/{path}/tune
-    summary: Reads the settings of a lease engine.
+    summary: Reads the settings of a secrets engine.
     data:
       +: tuning
       description: (string) The note on the mount.
@@ -137,9 +137,9 @@ routes:
 
   - route: DELETE sys/mounts/{path}
     like: POST sys/mounts/{path}
-    summary: Disables a lease engine.
-    description: All its leases end at once, and their resources are removed in the background. Its
-      configuration and roles are deleted.
+    summary: Disables a secrets engine.
+    description: A KV mount loses all its secrets for good. The leases of a lease engine end at
+      once, and their resources are removed in the background. Its configuration and roles are deleted.
 
   - route: POST sys/remount
     summary: Moves a mount to another path.
@@ -187,7 +187,7 @@ routes:
     data:
       auth: (map of object) The login methods, by path. Each is a [mount](#mount); without a token,
         it has only `type`, `description` and `options`.
-      secret: (map of object) The lease engines and built-in mounts, in the same form.
+      secret: (map of object) The secrets engines and built-in mounts, in the same form.
 
   - route: GET sys/internal/ui/mounts/{path}
     summary: Describes the mount that serves a path.
@@ -202,7 +202,7 @@ routes:
       403: No mount serves the path, or the token has no capability below it.
 objects:
   - name: mount
-    summary: A login method or lease engine at its path.
+    summary: A login method or secrets engine at its path.
     fields:
       type: (string) The type of the mount.
       description: (string) The note on the mount.

@@ -34,7 +34,7 @@ func (a *area) readTable(c *page.Context) (entries table, complete bool, err err
 	if page.Status(err) == http.StatusForbidden && a != auditDevices {
 		var visible struct{ Auth, Secret table }
 		err = c.Read(page.Path("sys/internal/ui/mounts"), nil, &visible)
-		if listed = visible.Auth; a == leaseEngines {
+		if listed = visible.Auth; a == secretsEngines {
 			listed = visible.Secret
 		}
 	}

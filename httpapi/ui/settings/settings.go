@@ -34,8 +34,8 @@ var (
 	loginMethods = &area{table: "auth", prefix: "auth/", Link: page.Link{
 		Group: "Access", Label: "Login methods", URL: "/ui/login-methods", Icon: "login",
 	}}
-	leaseEngines = &area{table: "mounts", Link: page.Link{
-		Group: "Access", Label: "Lease engines", URL: "/ui/lease-engines", Icon: "engine",
+	secretsEngines = &area{table: "mounts", Link: page.Link{
+		Group: "Access", Label: "Secrets engines", URL: "/ui/lease-engines", Icon: "engine",
 	}}
 	auditDevices = &area{table: "audit", Link: page.Link{
 		Group: "Access", Label: "Audit devices", URL: "/ui/audit-devices", Icon: "audit", Needs: page.Need("sys/audit", "read", "sudo"),
@@ -45,7 +45,7 @@ var (
 // Family returns the pages of this package.
 func Family() page.Family {
 	f := page.Family{Name: "settings", Files: files, Funcs: template.FuncMap{"label": form.Label}}
-	for _, a := range []*area{tokenRoles, loginMethods, leaseEngines, auditDevices} {
+	for _, a := range []*area{tokenRoles, loginMethods, secretsEngines, auditDevices} {
 		f.Links = append(f.Links, a.Link)
 		f.Routes = append(f.Routes,
 			a.route("GET", "", showCollection),
@@ -70,7 +70,7 @@ func (a *area) route(method, verb string, handle func(*page.Context, *collection
 
 // tablePath returns the path that enables, tunes and disables the area's mounts or devices.
 func (a *area) tablePath() page.APIPath {
-	if a == leaseEngines {
+	if a == secretsEngines {
 		return page.Path("sys", a.table)
 	}
 	return page.Path("sys", a.table).Sudo()
@@ -78,7 +78,7 @@ func (a *area) tablePath() page.APIPath {
 
 // tableNeed returns the permission for an operation on a path below tablePath.
 func (a *area) tableNeed(path page.APIPath, capability string) page.Permission {
-	if a == leaseEngines {
+	if a == secretsEngines {
 		return page.Need(path.String(), capability)
 	}
 	return page.Need(path.String(), capability, "sudo")
