@@ -17,6 +17,7 @@ func (m *Machine) listAreas() []area {
 		&m.tokens.locks,
 		&m.tokens.receipts,
 		&m.tokens.recent,
+		&m.adoptions,
 		new(Notices),
 		&m.rules,
 		&m.settings,

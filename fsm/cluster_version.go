@@ -66,6 +66,8 @@ import (
 //     entity of its parent; raising the version gives it to the existing children. Filters and
 //     gateways may use owners and groups, and Offboard and PruneEntities exist.
 //   - MFAVersion: TOTP methods, login enforcements and the secrets of entities exist.
+//   - AdoptionVersion: tokens of an old server can be adopted. Revocations then bar matching tokens
+//     from adoption, and renewals of adopted tokens stay within their deadlines at the old server.
 //   - SealVersion: the keyring may hold the wrapped seal key, and RotateSealKey replaces the seal key.
 //   - UnsealVersion: the state may describe the unseal keys, which admit nodes.
 //   - SnapshotReadVersion: the rule for saving snapshots may have the capability policy.SudoRead.

@@ -96,6 +96,11 @@ const (
 
 	KindSettleTokens Kind = 190
 
+	KindConfigureAdoption Kind = 290
+	KindAdoptToken        Kind = 291
+	KindUpdateAdopted     Kind = 292
+	KindImportLogin       Kind = 293
+
 	KindWriteSecret          Kind = 200
 	KindChangeSecretVersions Kind = 201
 	KindDeleteSecret         Kind = 202
@@ -223,6 +228,11 @@ var commandTypes = map[Kind]func() Command{
 	KindPutMemoryBudget:    func() Command { return new(PutMemoryBudget) },
 
 	KindSettleTokens: func() Command { return new(SettleTokens) },
+
+	KindConfigureAdoption: func() Command { return new(ConfigureAdoption) },
+	KindAdoptToken:        func() Command { return new(AdoptToken) },
+	KindUpdateAdopted:     func() Command { return new(UpdateAdopted) },
+	KindImportLogin:       func() Command { return new(ImportLogin) },
 
 	KindWriteSecret:          func() Command { return new(WriteSecret) },
 	KindChangeSecretVersions: func() Command { return new(ChangeSecretVersions) },

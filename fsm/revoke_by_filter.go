@@ -58,7 +58,9 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
 	}
 	m.tokens.forest.SetRevocations().Add(revoked)
-	m.tokens.revokeUsedUp(RecentRevocation{Filter: c.Filter, Dialect: c.Dialect, bounded: f.Bounded()})
+	recent := RecentRevocation{Filter: c.Filter, Dialect: c.Dialect, bounded: f.Bounded()}
+	m.tokens.revokeUsedUp(recent)
+	m.adoptions.barMatching(recent, m.meta.at)
 	if report.Matched > 0 {
 		m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causeFilter, More: true, Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens}})
 	}

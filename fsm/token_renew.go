@@ -51,6 +51,7 @@ func (c *RenewToken) apply(m *Machine, x *applyContext) Result {
 	if rec.Role != "" {
 		t.Period, t.ExplicitMax = c.Period, minNonZero(rec.ExplicitMax, c.ExplicitMax)
 	}
+	m.adoptions.limitRenewal(&rec, &t, x.at)
 	return m.tokens.renew(ref, &rec, t, x)
 }
 

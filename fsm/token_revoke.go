@@ -24,6 +24,7 @@ func (c *RevokeToken) apply(m *Machine, _ *applyContext) Result {
 	if ref == 0 {
 		m.dedup.answers.DropDeadCaller(c.Target.Token, c.Target.Accessor)
 		m.tokens.receipts.Revoke(c.Target.Token, c.Target.Accessor)
+		m.adoptions.barTarget(c.Target, m.meta.at)
 		return Result{}
 	}
 	m.tokens.endTree(ref, EventTokenRevoked, causeRequest)
@@ -100,6 +101,7 @@ func (c *RevokeForce) apply(m *Machine, _ *applyContext) Result {
 func (m *Machine) revokeTokensBelow(path string) (count uint64) {
 	m.dedup.answers.DropDeadCallersBelow(path)
 	m.tokens.revokeUsedUp(RecentRevocation{Prefix: path})
+	m.adoptions.barMatching(RecentRevocation{Prefix: path}, m.meta.at)
 	m.revokedPaths.revoke(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.meta.at}, m.meta.version)
 	if m.meta.version >= 1 {
 		count = m.tokens.forest.RevokeBelowWithin(path, reclaimStep)

@@ -436,7 +436,7 @@ func TestConfig(t *testing.T) {
 // Every route satisfies the assumptions of the pipeline.
 func TestRouteTable(t *testing.T) {
 	t.Parallel()
-	for _, rt := range httpapi.RouteTable(&clusterapi.API{}, &searchapi.API{}, nil) {
+	for _, rt := range httpapi.RouteTable(&clusterapi.API{}, &searchapi.API{}, nil, nil) {
 		if len(rt.Ops) == 0 {
 			t.Errorf("%s serves nothing", rt.Path)
 		}

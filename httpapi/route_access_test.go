@@ -29,6 +29,14 @@ type access struct {
 
 // accesses covers every route. A 400 or 404 means that the request was authorized.
 var accesses = []access{
+	// Migration.
+	{"GET sys/grove/migration/adoption", ``, 403, 403, 403},
+	{"POST sys/grove/migration/adoption", ``, 403, 403, 403},
+	{"DELETE sys/grove/migration/adoption", ``, 403, 403, 403},
+	{"POST sys/grove/migration/entity", ``, 403, 403, 403},
+	{"POST sys/grove/migration/group", ``, 403, 403, 403},
+	{"POST sys/grove/migration/login", ``, 403, 403, 403},
+
 	// Tokens.
 	{"GET auth/token/lookup-self", ``, 403, 200, 200},
 	{"POST auth/token/lookup-self", ``, 403, 403, 200},
@@ -334,7 +342,7 @@ func TestAccessIsComplete(t *testing.T) {
 	methods := map[acl.Operation]string{acl.Read: "GET", acl.Update: "POST", acl.Delete: "DELETE", acl.List: "LIST", acl.Patch: "PATCH", request.Head: "HEAD"}
 	router := mux.NewRouter().SkipClean(true)
 	missing := map[string]bool{}
-	for _, rt := range httpapi.RouteTable(&clusterapi.API{}, &searchapi.API{}, nil) {
+	for _, rt := range httpapi.RouteTable(&clusterapi.API{}, &searchapi.API{}, nil, nil) {
 		router.Handle("/"+rt.Path, http.NotFoundHandler())
 		for op := range rt.Ops {
 			missing[methods[op]+" /"+rt.Path] = true

@@ -23,6 +23,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mfaapi"
+	"github.com/tokengrove/grove/httpapi/migrationapi"
 	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/ownerapi"
@@ -73,7 +74,12 @@ func New(cfg Config) (http.Handler, error) {
 		Admission:       cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
 		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
 	}
-	cluster.Metrics = metric.New(func(yield func(metric.Metric)) { cluster.CollectMetrics(node, yield) })
+	migration := migrationapi.New()
+	node.Adopter = migration
+	cluster.Metrics = metric.New(func(yield func(metric.Metric)) {
+		cluster.CollectMetrics(node, yield)
+		migration.CollectMetrics(node, yield)
+	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots
 	node.Engines.Lockouts, node.Engines.LockoutWarned = cfg.Engines.Lockouts, new(sync.Map)
@@ -89,15 +95,16 @@ func New(cfg Config) (http.Handler, error) {
 	node.Engines.SampleMount, cluster.SecretWaits = cfg.Engines.SampleMount, ro.kv.Waits
 
 	search := &searchapi.API{Events: cfg.Events}
-	routes := routeTable(cluster, search, ro.limits.requestSlots)
+	routes := routeTable(cluster, search, migration, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
 	ro.register(routes, cluster.Metrics)
 	return Handler{ro.limitBodyMemory(ro), ro}, nil
 }
 
 // routeTable returns all routes except those of mounted engines, in matching order.
-func routeTable(cluster *clusterapi.API, search *searchapi.API, slots *limit.Concurrency) []request.Route {
+func routeTable(cluster *clusterapi.API, search *searchapi.API, migration *migrationapi.API, slots *limit.Concurrency) []request.Route {
 	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
+	routes = append(routes, migration.Routes()...)
 	routes = append(routes, kvapi.Routes()...)
 	routes = append(routes, ownerapi.Routes()...)
 	routes = append(routes, mfaapi.Routes()...)

@@ -272,6 +272,18 @@ const (
 	TooManyLockGroups Reason = 1170
 )
 
+// The adoption of tokens.
+const (
+	AdoptionUnsupported  Reason = 1260
+	AdoptionTooLarge     Reason = 1261
+	AdoptionEnded        Reason = 1262
+	NotAdoptable         Reason = 1263
+	AdoptionBarred       Reason = 1264
+	TooManyAdoptions     Reason = 1265
+	AdoptedEntityMissing Reason = 1266
+	AdoptionGainsPolicy  Reason = 1267
+)
+
 // Multi-factor authentication.
 const (
 	MFAUnsupported              Reason = 1200

@@ -259,6 +259,15 @@ var texts = map[Reason]string{
 	OverlappingSelections:  "from and to overlap: neither may be or contain the other",
 	SecretExists:           "the secret %q exists, and nothing was done: delete it first, or choose another destination",
 
+	AdoptionUnsupported:  "adopting tokens needs cluster version %d: finish the upgrade of all servers first",
+	AdoptionTooLarge:     "the configuration or the update of the adoption is too large",
+	AdoptionEnded:        "tokens are not adopted now",
+	NotAdoptable:         "root tokens, expired tokens and tokens with a limited number of uses are not adopted",
+	AdoptionBarred:       "the token has died in this cluster, or a revocation here covers it",
+	TooManyAdoptions:     "%d tokens were adopted, which is the limit",
+	AdoptedEntityMissing: "the entity of the token does not exist here: run grove migrate again",
+	AdoptionGainsPolicy:  "the entity of the token has the policy %q here, but not at the old server",
+
 	MFAUnsupported:              "multi-factor authentication needs cluster version %d: finish the upgrade of all servers first",
 	MFAChoice:                   "%s must be one of %s",
 	MFARange:                    "%s must be between %s and %s",

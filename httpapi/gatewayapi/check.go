@@ -75,7 +75,8 @@ func (c *Check) Decide() error {
 		rq.ReadClock(m)
 		rq.State.Epoch, rq.State.AuditTable, c.index = m.Epoch(), m.Audit(), m.Index()
 	})
-	if err := c.applyGateway(); err != nil {
+	err := c.applyGateway()
+	if rq.Auth.ReportedClient = c.client; err != nil {
 		c.identifyRefusedCaller()
 		return err
 	}

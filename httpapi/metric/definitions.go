@@ -23,6 +23,8 @@ const (
 	SecretWaits
 	Entities
 	Groups
+	AdoptionAttempts
+	AdoptionCheckAge
 	Restores
 	BlockingScans
 	MFASecrets
@@ -154,6 +156,16 @@ var definitions = [numberOfIDs]Definition{
 	Groups: {
 		Name: "grove_groups", Type: Gauge,
 		Help: "Internal and external groups of entities.",
+	},
+	AdoptionAttempts: {
+		Name: "grove_adoption_attempts_total", Type: Counter, Labels: []string{"result"},
+		Help:    "Attempts of this node to adopt a token of the old server, by result.",
+		Details: "`result` is `adopted`, `unknown`, `refused`, `limited` or `failed`. It exists only while [tokens are adopted](../migration.md).",
+	},
+	AdoptionCheckAge: {
+		Name: "grove_adoption_check_age_seconds", Type: Gauge,
+		Help:    "Time since the start of the last complete check of the adopted tokens.",
+		Details: "Every earlier revocation at the old server has arrived. It exists only while tokens are adopted.",
 	},
 	Restores: {
 		Name: "grove_restores", Type: Gauge,

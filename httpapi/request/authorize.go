@@ -29,7 +29,10 @@ func (rq *Context) Authorize(rt *Route) error {
 	switch {
 	case !known:
 		rq.Caller = token.Record{}
-		return apierror.ErrInvalidToken
+		if err := rq.adoptCaller(); err != nil {
+			return err
+		}
+		return rq.Authorize(rt)
 	case !engine.AddressAllowed(rq.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
 		return apierror.ErrPermissionDenied
 	}
@@ -73,7 +76,7 @@ func (rq *Context) RequireToken() error {
 			return err
 		}
 		if rq.State.BarrierPassed {
-			return apierror.ErrInvalidToken
+			return rq.adoptCaller()
 		}
 		if err := rq.Barrier(); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -64,7 +65,10 @@ type Authorization struct {
 	CaseInsensitiveFrom int
 	TargetExists        bool            // the write is an update, not a create
 	Status              fsm.TokenStatus // of the caller
+	// ReportedClient is the address of the client for which a gateway asks, or zero.
+	ReportedClient netip.Addr
 
+	adopted  token.ID        // the last token that this request has adopted
 	batch    *fsm.BatchToken // the caller's decrypted batch token
 	entity   EntityValues    // for the templates of the caller's policies
 	hash     token.Hash      // cached hash of Input.Token

@@ -31,8 +31,13 @@ func (rq *Context) FindToken(t fsm.Target) (rec token.Record, ok bool) {
 // FindTokenByID is like FindToken, but also accepts a batch token.
 func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err error) {
 	if !IsBatchToken(id) {
-		rec, ok = rq.FindToken(fsm.Target{Token: rq.Hash(id)})
-		return rec, ok, nil
+		target := fsm.Target{Token: rq.Hash(id)}
+		if rec, ok = rq.FindToken(target); !ok {
+			if ok, err = rq.adoptUnknown(id); ok {
+				rec, ok = rq.FindToken(target)
+			}
+		}
+		return rec, ok, err
 	}
 	b, err := rq.Node.openBatch(id)
 	if b == nil || err != nil {

@@ -57,6 +57,7 @@ type Node struct {
 	// DefaultTTL and MaxTTL apply to mounts that do not set their own.
 	DefaultTTL, MaxTTL time.Duration
 	Engines            Engines
+	Adopter            Adopter
 	CanonicalPaths     []CanonicalPath
 	BodyMemory         *limit.BodyMemory // also holds large responses
 

@@ -45,10 +45,13 @@ func (rq *Context) InspectToken(id token.ID, accessor token.Accessor) (*Inspecte
 		}
 		t.Status = statusOf(m, t.Record.Hash, batch, now)
 	})
-	if !t.alive {
-		return nil, nil
+	if t.alive {
+		return t, nil
 	}
-	return t, nil
+	if adopted, err := rq.adoptUnknown(id); !adopted {
+		return nil, err
+	}
+	return rq.InspectToken(id, "")
 }
 
 // Admit refuses a token that is locked or whose entity is not active, and records the use of any

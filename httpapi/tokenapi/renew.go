@@ -62,6 +62,9 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 	case rec.FromLogin():
 		return renewLogin(rq, id, rec)
 	}
+	if err := rq.Node.Adopter.Renew(rq, rec.Accessor, rq.Fields.Seconds("increment")); err != nil {
+		return nil, err
+	}
 	c := &fsm.RenewToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}, Increment: rq.Fields.Seconds("increment")}
 	c.DefaultTTL, c.MaxTTL = rq.MountTTLs(request.TokenMount)
 	period := rec.Period

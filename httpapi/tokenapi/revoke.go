@@ -18,6 +18,9 @@ func revokeToken(rq *request.Context) (*wire.Response, error) {
 	if err := refuseLiveBatchToken(rq, id); err != nil {
 		return nil, err
 	}
+	if err := rq.AdoptForRevocation(id); err != nil {
+		return nil, err
+	}
 	r, err := rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}})
 	return showRevoked(rq, &r, err)
 }
@@ -59,6 +62,9 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if err := refuseLiveBatchToken(rq, id); err != nil {
+		return nil, err
+	}
+	if err := rq.AdoptForRevocation(id); err != nil {
 		return nil, err
 	}
 	if err := settleChildren(rq, rq.Hash(id)); err != nil {

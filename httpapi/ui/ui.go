@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/backups"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/mfaui"
+	"github.com/tokengrove/grove/httpapi/ui/migration"
 	"github.com/tokengrove/grove/httpapi/ui/overview"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/ui/policies"
@@ -35,6 +36,7 @@ func families() []page.Family {
 		policies.Family(),
 		settings.Family(),
 		backups.Family(),
+		migration.Family(),
 		mfaui.Family(),
 		signin.Family(),
 	}

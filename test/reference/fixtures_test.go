@@ -21,6 +21,7 @@ var fixtures = map[string]func(*lab){
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
 	"kv-folders":     prepareKVFolders,
+	"migration":      prepareMigration,
 	"owners":         prepareOwners,
 	"engine-webhook": func(l *lab) { l.standIns["https://ci.example.com"] = l.receiver(http.StatusOK) },
 }

@@ -25,6 +25,14 @@ var descriptions = map[string]string{
 	"secrets move": "Move a secrets engine to another path. It keeps its configuration and its secrets, but all its leases are revoked. Policies are not rewritten.",
 	"secrets tune": "Change the settings of a secrets engine. Omitted settings are unchanged.",
 
+	"migrate": "Show a plan, then copy the policies, token roles, login methods, identities and KV secrets of the server at -from. " +
+		"The command only reads there, deletes nothing in Grove, and lists what cannot come along. " +
+		"A repeated run copies the differences, and so continues an interrupted one.",
+	"migrate adopt": "For the time in -for, let Grove ask the old server about unknown tokens and adopt them with the same terms. " +
+		"The token in -from-token-file needs update on auth/token/lookup, lookup-accessor and renew-accessor there.",
+	"migrate status": "Show until when tokens are adopted, how many were, and when they were last compared with the old server.",
+	"migrate stop":   "End the adoption of tokens now. The adopted tokens stay alive, and no longer follow the old server.",
+
 	"kv copy": "Copy a secret, or with -recursive a folder, with all versions and settings in one atomic step. " +
 		"TO is the new path, in a mount of the same KV version. If any secret exists there or a right is missing, nothing is copied.",
 	"kv delete": "Delete the current version of a secret, or the versions in -versions. They can be undeleted. " +

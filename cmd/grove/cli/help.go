@@ -69,6 +69,11 @@ var examples = map[string]string{
 	"audit enable":  "grove audit enable file file_path=/var/log/grove/audit.log",
 	"audit list":    "grove audit list -detailed",
 
+	"migrate":        "grove migrate -from=https://vault.example.com:8200 -from-token-file=reader.token -dry-run",
+	"migrate adopt":  "grove migrate adopt -from=https://vault.example.com:8200 -from-token-file=adoption.token -for=168h",
+	"migrate status": "grove migrate status",
+	"migrate stop":   "grove migrate stop",
+
 	"auth disable": "grove auth disable ci",
 	"auth enable":  "grove auth enable -path=ci approle",
 	"auth list":    "grove auth list",

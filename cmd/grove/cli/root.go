@@ -141,6 +141,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 				newRaftRemovePeer(env),
 				newRaftSnapshot(env),
 				newRaftAutopilot(env))),
+		newMigrate(env),
 		newRead(env),
 		newWrite(env),
 		newPatch(env),

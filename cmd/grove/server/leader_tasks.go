@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/adoption"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/engine/notifier"
@@ -38,6 +39,8 @@ func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config, bro
 			vouched := (&request.Node{Store: n}).Vouched
 			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now, Vouched: vouched})
 		})
+		checker := &adoption.Checker{Store: n, Keys: n.Keys(), Log: log, Now: n.Now}
+		tasks.Go(func() { checker.Run(ctx) })
 		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now}
 		tasks.Go(func() { rotator.Run(ctx) })
 		periodicTasks.Run(ctx, n)

@@ -16,6 +16,7 @@ pages:
   - status
   - cluster
   - backup
+  - migration
   - auth-approle
   - auth-cert
   - auth-github

@@ -296,7 +296,8 @@ objects:
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`.
       cause: (string; optional) The reason for which a token or a lease has ended. For
-        `policy.changed`, `identity` means that an entity or a group has changed.
+        `policy.changed`, `identity` means that an entity or a group has changed. `adopted` and
+        `old_server` mark the effects of a [migration](../migration.md).
       more: (boolean; optional) Whether the event stands for further tokens that have no events of
         their own.
       count: (integer; optional) The number of tokens of a mass revocation. For a prefix, it

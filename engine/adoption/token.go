@@ -1,0 +1,92 @@
+package adoption
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// clockTolerance covers the rounding of the remaining TTL in a lookup.
+const clockTolerance = 2 * time.Second
+
+// Token is a token as the old server describes it.
+type Token struct {
+	Accessor         token.Accessor    `json:"accessor"`
+	Type             string            `json:"type"`
+	DisplayName      string            `json:"display_name"`
+	Meta             map[string]string `json:"meta"`
+	Policies         []string          `json:"policies"`
+	IdentityPolicies []string          `json:"identity_policies"`
+	Path             string            `json:"path"`
+	Role             string            `json:"role"`
+	Entity           string            `json:"entity_id"`
+	Namespace        string            `json:"namespace_path"`
+	BoundCIDRs       []string          `json:"bound_cidrs"`
+	Locks            []string          `json:"locks"`
+	NumUses          int64             `json:"num_uses"`
+	Renewable        bool              `json:"renewable"`
+	CreationTime     int64             `json:"creation_time"`
+	IssueTime        time.Time         `json:"issue_time"`
+	ExpireTime       time.Time         `json:"expire_time"`
+	CreationTTL      int64             `json:"creation_ttl"`
+	ExplicitMaxTTL   int64             `json:"explicit_max_ttl"`
+	Period           int64             `json:"period"`
+	TTL              int64             `json:"ttl"`
+
+	// Deadline is ExpireTime by the local clock, 0 if the token never expires.
+	Deadline token.Instant `json:"-"`
+}
+
+// parseToken decodes the answer to a lookup that was sent at the given time.
+func parseToken(answer []byte, asked time.Time) (*Token, error) {
+	var body struct{ Data *Token }
+	if json.Unmarshal(answer, &body) != nil || body.Data == nil || body.Data.Type == "" {
+		return nil, errors.New("the answer of the old server describes no token: is this the address of its API?")
+	}
+	t := body.Data
+	if t.ExpireTime.IsZero() {
+		return t, nil
+	}
+	end := t.ExpireTime
+	if byTTL := asked.Add(seconds(t.TTL)); end.Sub(byTTL).Abs() > clockTolerance {
+		end = byTTL.Add(-time.Second) // the clocks differ, which must not lengthen the token's life
+	}
+	t.Deadline = token.InstantOf(end)
+	return t, nil
+}
+
+func seconds(n int64) time.Duration {
+	return time.Duration(min(max(n, 0), int64(fsm.MaxLife/time.Second))) * time.Second
+}
+
+// Command returns the command that adopts the token under a hash, or the reason against it.
+func (t *Token) Command(h token.Hash) (*fsm.AdoptToken, error) {
+	switch {
+	case t.Type != token.Service.String():
+		return nil, errors.New("batch tokens are not adopted")
+	case slices.Contains(t.Policies, policy.Root) || t.Deadline == 0:
+		return nil, errors.New("root tokens are not adopted")
+	case t.NumUses != 0:
+		return nil, errors.New("tokens with a limited number of uses are not adopted")
+	case t.Namespace != "":
+		return nil, errors.New("tokens of a namespace are not adopted")
+	case len(t.Locks) > 0:
+		return nil, errors.New("the token is locked at the old server")
+	}
+	created := time.Unix(t.CreationTime, 0)
+	if t.IssueTime.Unix() == t.CreationTime {
+		created = t.IssueTime
+	}
+	ttl := max(seconds(t.CreationTTL), time.Second)
+	return &fsm.AdoptToken{IdentityPolicies: t.IdentityPolicies, Token: token.Record{
+		Hash: h, Accessor: t.Accessor, Type: token.Service, DisplayName: t.DisplayName, Meta: t.Meta,
+		Policies: slices.Compact(slices.Sorted(slices.Values(t.Policies))), Path: t.Path, Role: t.Role, BoundCIDRs: t.BoundCIDRs,
+		Created: token.InstantOf(created), TTL: ttl, LeaseTTL: ttl, ExplicitMax: seconds(t.ExplicitMaxTTL), Period: seconds(t.Period),
+		Renewable: t.Renewable, Deadline: t.Deadline, Login: token.Login{Entity: t.Entity},
+	}}, nil
+}

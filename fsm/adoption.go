@@ -1,0 +1,195 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// AdoptionVersion is the cluster version from which tokens of an old server can be adopted.
+const AdoptionVersion = 5
+
+// MaxAdoptions is the number of accessors that the state remembers. Then adoption stops.
+const MaxAdoptions = 1 << 22
+
+// maxBarred is the number of single tokens that can be revoked before their adoption.
+const maxBarred = 1 << 17
+
+// adoptionBytes is the estimated memory of one remembered accessor.
+const adoptionBytes = footprint.TreeEntry + 8 + maxAccessor/2
+
+// AdoptionConfig names the old server. The CBOR keys are on disk: never reuse one.
+type AdoptionConfig struct {
+	Address       string        `cbor:"1,keyasint,omitempty"`
+	CACert        string        `cbor:"2,keyasint,omitempty"`
+	SealedToken   string        `cbor:"3,keyasint,omitempty"` // for the old server
+	Until         token.Instant `cbor:"4,keyasint,omitempty"`
+	CheckInterval time.Duration `cbor:"5,keyasint,omitempty"`
+}
+
+// AdoptionStatus holds the configuration and the progress. The CBOR keys are on disk.
+type AdoptionStatus struct {
+	Config AdoptionConfig `cbor:"1,keyasint,omitzero"`
+	// Floor stands for revocations that are not known in detail: only later tokens are adopted.
+	Floor token.Instant `cbor:"2,keyasint,omitempty"`
+	// Checked is the start of the last check that reached every living adopted token.
+	Checked   token.Instant `cbor:"3,keyasint,omitempty"`
+	LastError string        `cbor:"4,keyasint,omitempty"` // of the last check
+	Adopted   uint64        `cbor:"5,keyasint,omitempty"`
+	Revoked   uint64        `cbor:"6,keyasint,omitempty"` // because the old server no longer had them
+	Barred    uint64        `cbor:"7,keyasint,omitempty"` // see barTarget
+}
+
+// Adoption is an accessor of the old server that is never adopted again. The accessor is the key,
+// because the old server may accept several spellings of an ID, and a restore may change the salt.
+type Adoption struct {
+	Accessor token.Accessor `cbor:"1,keyasint"`
+	// Deadline is the last known one at the old server. It is 0 if the token was never adopted.
+	Deadline token.Instant `cbor:"2,keyasint,omitempty"`
+}
+
+// Adoptions is the memory of a migration. A copy is immutable.
+type Adoptions struct {
+	AdoptionStatus
+	deadlines ordered.Map[token.Instant] // by accessor
+	// revocations holds those by path and filter, which also apply to tokens that are not adopted yet.
+	revocations recentRevocations
+}
+
+// Adoptions returns the state of the adoption of tokens.
+func (m *Machine) Adoptions() Adoptions { return m.adoptions }
+
+// Configured reports whether adoption was ever started.
+func (a Adoptions) Configured() bool { return a.Config.Address != "" }
+
+// Active reports whether tokens are adopted at now.
+func (a Adoptions) Active(now token.Instant) bool { return now < a.Config.Until }
+
+// Has reports whether the token with that accessor was adopted or is barred.
+func (a Adoptions) Has(accessor token.Accessor) bool {
+	_, ok := a.deadlines.Get(string(accessor))
+	return ok
+}
+
+// All yields the remembered accessors in their order, those of dead tokens included.
+func (a Adoptions) All(yield func(Adoption) bool) {
+	a.deadlines.All(func(accessor string, deadline token.Instant) bool {
+		return yield(Adoption{token.Accessor(accessor), deadline})
+	})
+}
+
+func (a *Adoptions) put(e Adoption) { a.deadlines = a.deadlines.Put(string(e.Accessor), e.Deadline, 0) }
+
+// barTarget remembers the revocation of a token that the cluster does not have. Too many of them bar
+// all tokens that were issued until now.
+func (a *Adoptions) barTarget(t Target, now token.Instant) {
+	key := t.Accessor
+	if !t.Token.IsZero() {
+		key = hashAsAccessor(t.Token)
+	}
+	switch {
+	case !a.Active(now) || key == "" || len(key) > maxAccessor || a.Has(key):
+	case a.Barred >= maxBarred:
+		a.Floor = now
+	default:
+		a.put(Adoption{Accessor: key})
+		a.Barred++
+	}
+}
+
+// hashAsAccessor returns the key of a barred token whose accessor is not known.
+func hashAsAccessor(h token.Hash) token.Accessor { return token.Accessor("#" + h.String()[:31]) }
+
+// barMatching remembers a revocation by path or filter, also after the end of the adoption, which
+// may be started again. Too many of them bar all tokens that were issued until now.
+func (a *Adoptions) barMatching(r RecentRevocation, now token.Instant) {
+	if !a.Configured() {
+		return
+	}
+	r.At = now
+	if a.revocations = append(a.revocations, r); a.revocations.tooMany() {
+		a.Floor, a.revocations = now, nil
+	}
+}
+
+// limitRenewal keeps an adopted token within its deadline at the old server, whose maxima are not
+// visible. After the adoption, a periodic token of the token store is free: it has no other maximum,
+// and its holder cannot log in.
+func (a *Adoptions) limitRenewal(rec *token.Record, t *TTLRules, now token.Instant) {
+	deadline := a.deadlines.At(string(rec.Accessor))
+	if deadline == 0 || !a.Active(now) && t.Period > 0 && isAtOrBelow(rec.Path, "auth/token") {
+		return
+	}
+	t.Max = max(deadline.Sub(rec.Created), 1)
+	t.ExplicitMax = minNonZero(t.ExplicitMax, t.Max)
+}
+
+func (a *Adoptions) check(*Machine) error {
+	if !a.Configured() && (a.deadlines.Len() > 0 || len(a.revocations) > 0) {
+		return errors.New("tokens are adopted or barred without an old server")
+	}
+	return nil
+}
+
+// merge keeps all that the present state knows, so that a restore lets no token be adopted twice.
+// With a snapshot of another cluster the deaths are not all known, so only later tokens are adopted.
+func (a *Adoptions) merge(mg *restoreMerge) {
+	saved := *a
+	if present := mg.present.adoptions; present.Configured() {
+		*a = present
+		a.revocations = a.revocations[:len(a.revocations):len(a.revocations)]
+		for e := range saved.All {
+			if !a.Has(e.Accessor) {
+				a.put(e)
+			}
+		}
+		if mg.sameCluster {
+			return
+		}
+	}
+	if a.Configured() {
+		a.Floor, a.revocations = mg.restored.meta.at, nil
+	}
+}
+
+func (a *Adoptions) memory() []memoryCount {
+	return []memoryCount{{"adoptions", func() int { return a.deadlines.Len() * adoptionBytes }}}
+}
+
+// The kinds of the snapshot rows of a migration.
+const (
+	RowAdoptionStatus     RowKind = 130
+	RowAdoption           RowKind = 131
+	RowAdoptionRevocation RowKind = 132
+)
+
+func (a *Adoptions) rowTypes(*Restorer) []rowType {
+	return []rowType{
+		{RowAdoptionStatus, "adoption_status", decoding(func(s AdoptionStatus) error { a.AdoptionStatus = s; return nil })},
+		{RowAdoption, "adoptions", decoding(a.restore)},
+		{RowAdoptionRevocation, "adoption_revocations", decoding(a.revocations.restore)},
+	}
+}
+
+func (a *Adoptions) restore(e Adoption) error {
+	if a.Has(e.Accessor) {
+		return fmt.Errorf("duplicate adoption of accessor %q", e.Accessor)
+	}
+	a.put(e)
+	return nil
+}
+
+func (a *Adoptions) freeze(*Machine) frozenArea { return *a }
+func (Adoptions) portable() frozenArea          { return nil }
+
+func (a Adoptions) rows() []rowSet {
+	return []rowSet{
+		rowIf(a.Configured(), RowAdoptionStatus, a.AdoptionStatus),
+		rowsFrom(RowAdoption, a.All),
+		rowsOf(RowAdoptionRevocation, a.revocations),
+	}
+}

@@ -1,0 +1,75 @@
+package migrationapi
+
+import (
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var (
+	entityFields = engine.Fields{"id": engine.Text, "name": engine.Text, "disabled": engine.Boolean}
+	groupFields  = engine.Fields{"id": engine.Text, "name": engine.Text, "external": engine.Boolean}
+	loginFields  = engine.Fields{"mount_accessor": engine.Text, "name": engine.Text, "metadata": engine.Pairs, "groups": engine.Array}
+)
+
+// importEntity creates an entity with a given ID. Tokens and the paths of secrets contain the ID.
+func importEntity(rq *request.Context) (*wire.Response, error) {
+	id, name, err := decodeImport(rq, func(s *identity.Store, id identity.ID, name string) bool {
+		_, taken := s.EntityByName(name)
+		return taken || s.Used(id)
+	})
+	if err != nil {
+		return nil, err
+	}
+	change := identity.EntityChange{ID: id, Create: true, Name: &name, Disabled: new(rq.Fields.Boolean("disabled"))}
+	_, err = rq.Propose(&fsm.PutEntity{Caller: rq.CommandCaller(), Change: change})
+	return nil, err
+}
+
+// importGroup creates a group with a given ID.
+func importGroup(rq *request.Context) (*wire.Response, error) {
+	id, name, err := decodeImport(rq, func(s *identity.Store, id identity.ID, name string) bool {
+		return s.GroupByName(name) != nil || s.Group(id) != nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	change := identity.GroupChange{ID: id, Create: true, Name: &name, External: new(rq.Fields.Boolean("external"))}
+	_, err = rq.Propose(&fsm.PutGroup{Caller: rq.CommandCaller(), Change: change})
+	return nil, err
+}
+
+func decodeImport(rq *request.Context, inUse func(*identity.Store, identity.ID, string) bool) (identity.ID, string, error) {
+	name := rq.Fields.Text("name")
+	id, ok := identity.ParseID(rq.Fields.Text("id"))
+	if !ok || id.IsZero() || name == "" {
+		return id, name, apierror.BadRequest("want a name, and an id in the form of a lower-case UUID")
+	}
+	var taken bool
+	rq.Node.Store.View(func(m *fsm.Machine) { taken = inUse(m.Identities(), id, name) })
+	if taken {
+		return id, name, apierror.BadRequest("the name %.64q is in use, or the ID %s is or was in use", name, id)
+	}
+	return id, name, requireVersion(rq)
+}
+
+// importLogin gives an alias the metadata and the external groups of its last login at the old
+// server. Without them, an adopted token would lack the policies of these groups.
+func importLogin(rq *request.Context) (*wire.Response, error) {
+	if err := requireVersion(rq); err != nil {
+		return nil, err
+	}
+	f := rq.Fields
+	claim, err := rq.ClaimEntity(identity.Claim{Mount: f.Text("mount_accessor"), Name: f.Text("name"), Metadata: f.Pairs("metadata"), Groups: f.Strings("groups")})
+	switch {
+	case err != nil:
+		return nil, err
+	case claim == nil || !claim.Claim.NewAlias.IsZero():
+		return nil, apierror.BadRequest("no entity has the alias %.64q at the login method with the accessor %.64q", f.Text("name"), f.Text("mount_accessor"))
+	}
+	_, err = rq.Propose(&fsm.ImportLogin{Caller: rq.CommandCaller(), Claim: claim.Claim})
+	return nil, err
+}
