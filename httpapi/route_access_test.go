@@ -60,6 +60,44 @@ var accesses = []access{
 	{"DELETE auth/token/roles/role", ``, 403, 403, 204},
 	{"POST auth/token/tidy", ``, 403, 403, 202},
 
+	// Owners of tokens.
+	{"GET identity/search/entity", ``, 403, 403, 200},
+	{"GET identity/search/group", ``, 403, 403, 200},
+	{"GET sys/grove/entities/x", ``, 403, 403, 403},
+	{"POST sys/grove/entities/x/offboard", `{}`, 403, 403, 403},
+	{"POST sys/grove/entities/prune", `{}`, 403, 403, 403},
+	{"GET sys/grove/inactive-templates", ``, 403, 403, 200},
+
+	// MFA. The second phase of a login needs no token.
+	{"LIST identity/mfa/method", ``, 403, 403, 404},
+	{"GET identity/mfa/method/x", ``, 403, 403, 404},
+	{"LIST identity/mfa/method/totp", ``, 403, 403, 404},
+	{"POST identity/mfa/method/totp", `{"issuer":"x"}`, 403, 403, 200},
+	{"GET identity/mfa/method/totp/x", ``, 403, 403, 404},
+	{"POST identity/mfa/method/totp/x", `{}`, 403, 403, 404},
+	{"DELETE identity/mfa/method/totp/x", ``, 403, 403, 204},
+	{"LIST identity/mfa/method/totp/x/entities", ``, 403, 403, 404},
+	{"POST identity/mfa/method/totp/generate", `{}`, 403, 403, 400},
+	{"POST identity/mfa/method/totp/admin-generate", `{}`, 403, 403, 400},
+	{"POST identity/mfa/method/totp/admin-destroy", `{}`, 403, 403, 400},
+	{"POST identity/mfa/method/totp/admin-unlock", `{}`, 403, 403, 400},
+	{"GET identity/mfa/self", ``, 403, 403, 400},
+	{"LIST identity/mfa/login-enforcement", ``, 403, 403, 404},
+	{"GET identity/mfa/login-enforcement/x", ``, 403, 403, 404},
+	{"POST identity/mfa/login-enforcement/x", `{}`, 403, 403, 400},
+	{"DELETE identity/mfa/login-enforcement/x", ``, 403, 403, 204},
+	{"POST identity/mfa/method/totp/self-enroll", `{}`, 400, 400, 400},
+	{"POST sys/mfa/validate", `{}`, 400, 400, 400},
+
+	// Folders of secrets need rights on their keys, and none on these routes.
+	{"POST sys/grove/kv/copy", `{}`, 403, 400, 400},
+	{"POST sys/grove/kv/move", `{}`, 403, 400, 400},
+	{"POST sys/grove/kv/delete", `{}`, 403, 400, 400},
+
+	// Seals.
+	{"GET sys/grove/seal", ``, 403, 403, 403},
+	{"POST sys/grove/rotate-seal-key", ``, 403, 403, 403},
+
 	// Cubbyhole and wrapping.
 	{"GET cubbyhole/x", ``, 403, 404, 404},
 	{"POST cubbyhole/x", `{"a":"b"}`, 403, 204, 204},
