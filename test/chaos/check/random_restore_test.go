@@ -205,8 +205,10 @@ func TestRandomWithRestores(t *testing.T) {
 			counts[judged.Case] += judged.Count
 		}
 	}
-	for _, c := range cases[:slices.Index(cases, caseIdle)] {
-		if counts[c] == 0 {
+	// These histories have no entities, secrets or idle phases, whose rules have tests of their own.
+	entityCases := []Case{caseSimultaneousLogin, caseDisabled, caseEnabled}
+	for _, c := range cases[:slices.Index(cases, caseSecret)] {
+		if counts[c] == 0 && !slices.Contains(entityCases, c) {
 			t.Errorf("no history has the case %q", c)
 		}
 	}
