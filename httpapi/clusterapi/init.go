@@ -27,6 +27,9 @@ func (a *API) readInit(rq *request.Context) (*wire.Response, error) {
 
 // initialize creates the cluster, and returns the root token and the requested unseal keys.
 func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
+	if a.admissionStatus().Waiting { // readInit reports such a node as initialized
+		return nil, fsm.Errorf(fsm.Invalid, "Vault is already initialized")
+	}
 	hasSeal := a.Cluster.Status().Seal.Configured != ""
 	split, err := parseInitKeys(rq, hasSeal)
 	if err != nil {

@@ -133,6 +133,7 @@ func TestRaftJoinAndRekey(t *testing.T) {
 		out, code := c.operate(second, "operator", "raft", "join", first.URL)
 		return code == 0 && strings.Contains(out, "true")
 	})
+	c.wantOutput(second, 2, "already initialized", "operator", "init")
 	c.unseal(second, old[0])
 
 	keys := keysIn(c.wantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
