@@ -84,15 +84,16 @@ func (a Adoptions) All(yield func(Adoption) bool) {
 
 func (a *Adoptions) put(e Adoption) { a.deadlines = a.deadlines.Put(string(e.Accessor), e.Deadline, 0) }
 
-// barTarget remembers the revocation of a token that the cluster does not have. Too many of them bar
-// all tokens that were issued until now.
+// barTarget remembers the revocation of a token that the cluster does not have, also after the end
+// of the adoption, which may be started again. Too many of them bar all tokens that were issued until
+// now.
 func (a *Adoptions) barTarget(t Target, now token.Instant) {
 	key := t.Accessor
 	if !t.Token.IsZero() {
 		key = hashAsAccessor(t.Token)
 	}
 	switch {
-	case !a.Active(now) || key == "" || len(key) > maxAccessor || a.Has(key):
+	case !a.Configured() || key == "" || len(key) > maxAccessor || a.Has(key):
 	case a.Barred >= maxBarred:
 		a.Floor = now
 	default:

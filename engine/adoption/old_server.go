@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -35,6 +36,9 @@ const (
 
 // ErrUnknownToken is the answer that the old server has no such living token.
 var ErrUnknownToken = errors.New("the old server does not know the token")
+
+// errNotFound is the answer to a read of an object that the old server lacks.
+var errNotFound = errors.New("the old server does not have the object")
 
 // Opener decrypts data with the cluster's keyring.
 type Opener interface {
@@ -76,6 +80,29 @@ func (s *OldServer) Lookup(ctx context.Context, id token.ID) (*Token, error) {
 	return s.lookup(ctx, "auth/token/lookup", map[string]string{"token": string(id)})
 }
 
+// LookupForAdoption is like Lookup, but also asks about the token's entity. A lookup alone succeeds
+// for a token that the old server refuses because its entity is disabled or deleted.
+func (s *OldServer) LookupForAdoption(ctx context.Context, id token.ID) (*Token, error) {
+	t, err := s.Lookup(ctx, id)
+	if err != nil || t.Entity == "" {
+		return t, err
+	}
+	answer, err := s.send(ctx, http.MethodGet, "identity/entity/id/"+url.PathEscape(t.Entity), nil)
+	if errors.Is(err, errNotFound) {
+		t.entityInactive = true
+		return t, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var body struct{ Data *struct{ Disabled bool } }
+	if json.Unmarshal(answer, &body) != nil || body.Data == nil {
+		return nil, errors.New("the answer of the old server describes no entity")
+	}
+	t.entityInactive = body.Data.Disabled
+	return t, nil
+}
+
 // LookupSelf describes the token of the client.
 func (s *OldServer) LookupSelf(ctx context.Context) (*Token, error) {
 	return s.Lookup(ctx, token.ID(s.token))
@@ -109,7 +136,11 @@ func (s *OldServer) post(ctx context.Context, path string, body map[string]strin
 	if err != nil {
 		return nil, err
 	}
-	rq, err := http.NewRequestWithContext(ctx, http.MethodPost, s.address+"/v1/"+path, bytes.NewReader(payload))
+	return s.send(ctx, http.MethodPost, path, payload)
+}
+
+func (s *OldServer) send(ctx context.Context, method, path string, payload []byte) ([]byte, error) {
+	rq, err := http.NewRequestWithContext(ctx, method, s.address+"/v1/"+path, bytes.NewReader(payload))
 	if err != nil {
 		return nil, err
 	}
@@ -127,8 +158,10 @@ func (s *OldServer) post(ctx context.Context, path string, body map[string]strin
 		return answer, nil
 	case saysUnknown(rs.StatusCode, answer):
 		return nil, ErrUnknownToken
+	case rs.StatusCode == http.StatusNotFound && method == http.MethodGet:
+		return nil, errNotFound
 	case rs.StatusCode == http.StatusForbidden:
-		return nil, fmt.Errorf("the old server refuses %s: Grove's token for it must be alive and have update on this path", path)
+		return nil, fmt.Errorf("the old server refuses %s: Grove's token for it must be alive and have access to this path", path)
 	}
 	return nil, fmt.Errorf("the old server answers %s with status %d", path, rs.StatusCode)
 }

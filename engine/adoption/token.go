@@ -40,6 +40,8 @@ type Token struct {
 
 	// Deadline is ExpireTime by the local clock, 0 if the token never expires.
 	Deadline token.Instant `json:"-"`
+
+	entityInactive bool // set by LookupForAdoption
 }
 
 // parseToken decodes the answer to a lookup that was sent at the given time.
@@ -77,6 +79,8 @@ func (t *Token) Command(h token.Hash) (*fsm.AdoptToken, error) {
 		return nil, errors.New("tokens of a namespace are not adopted")
 	case len(t.Locks) > 0:
 		return nil, errors.New("the token is locked at the old server")
+	case t.entityInactive:
+		return nil, errors.New("the entity of the token is disabled or deleted at the old server")
 	}
 	created := time.Unix(t.CreationTime, 0)
 	if t.IssueTime.Unix() == t.CreationTime {

@@ -109,7 +109,7 @@ func (a *API) ask(rq *request.Context, config fsm.AdoptionConfig, id token.ID) (
 	var t *adoption.Token
 	old, err := a.oldServer(rq.Node, config)
 	if err == nil {
-		t, err = old.Lookup(rq.Ctx, id)
+		t, err = old.LookupForAdoption(rq.Ctx, id)
 	}
 	if err == nil {
 		attempt.refund()

@@ -44,7 +44,9 @@ func newPair(t *testing.T) *pair {
 		p.old.Handler.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
-	p.url, p.operator = server.URL, p.old.TokenWithPolicy(`path "auth/token/*" { capabilities = ["update"] }`, obj{"ttl": "500h"})
+	const rules = `path "auth/token/*" { capabilities = ["update"] }
+		path "identity/entity/id/*" { capabilities = ["read"] }`
+	p.url, p.operator = server.URL, p.old.TokenWithPolicy(rules, obj{"ttl": "500h"})
 	p.start()
 	return p
 }
@@ -255,6 +257,31 @@ func TestEntityMustExistAndAddNoPolicy(t *testing.T) {
 	p.old.Post(root, "identity/entity/id/"+entity, obj{"policies": "admin"}).Want(204)
 	p.advance(time.Minute)
 	p.Get(id, lookupSelf).Want(200).Is("data.entity_id", entity)
+}
+
+func TestEntityMustBeActiveAtOldServer(t *testing.T) {
+	p := newPair(t)
+	p.old.Post(root, "auth/token/roles/ci", obj{"allowed_entity_aliases": "dana"}).Want(204)
+	auth := p.old.Post(root, "auth/token/create/ci", obj{"entity_alias": "dana", "policies": []string{"web"}}).Want(200)
+	id, entity := auth.Text("auth.client_token"), auth.Text("auth.entity_id")
+	p.Post(root, "sys/grove/migration/entity", obj{"id": entity, "name": "dana"}).Want(204)
+
+	p.old.Post(root, "identity/entity/id/"+entity, obj{"disabled": true}).Want(204)
+	p.Get(id, lookupSelf).Want(403)
+	p.old.Delete(root, "identity/entity/id/"+entity).Want(204)
+	p.advance(time.Minute)
+	p.Get(id, lookupSelf).Want(403)
+}
+
+func TestRevocationBetweenTwoAdoptionsCounts(t *testing.T) {
+	p := newPair(t)
+	byID, byAccessor := p.oldToken(), p.oldToken()
+	p.Delete(root, adoptionPath).Want(204)
+	p.Post(root, "auth/token/revoke", obj{"token": byID}).Want(204)
+	p.Post(root, "auth/token/revoke-accessor", obj{"accessor": p.old.Get(byAccessor, lookupSelf).Text("data.accessor")}).Want(200)
+	p.start()
+	p.Get(byID, lookupSelf).Want(403)
+	p.Get(byAccessor, lookupSelf).Want(403)
 }
 
 func TestBadConfigurationIsRefused(t *testing.T) {

@@ -29,7 +29,7 @@ var descriptions = map[string]string{
 		"The command only reads there, deletes nothing in Grove, and lists what cannot come along. " +
 		"A repeated run copies the differences, and so continues an interrupted one.",
 	"migrate adopt": "For the time in -for, let Grove ask the old server about unknown tokens and adopt them with the same terms. " +
-		"The token in -from-token-file needs update on auth/token/lookup, lookup-accessor and renew-accessor there.",
+		"The token in -from-token-file needs update on auth/token/lookup, lookup-accessor and renew-accessor there, and read on identity/entity/id/*.",
 	"migrate status": "Show until when tokens are adopted, how many were, and when they were last compared with the old server.",
 	"migrate stop":   "End the adoption of tokens now. The adopted tokens stay alive, and no longer follow the old server.",
 

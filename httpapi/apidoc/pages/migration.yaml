@@ -11,7 +11,8 @@ routes:
       address: (required) The URL of the old server's active node or load balancer. Redirects are not
         followed. It must use HTTPS, unless it is a loopback address.
       token: (required; secret) A token of the old server with `update` on `auth/token/lookup`,
-        `auth/token/lookup-accessor` and `auth/token/renew-accessor`. It must outlive the adoption.
+        `auth/token/lookup-accessor` and `auth/token/renew-accessor`, and with `read` on
+        `identity/entity/id/*`. It must outlive the adoption.
       ca_cert: (secret) The authorities of the old server's certificate, in PEM. By default, those of
         the system are trusted.
       duration: (required) How long tokens are adopted from now on, at most 366 days.
