@@ -78,6 +78,17 @@ func testMigration(t *testing.T, size migrationSize) {
 	}
 }
 
+const oldServerConfig = `
+api_addr      = "http://%[1]s"
+cluster_addr  = "https://127.0.0.1:%[2]d"
+disable_mlock = true
+listener "tcp" {
+  address     = %[1]q
+  tls_disable = true
+}
+storage "raft" { path = %[3]q }
+`
+
 func startOldServer(t *testing.T) *cluster {
 	binary := os.Getenv("GROVE_OLD_SERVER")
 	if binary == "" {
@@ -87,15 +98,24 @@ func startOldServer(t *testing.T) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := fmt.Sprint("127.0.0.1:", port)
-	server := exec.CommandContext(t.Context(), binary, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=old-root", "-dev-listen-address="+address)
+	// The storage of a development server is too slow for thousands of secrets.
+	address, dir := fmt.Sprint("127.0.0.1:", port), t.TempDir()
+	config := filepath.Join(dir, "server.hcl")
+	if err := os.WriteFile(config, fmt.Appendf(nil, oldServerConfig, address, port+1, dir), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	server := exec.CommandContext(t.Context(), binary, "server", "-config="+config)
 	server.Env = []string{"HOME=" + t.TempDir()}
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = server.Wait() }) // the end of the test kills it
-	c := &cluster{Cluster: &grovetest.Cluster{Nodes: []*grovetest.Node{{Name: "old", URL: "http://" + address}}, Root: "old-root"}, t: t}
-	c.awaitStatus(200, c.Nodes[0], "GET", "secret/config", c.Root, nil)
+	c := &cluster{Cluster: &grovetest.Cluster{Nodes: []*grovetest.Node{{Name: "old", URL: "http://" + address}}}, t: t}
+	c.awaitStatus(200, c.Nodes[0], "GET", "sys/seal-status", "", nil)
+	made := c.expect(200, c.Nodes[0], "POST", "sys/init", "", fields{"secret_shares": 1, "secret_threshold": 1})
+	c.Root = made.Text("root_token")
+	c.expect(200, c.Nodes[0], "POST", "sys/unseal", "", fields{"key": made.Body["keys"].([]any)[0]})
+	c.awaitStatus(200, c.Nodes[0], "GET", "sys/health", "", nil)
 	return c
 }
 
