@@ -7,5 +7,7 @@
 //	id := s.TokenWithPolicy(`path "cubbyhole/*" { capabilities = ["read"] }`)
 //	s.Put(id, "cubbyhole/a", apitest.Obj{"k": "v"}).Refused(403, "permission denied")
 //
-// The package imports httpapi, so the tests that use it are in packages named NAME_test.
+// The package imports httpapi, so the tests that use it are in packages named NAME_test. Tests of
+// request and idempotency that need a server are in httpapi: beside the internal tests of these
+// packages, they would make Go compile all of httpapi once more.
 package apitest

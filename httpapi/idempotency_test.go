@@ -1,4 +1,4 @@
-package idempotency_test
+package httpapi_test
 
 import (
 	"fmt"
