@@ -25,7 +25,10 @@ import (
 func Build(dir string, args ...string) (string, error) {
 	bin := filepath.Join(dir, "grove")
 	args = append(append([]string{"build", "-o", bin}, args...), "github.com/tokengrove/grove/cmd/grove")
-	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
+	cmd := exec.Command("go", args...)
+	// The race detector needs cgo for the tests. With it, the server would be compiled once more.
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, out)
 	}
 	return bin, nil
