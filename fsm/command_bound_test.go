@@ -89,6 +89,14 @@ func (c *largeState) putManyEntities() Command {
 	return c.newEntity(100_000)
 }
 
+// adoptCommand adopts the nth token of an old server.
+func (c *largeState) adoptCommand(n int) *AdoptToken {
+	return &AdoptToken{Token: token.Record{
+		Hash: nthHash(2*million + n), Accessor: token.Accessor(fmt.Sprintf("old%021d", n)), Type: token.Service, Policies: []string{"default"},
+		Path: "auth/token/create", Created: c.at, TTL: time.Hour, Deadline: c.at.Add(time.Hour),
+	}}
+}
+
 func nthHash(i int) (h token.Hash) {
 	binary.BigEndian.PutUint64(h[:], uint64(i)*0x9E3779B97F4A7C15)
 	binary.BigEndian.PutUint64(h[8:], uint64(i)+1)
@@ -121,6 +129,24 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindEntityRenewal, func(c *largeState) Command { return c.entityRenewal(c.auth, nthHash(2), "bob", "ops") }},
 	{KindClaimEntity, func(c *largeState) Command {
 		return &ClaimEntity{Caller: c.as(c.root), Claim: c.claim(c.m.mounts.byPath.At(tokenMount), "svc")}
+	}},
+	{KindImportLogin, func(c *largeState) Command {
+		return &ImportLogin{Caller: c.as(c.root), Claim: c.claim(c.auth, "imported", numbered("g", identity.MaxClaimGroups)...)}
+	}},
+	{KindConfigureAdoption, func(c *largeState) Command {
+		return &ConfigureAdoption{Caller: c.as(c.root), Config: AdoptionConfig{Address: "https://old.example", Until: c.at.Add(time.Hour)}}
+	}},
+	{KindAdoptToken, func(c *largeState) Command { return c.adoptCommand(0) }},
+	{KindUpdateAdopted, func(c *largeState) Command {
+		update := &UpdateAdopted{Checked: c.at}
+		for i := range MaxAdoptionChanges {
+			adopt := c.adoptCommand(1 + i)
+			if r := c.applyEntry(adopt)[0]; r.Code != 0 {
+				c.Fatalf("adopting a token: %+v", r)
+			}
+			update.Changes = append(update.Changes, AdoptionChange{Accessor: adopt.Token.Accessor})
+		}
+		return update
 	}},
 	{KindDeleteEntityAlias, func(c *largeState) Command { return &DeleteEntityAlias{Caller: c.as(c.root), ID: nthID(-3)} }},
 	{KindDeleteGroupAlias, func(c *largeState) Command { return &DeleteGroupAlias{Caller: c.as(c.root), ID: nthID(-2)} }},
@@ -308,12 +334,12 @@ var workCases = append(mfaWorkCases(), []workCase{
 // TestEveryCommandHasABound applies a command of each kind to a state of a million items. Work
 // beyond the bound must continue in later entries, because an entry blocks all requests.
 func TestEveryCommandHasABound(t *testing.T) {
-	largeTest(t)
 	for _, k := range kinds() {
 		if !slices.ContainsFunc(workCases, func(c workCase) bool { return c.kind == k }) {
 			t.Errorf("no case for commands of kind %d", k)
 		}
 	}
+	largeTest(t)
 	c := newLargeState(t)
 	var before, after runtime.MemStats
 	for i, tc := range workCases {
