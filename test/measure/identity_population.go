@@ -47,10 +47,22 @@ func (c *userCluster) addIdentities(ctx context.Context, entities, groups int) (
 		return 0, fmt.Errorf("the backup has %d entities, want %d", n, entities)
 	}
 	debug.FreeOSMemory()
-	if _, err := c.snapshotRequest(ctx, http.MethodPost, full); err != nil {
-		return 0, err
+	return heap, c.restore(ctx, full, "identity/entity/name/"+userName(entities-1))
+}
+
+// restore restores a backup, after which path can be read. If three nodes share two cores, the work
+// can cost the leader its leadership, and the outcome is then unknown.
+func (c *userCluster) restore(ctx context.Context, backup []byte, path string) (err error) {
+	for range 3 {
+		_, err = c.snapshotRequest(ctx, http.MethodPost, backup)
+		if err := c.AwaitVoters(ctx, len(c.Nodes)); err != nil {
+			return err
+		}
+		if r, _ := c.Nodes[0].Call(ctx, http.MethodGet, path, c.Root, nil); err == nil || r.Status == http.StatusOK {
+			return nil
+		}
 	}
-	return heap, c.AwaitVoters(ctx, len(c.Nodes))
+	return err
 }
 
 func liveHeap() uint64 {

@@ -56,3 +56,11 @@ func clusterCPUTime(c *grovetest.Cluster) (sum time.Duration, err error) {
 	}
 	return sum, nil
 }
+
+// awaitRest waits until the nodes have finished the work that a fill has left, such as a snapshot.
+func (l *lab) awaitRest(ctx context.Context, c *grovetest.Cluster) error {
+	return grovetest.Await(ctx, "the nodes are at rest", func() bool {
+		share, err := shareOfCore(ctx, c, 2*l.duration)
+		return err == nil && share < 0.2
+	})
+}

@@ -26,6 +26,9 @@ func measureSecrets(ctx context.Context, l *lab) (*table, error) {
 		if resident, err = l.fillSecrets(ctx, c, mount, flags); err != nil {
 			return nil, err
 		}
+		if err := l.awaitRest(ctx, c); err != nil {
+			return nil, err
+		}
 		for _, workload := range []string{"kv-read", "kv-write"} {
 			r, err := l.alternate(ctx, load{workload, 32}, []target{baseline, targetOf(c)}, flags...)
 			if err != nil {
