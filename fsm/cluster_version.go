@@ -75,7 +75,10 @@ import (
 //   - SecretsVersion: KV mounts hold secrets. The storage of a mount may exceed storage.MaxBytes.
 //   - TemplatesVersion: a policy may record that its templates are active. A change of a mount that
 //     they name makes the decisions of its tokens stale.
-const ClusterVersion = 5
+//
+// Version 6 is that of release 0.5.0. It adds delegation, budgets, quotas and API keys. Each change
+// has a named constant beside its code.
+const ClusterVersion = 6
 
 // FilterVersion is the cluster version that commands with a token filter need.
 const FilterVersion = 2

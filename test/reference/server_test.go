@@ -85,7 +85,7 @@ func startNode(t *testing.T, id string) *node {
 }
 
 // exampleVersion is the version of the servers in the examples.
-const exampleVersion = "0.4.0"
+const exampleVersion = "0.5.0"
 
 // response is the response to a request.
 type response struct {
