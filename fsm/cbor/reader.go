@@ -164,11 +164,7 @@ type Fields struct {
 
 // Fields reads the head of a map and returns a cursor for Next.
 func (r *Reader) Fields() Fields {
-	n := r.head(majorMap)
-	if n > 23 {
-		r.ok = false
-	}
-	return Fields{left: n}
+	return Fields{left: r.head(majorMap)}
 }
 
 // Next reads the next key into f; the caller then reads the value. It returns false at the end of

@@ -30,7 +30,7 @@ const (
 // MaxElements is the largest number of elements of a list or map that this code handles.
 const MaxElements = 256
 
-// Writer appends a map with ascending integer keys below 24. It omits zero values.
+// Writer appends a map with ascending integer keys from 1 to 255. It omits zero values.
 type Writer struct {
 	b  []byte
 	at int // offset of the map's head
@@ -70,8 +70,16 @@ func (w *Writer) RequiredInt(k byte, v int64) {
 
 // key appends a key. The caller appends the value.
 func (w *Writer) key(k byte) {
-	w.b = append(w.b, k)
-	w.b[w.at]++
+	w.b = appendHead(w.b, majorUint, uint64(k))
+	switch w.b[w.at] {
+	case majorMap | 23: // a larger count needs a byte of its own
+		w.b[w.at]++
+		w.b = slices.Insert(w.b, w.at+1, 24)
+	case majorMap | 24:
+		w.b[w.at+1]++
+	default:
+		w.b[w.at]++
+	}
 }
 
 // Uint appends an unsigned integer.
