@@ -29,6 +29,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallLeave:      n.raft.RequireMember(n.members.ServeLeave),
 		rpc.CallPreselect:  n.preselect.Serve,
 		rpc.CallGatherUses: n.uses.ServeGather,
+		rpc.CallRateCounts: n.rates.serveCounts,
 
 		rpc.CallRotateSealKey: n.raft.RequireMember(n.sealKeys.serveRotate),
 		rpc.CallStoreSealKey:  n.sealKeys.serveStore,

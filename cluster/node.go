@@ -45,6 +45,7 @@ type Node struct {
 	proposer  *propose.Proposer
 	preselect *preselect.Service
 	uses      *lastuse.Collector
+	rates     rateCountReceiver
 
 	// Reads.
 	replica   *replica.Replica

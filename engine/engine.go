@@ -28,6 +28,13 @@ type Recognizer interface {
 	Recognize(rq *Request) string
 }
 
+// RoleResolver is implemented by a login method whose roles can have quotas.
+type RoleResolver interface {
+	// ResolveRole returns the role that a login asks for, or "". It runs before the credentials are
+	// accepted, calls no other system and writes nothing.
+	ResolveRole(rq *Request) string
+}
+
 // Operation is the action that a request performs on a path.
 type Operation uint8
 

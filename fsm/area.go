@@ -25,6 +25,7 @@ func (m *Machine) listAreas() []area {
 		&m.identities,
 		&m.secrets,
 		&m.lockouts,
+		&m.rateQuotas,
 		&m.mfa,
 		&m.cubbyholes,
 		&m.leases,

@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -214,6 +215,11 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{KindRecordNotices, func(*largeState) Command { return &RecordNotices{Name: "n", Sent: []Expiry{{"a", 1}}} }},
 	{KindDeleteNotice, func(c *largeState) Command { return &DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
+	{KindPutRateQuota, func(c *largeState) Command {
+		return &PutRateQuota{Caller: c.as(c.root), Quota: quota.Rate{Name: "q", Rate: "1", Interval: time.Second, GroupBy: quota.ByAddress, ID: 1}}
+	}},
+	{KindDeleteRateQuota, func(c *largeState) Command { return &DeleteRateQuota{Caller: c.as(c.root), Name: "q"} }},
+	{KindConfigureQuotas, func(c *largeState) Command { return &ConfigureQuotas{Caller: c.as(c.root)} }},
 	{KindSettleTokens, func(c *largeState) Command {
 		rec, _ := c.m.Lookup(nthHash(2), c.at)
 		return &SettleTokens{Tokens: []token.Accessor{rec.Accessor}, Inherited: token.Inherited{DisplayName: "token-creator"}}

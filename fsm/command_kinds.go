@@ -91,6 +91,10 @@ const (
 
 	KindPutSetting Kind = 165
 
+	KindPutRateQuota    Kind = 320
+	KindDeleteRateQuota Kind = 321
+	KindConfigureQuotas Kind = 322
+
 	KindDeriveMemoryBudget Kind = 170
 	KindPutMemoryBudget    Kind = 171
 
@@ -223,6 +227,10 @@ var commandTypes = map[Kind]func() Command{
 	KindChargeToken: func() Command { return new(ChargeToken) },
 
 	KindPutSetting: func() Command { return new(PutSetting) },
+
+	KindPutRateQuota:    func() Command { return new(PutRateQuota) },
+	KindDeleteRateQuota: func() Command { return new(DeleteRateQuota) },
+	KindConfigureQuotas: func() Command { return new(ConfigureQuotas) },
 
 	KindDeriveMemoryBudget: func() Command { return new(DeriveMemoryBudget) },
 	KindPutMemoryBudget:    func() Command { return new(PutMemoryBudget) },

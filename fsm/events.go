@@ -36,6 +36,7 @@ func EventTypes() []EventType {
 		EventTokenCreated, EventTokenRenewed, EventTokenUsedUp, EventTokenRevoked, EventTokenExpired, EventTokenLocked, EventTokenUnlocked,
 		EventLeaseIssued, EventLeaseRenewed, EventLeaseRevoking, EventLeaseFailed, EventLeaseParked, EventLeaseRevoked,
 		EventPolicyChanged, EventLeaderChanged,
+		EventQuotaChanged,
 	}
 }
 
@@ -68,6 +69,7 @@ type EventDetail struct {
 	Lock   string `json:"lock,omitempty"`
 	Lease  string `json:"lease_id,omitempty"`
 	Policy string `json:"policy,omitempty"`
+	Quota  string `json:"quota,omitempty"` // its path below sys/quotas/
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
 

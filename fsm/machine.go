@@ -32,6 +32,7 @@ type Machine struct {
 	identities   identityArea
 	secrets      Secrets
 	lockouts     Lockouts
+	rateQuotas   RateQuotas
 	mfa          MFA
 	cubbyholes   CubbyholeStore
 	leases       Leases

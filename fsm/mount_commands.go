@@ -124,6 +124,7 @@ func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
 	m.lockouts.failures.ClearMount(mt.UUID)
 	m.identities.store.RemoveMount(mt.Accessor, m.identities.nextStamp())
 	m.secrets.setTable(mt.UUID, kv.Table{})
+	m.moveMount(c.Path, "")
 	r := m.rules.bumpEpoch(mountKey(c.Path))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.Path, "/"))
 	return r
@@ -158,6 +159,7 @@ func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
 	m.mounts.byPath = m.mounts.byPath.Delete(c.From)
 	mt.Path = c.To
 	putCounted(&m.mounts.byPath, c.To, mt, mountFootprint)
+	m.moveMount(c.From, c.To)
 	m.rules.bumpEpoch(mountKey(c.From))
 	r := m.rules.bumpEpoch(mountKey(c.To))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.From, "/"))

@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/tokengrove/grove/fsm/token"
+import (
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 // Depth returns the number of ancestors of a token, or most if it has more. It returns 0 for a token
 // that is not stored.
@@ -11,4 +14,13 @@ func (ts *Tokens) Depth(h token.Hash, most int) (depth int) {
 		}
 	}
 	return depth
+}
+
+// Chain returns a stored token and its nearest ancestors, at most n tokens in all. It returns nil
+// if no token has that accessor.
+func (ts *Tokens) Chain(a token.Accessor, n int) (chain []forest.TokenCopy) {
+	for r := ts.forest.FindAccessor(a); r != 0 && len(chain) < n; r = ts.forest.Parent(r) {
+		chain = append(chain, ts.forest.Token(r).Copy())
+	}
+	return chain
 }

@@ -71,7 +71,7 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 	if err := p.rq.Barrier(); err != nil {
 		return nil, err
 	}
-	if err := check.Decide(); err != nil {
+	if err := p.limitCheck(check, check.Decide()); err != nil {
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/quotaapi"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -38,6 +39,8 @@ type (
 	Autopilot = clusterapi.Autopilot
 	// Snapshots saves, restores and verifies the replicated state.
 	Snapshots = clusterapi.Snapshots
+	// Peers exchanges the counts of rate limits with the other nodes.
+	Peers = quotaapi.Peers
 	// Genesis holds the initial values for a cluster that is initialized through this node.
 	Genesis = clusterapi.Genesis
 )
@@ -63,6 +66,7 @@ type Operations struct {
 	SealRootKey func(key []byte) ([]byte, error)
 	Seals       Seals
 	Admission   Admission
+	Peers       Peers // nil makes the node count requests by itself
 }
 
 // Config configures New. Only Store and Cluster are required.

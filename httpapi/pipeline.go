@@ -31,6 +31,7 @@ type pipeline struct {
 	holdsListSlot bool
 	costlyRelease func() // nil unless the request has had a turn
 	loginRateKey  string // under which the login was counted against its rate limit; "" before
+	rateCounted   bool   // a rate limit quota has admitted the request
 }
 
 // serve runs a request's stages: decode, limit, authorize and handle, charge, audit.
@@ -84,6 +85,9 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	// command, or a refusal that may be caused by lag, is retried after a read barrier.
 	for range maxAttempts {
 		rs, err := p.authorizeAndHandle()
+		if rq.Outcome.RateLimited {
+			return p.audit.recordResponse(nil, err)
+		}
 		if !errors.Is(err, apierror.ErrStale) && !rq.NeedsBarrier(err) {
 			if err := p.audit.recordRequest(err); err != nil {
 				return nil, err
@@ -138,7 +142,10 @@ func (p *pipeline) authorizeAndHandle() (*wire.Response, error) {
 		}
 	}
 	if err := rq.Authorize(rt); err != nil {
-		return nil, sysapi.WrappingTokenError(rq, rt, err)
+		return nil, p.limitCaller(rt, sysapi.WrappingTokenError(rq, rt, err))
+	}
+	if err := p.limitCaller(rt, nil); err != nil {
+		return nil, err
 	}
 	if err := p.awaitCostlyTurn(); err != nil {
 		return nil, err
@@ -167,6 +174,9 @@ func (p *pipeline) serveUnauthenticated() (*wire.Response, error) {
 		rq.ReadClock(m)
 		rq.State.AuditTable = m.Audit()
 	})
+	if err := p.limitStranger(nil); err != nil {
+		return p.audit.recordResponse(nil, err)
+	}
 	if p.route.NotAudited {
 		return op.Run(rq)
 	}
@@ -186,7 +196,8 @@ func (p *pipeline) serveWithoutToken() (*wire.Response, error) {
 			return p.login()
 		}
 	}
-	return nil, sysapi.MissingTokenError(p.rq, p.route)
+	p.rq.Node.Store.View(p.rq.ReadClock)
+	return nil, p.limitStranger(sysapi.MissingTokenError(p.rq, p.route))
 }
 
 // isLoginRequest reports whether the path is a login path of an auth method. A lagging replica may
@@ -210,7 +221,7 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	}
 	p.audit.route = rt
 	op, err := rt.Resolve(rq)
-	if err != nil {
+	if err := p.limitLogin(err); err != nil {
 		return nil, err
 	}
 	rq.State.AuditTable = rq.Node.AuditTable()

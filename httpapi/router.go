@@ -27,6 +27,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/ownerapi"
+	"github.com/tokengrove/grove/httpapi/quotaapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/sysapi"
@@ -46,6 +47,7 @@ type router struct {
 	patternStarts []string
 	mounted       http.Handler // serves the paths of mounts
 	kv            *kvapi.API
+	rates         *quotaapi.Limiter
 	checks        http.Handler // sys/grove/authorize and the paths below it
 }
 
@@ -74,11 +76,13 @@ func New(cfg Config) (http.Handler, error) {
 		Admission:       cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
 		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
 	}
+	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
 	migration := migrationapi.New()
 	node.Adopter = migration
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) {
 		cluster.CollectMetrics(node, yield)
 		migration.CollectMetrics(node, yield)
+		ro.rates.CollectMetrics(yield)
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots
@@ -106,6 +110,7 @@ func routeTable(cluster *clusterapi.API, search *searchapi.API, migration *migra
 	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
 	routes = append(routes, migration.Routes()...)
 	routes = append(routes, kvapi.Routes()...)
+	routes = append(routes, quotaapi.Routes()...)
 	routes = append(routes, ownerapi.Routes()...)
 	routes = append(routes, mfaapi.Routes()...)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }

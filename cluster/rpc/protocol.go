@@ -32,6 +32,7 @@ const (
 	CallPreselect byte = 25
 
 	CallGatherUses byte = 26
+	CallRateCounts byte = 27
 
 	CallRotateSealKey byte = 40
 	CallStoreSealKey  byte = 41

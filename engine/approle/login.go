@@ -63,6 +63,19 @@ func (method) Recognize(rq *engine.Request) string {
 	return r.name
 }
 
+// ResolveRole implements engine.RoleResolver.
+func (method) ResolveRole(rq *engine.Request) string {
+	id := strings.TrimSpace(rq.Text("role_id"))
+	if len(id) > lockout.MaxAlias {
+		return ""
+	}
+	r, err := findByRoleID(rq, id)
+	if err != nil || r == dummyRole {
+		return ""
+	}
+	return r.name
+}
+
 // loginResponse builds the login. Token CIDRs of the secret ID override those of the role.
 func (r *role) loginResponse(s *secretEntry, generated bool) (*engine.Response, error) {
 	params := r.TokenParams

@@ -56,39 +56,56 @@ type authResult struct {
 	ocspErr error
 }
 
-// authenticate verifies the client's certificate and finds the entry that matches it. If name is
-// not empty, only that entry can match. The TLS handshake has already proven that the client holds
-// the private key.
+// authenticate verifies the client's certificate and its revocation status, and finds the entry that
+// matches it. If name is not empty, only that entry can match.
 func (m method) authenticate(ctx context.Context, rq *engine.Request, name string) (*authResult, error) {
-	switch {
-	case rq.Client.TLS == nil:
-		return nil, errNoTLS
-	case len(rq.Client.TLS.PeerCertificates) == 0:
-		return nil, errNoCertificate
-	}
-	all, err := loadTrustStore(rq.Storage)
+	e, chains, err := matchEntry(rq, name)
 	if err != nil {
 		return nil, err
 	}
 	sent := rq.Client.TLS.PeerCertificates
-	chains, err := all.chains(sent, rq.Now.Time())
-	switch {
-	case errors.As(err, new(x509.UnknownAuthorityError)): // its text would reveal the trusted CAs
-		return nil, errUntrusted
-	case err != nil:
-		return nil, engine.Invalid("failed to verify client's certificate: %v", err)
-	}
-	chains = withoutRevoked(rq.Storage, chains)
-	i := slices.IndexFunc(all.entries, func(t *trustedEntry) bool { return (name == "" || name == t.name) && t.matches(chains) })
-	if i < 0 {
-		return nil, errNoMatch
-	}
-	e := all.entries[i].entry
 	ocspErr, err := m.checkOCSP(ctx, e, chains, sent, rq.Now.Time())
 	if err != nil {
 		return nil, err
 	}
 	return &authResult{e, sent[0], ocspErr}, nil
+}
+
+// ResolveRole implements engine.RoleResolver. The role is the entry that matches the certificate.
+func (method) ResolveRole(rq *engine.Request) string {
+	e, _, err := matchEntry(rq, nameOf(rq))
+	if err != nil {
+		return ""
+	}
+	return e.name
+}
+
+// matchEntry is authenticate without OCSP. The TLS handshake has already proven that the client
+// holds the private key.
+func matchEntry(rq *engine.Request, name string) (*entry, [][]*x509.Certificate, error) {
+	switch {
+	case rq.Client.TLS == nil:
+		return nil, nil, errNoTLS
+	case len(rq.Client.TLS.PeerCertificates) == 0:
+		return nil, nil, errNoCertificate
+	}
+	all, err := loadTrustStore(rq.Storage)
+	if err != nil {
+		return nil, nil, err
+	}
+	chains, err := all.chains(rq.Client.TLS.PeerCertificates, rq.Now.Time())
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)): // its text would reveal the trusted CAs
+		return nil, nil, errUntrusted
+	case err != nil:
+		return nil, nil, engine.Invalid("failed to verify client's certificate: %v", err)
+	}
+	chains = withoutRevoked(rq.Storage, chains)
+	i := slices.IndexFunc(all.entries, func(t *trustedEntry) bool { return (name == "" || name == t.name) && t.matches(chains) })
+	if i < 0 {
+		return nil, nil, errNoMatch
+	}
+	return all.entries[i].entry, chains, nil
 }
 
 // aliasOf returns the name of the certificate's holder. It falls back to the SANs and then to the

@@ -57,6 +57,15 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 
 var errNoRole = engine.Invalid("missing role")
 
+// ResolveRole implements engine.RoleResolver. An OIDC login counts for its role when it starts.
+func (*method) ResolveRole(rq *engine.Request) string {
+	c, _ := loadConfig(rq) // the login reports an error
+	if c == nil || rq.Path == "oidc/callback" {
+		return ""
+	}
+	return requestedRole(rq, c)
+}
+
 // requestedRole returns the role name of the request, or else the default role, which may be empty.
 func requestedRole(rq *engine.Request, c *config) string {
 	if name := rq.Text("role"); name != "" {

@@ -39,6 +39,9 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	return m.loginWithRole(ctx, rq, c, name, text, tokenClaims)
 }
 
+// ResolveRole implements engine.RoleResolver.
+func (*method) ResolveRole(rq *engine.Request) string { return rq.Text("role") }
+
 // loginWithRole reviews a parsed token and checks its service account against the named role.
 func (m *method) loginWithRole(ctx context.Context, rq *engine.Request, c *config, name, text string, tokenClaims *claims) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, name)

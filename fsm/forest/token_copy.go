@@ -67,6 +67,10 @@ func (c *TokenCopy) Accessor() token.Accessor { return c.accessor.accessor() }
 // Parent returns the accessor of the token's parent, "" for an orphan.
 func (c *TokenCopy) Parent() token.Accessor { return c.parent.accessor() }
 
+// SameProperties reports whether two tokens have the same policies, role, entity, metadata and
+// other immutable fields.
+func (c *TokenCopy) SameProperties(other *TokenCopy) bool { return c.properties == other.properties }
+
 // Record decodes the token. The copy has no hashes: Hash is zero, and Parent only tells whether
 // there is a parent.
 func (c *TokenCopy) Record() (rec token.Record) {

@@ -284,6 +284,15 @@ const (
 	AdoptionGainsPolicy  Reason = 1267
 )
 
+// Quotas.
+const (
+	QuotaUnsupported   Reason = 1350
+	InvalidQuota       Reason = 1351
+	QuotaScopeTaken    Reason = 1352
+	TooManyQuotas      Reason = 1353
+	InvalidExemptPaths Reason = 1354
+)
+
 // Multi-factor authentication.
 const (
 	MFAUnsupported              Reason = 1200

@@ -268,6 +268,12 @@ var texts = map[Reason]string{
 	AdoptedEntityMissing: "the entity of the token does not exist here: run grove migrate again",
 	AdoptionGainsPolicy:  "the entity of the token has the policy %q here, but not at the old server",
 
+	QuotaUnsupported:   "quotas need cluster version %d: finish the upgrade of all servers first",
+	InvalidQuota:       "the quota has an invalid field, or its mount does not exist",
+	QuotaScopeTaken:    "quota rule with similar properties exists under the name %q",
+	TooManyQuotas:      "there are %d quotas of this type: delete one first",
+	InvalidExemptPaths: "a list of exempt paths may have %d entries of 1 to %d bytes",
+
 	MFAUnsupported:              "multi-factor authentication needs cluster version %d: finish the upgrade of all servers first",
 	MFAChoice:                   "%s must be one of %s",
 	MFARange:                    "%s must be between %s and %s",

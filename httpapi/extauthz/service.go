@@ -104,7 +104,7 @@ func (w *response) Write(b []byte) (int, error) { return w.body.Write(b) }
 
 // approval sets the configured X-Grove-* headers, and removes all others that the client has sent.
 func (w *response) approval(sent http.Header) *authv3.CheckResponse {
-	ok := &authv3.OkHttpResponse{Headers: w.headerOptions(gatewayapi.IsGroveHeader)}
+	ok := &authv3.OkHttpResponse{Headers: w.headerOptions(gatewayapi.IsGroveHeader), ResponseHeadersToAdd: w.headerOptions(isRateHeader)}
 	for name := range sent {
 		if gatewayapi.IsGroveHeader(name) && w.header[name] == nil {
 			ok.HeadersToRemove = append(ok.HeadersToRemove, strings.ToLower(name))
@@ -117,6 +117,9 @@ func (w *response) approval(sent http.Header) *authv3.CheckResponse {
 // denialHeaders are the headers of a denial that reach the client.
 var denialHeaders = []string{"Cache-Control", "Content-Type", "Retry-After", "Www-Authenticate"}
 
+// isRateHeader reports whether a header describes a rate limit. These reach the client, too.
+func isRateHeader(name string) bool { return strings.HasPrefix(name, "X-Ratelimit-") }
+
 func (w *response) denial() *authv3.CheckResponse {
 	code := codes.PermissionDenied
 	if w.status == http.StatusUnauthorized {
@@ -124,7 +127,7 @@ func (w *response) denial() *authv3.CheckResponse {
 	}
 	denied := &authv3.DeniedHttpResponse{
 		Status: &typev3.HttpStatus{Code: typev3.StatusCode(w.status)}, Body: w.body.String(),
-		Headers: w.headerOptions(func(name string) bool { return slices.Contains(denialHeaders, name) }),
+		Headers: w.headerOptions(func(name string) bool { return slices.Contains(denialHeaders, name) || isRateHeader(name) }),
 	}
 	return &authv3.CheckResponse{Status: status.New(code, "").Proto(), HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: denied}}
 }

@@ -30,6 +30,8 @@ const (
 	MFASecrets
 	MFALockouts
 	MFALogins
+	RateQuotaRefusals
+	RateQuotaOverflows
 	RaftLeader
 	RaftTerm
 	RaftCommitIndex
@@ -279,6 +281,15 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_backup_schedule_age_seconds", Type: Gauge, Labels: []string{"schedule"},
 		Help:    "Time since the last verified snapshot of a schedule began.",
 		Details: "It is absent before the first one. Alert when it exceeds twice the interval.",
+	},
+	RateQuotaRefusals: {
+		Name: "grove_rate_quota_refusals_total", Type: Counter, Labels: []string{"quota"},
+		Help: "Requests to this node that a rate limit quota has refused.",
+	},
+	RateQuotaOverflows: {
+		Name: "grove_rate_quota_overflows_total", Type: Counter,
+		Help:    "Counts of rate limit quotas for which this node had no lasting place.",
+		Details: "While it rises, some new clients are limited less exactly. Shorter intervals free the places sooner.",
 	},
 	ScheduleFailures: {
 		Name: "grove_backup_schedule_failures", Type: Gauge, Labels: []string{"schedule"},

@@ -24,3 +24,16 @@ func MayRecognize(rq *request.Context) bool {
 	_, ok := rq.Mount.Engine.Method.(engine.Recognizer)
 	return ok
 }
+
+// LoginRole returns the role that a login asks for, or "" if its method has no roles. rq.Fields
+// must be decoded.
+func LoginRole(rq *request.Context) string {
+	r, ok := rq.Mount.Engine.Method.(engine.RoleResolver)
+	if !ok {
+		return ""
+	}
+	// The copy has a transaction of its own, so that its reads cannot make the login stale.
+	call := *engineRequest(rq)
+	call.Storage = engine.NewTx(rq.Mount.Storage)
+	return r.ResolveRole(&call)
+}

@@ -46,7 +46,7 @@ func WriteError(w http.ResponseWriter, rq *request.Context, err error) int {
 		h.Set("WWW-Authenticate", `Bearer realm="grove", error="`+code+`"`)
 	case status == http.StatusMethodNotAllowed:
 		h.Set("Allow", http.MethodPost)
-	case code == "temporarily_unavailable":
+	case code == "temporarily_unavailable" && h.Get("Retry-After") == "":
 		h.Set("Retry-After", "1")
 	}
 	description := strings.TrimSpace(notInDescription.ReplaceAllString(apierror.From(err).Error(), ""))

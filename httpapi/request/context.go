@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -82,6 +83,7 @@ type State struct {
 	Epoch      uint64
 	Version    revokedpath.Version
 	AuditTable *table.Table
+	RateTable  *quota.RateTable // nil without rate limit quotas
 	// BarrierPassed reports that the replica has passed a read barrier since the request arrived.
 	BarrierPassed bool
 	// Staleness is the maximum age of the state that served a stale read, and -1 otherwise.
@@ -100,6 +102,9 @@ type Outcome struct {
 	IgnoredFields    []string   // unknown to the operation
 	OverriddenFields []string   // replaced by path variables
 	MFA              *audit.MFA // nil unless the request belongs to a login with a second factor
+
+	// RateLimited reports that a rate limit quota has refused the request, which is not charged.
+	RateLimited bool
 
 	requestID   string           // generated on first use
 	pendingWrap *wrappedResponse // waits to be stored by the next command
@@ -120,9 +125,10 @@ func (rq *Context) ID() string {
 	return o.requestID
 }
 
-// ReadClock updates State.Now and State.Identity from m.
+// ReadClock updates State.Now, State.Identity and State.RateTable from m.
 func (rq *Context) ReadClock(m *fsm.Machine) {
 	rq.State.Identity, rq.State.Now = m.Identity(), m.Now(rq.Node.LocalInstant())
+	rq.State.RateTable = m.RateTable()
 }
 
 // Barrier waits until the local replica has applied every write that was committed before the call.

@@ -60,3 +60,19 @@ func (rq *Context) FindAccessor() (token.Record, error) {
 	}
 	return rec, nil
 }
+
+// ParentAccessor returns the accessor of the parent of the token id, whose record is rec, or "".
+func (rq *Context) ParentAccessor(rec *token.Record, id token.ID) (parent token.Accessor) {
+	if rec.Type == token.Batch {
+		if b, _ := rq.Node.openBatch(id); b != nil { // the request has opened it before
+			parent = b.Parent
+		}
+		return parent
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if chain := m.Tokens().Chain(rec.Accessor, 1); len(chain) > 0 {
+			parent = chain[0].Parent()
+		}
+	})
+	return parent
+}

@@ -89,7 +89,7 @@ func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEng
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
 	c.api.CertificateEnds = in.certificateEnds
 	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
-	c.api.Seals, c.api.Admission = in.node, in.node
+	c.api.Seals, c.api.Admission, c.api.Peers = in.node, in.node, in.node
 	if keeper := c.cluster.Seal; keeper != nil {
 		c.api.SealRootKey = func(key []byte) ([]byte, error) { return keeper.SealFile(RootKeyPurpose, key) }
 	}

@@ -1,0 +1,70 @@
+// Package quota defines the quotas of a cluster, and finds the one that applies to a request.
+//
+// Contract: of the quotas of one type, no two have the same Scope, and only the most specific one
+// applies to a request. The package holds definitions only. The counts of rate limits are not
+// replicated state; package httpapi/limit keeps them.
+package quota
+
+import (
+	"strings"
+	"unicode"
+)
+
+// The types of quotas, as the API names them.
+const (
+	RateLimit  = "rate-limit"
+	LeaseCount = "lease-count"
+)
+
+// Bounds of the quotas of one type.
+const (
+	MaxQuotas = 4096
+	MaxName   = 128
+	MaxPath   = 1024 // of a suffix, a role and an exempt path
+)
+
+// Applications takes the place of a mount for the paths that gateways and services check.
+const Applications = "app/"
+
+// Scope selects the requests to which a quota applies. The zero Scope is global. The CBOR keys are
+// on disk: never reuse one.
+type Scope struct {
+	// Mount is the path of a mount with its final slash, a built-in one, or Applications.
+	Mount string `cbor:"1,keyasint,omitempty"`
+	// Suffix is one path below Mount without a final slash, or a prefix that ends with "*".
+	Suffix string `cbor:"2,keyasint,omitempty"`
+	// Role is a role of the login method at Mount. It excludes a Suffix.
+	Role string `cbor:"3,keyasint,omitempty"`
+}
+
+// Path returns the path of the scope as the API shows it, "" for the global scope.
+func (s Scope) Path() string { return s.Mount + s.Suffix }
+
+// Global reports whether the scope covers all requests.
+func (s Scope) Global() bool { return s.Mount == "" }
+
+// Valid reports whether the parts of the scope fit together and are within their bounds.
+func (s Scope) Valid() bool {
+	if s.Global() {
+		return s == Scope{}
+	}
+	return strings.HasSuffix(s.Mount, "/") && !strings.HasSuffix(s.Suffix, "/") && (s.Suffix == "" || s.Role == "") &&
+		max(len(s.Mount), len(s.Suffix), len(s.Role)) <= MaxPath
+}
+
+// Same reports whether two scopes select the same requests.
+func (s Scope) Same(other Scope) bool { return s.normalized() == other.normalized() }
+
+// normalized drops the letter case of roles, which login methods ignore, and of the paths of
+// applications, which their servers may ignore.
+func (s Scope) normalized() Scope {
+	if s.Mount == Applications {
+		s.Suffix = foldCase(s.Suffix)
+	}
+	s.Role = foldCase(s.Role)
+	return s
+}
+
+func foldCase(text string) string {
+	return strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, text)
+}

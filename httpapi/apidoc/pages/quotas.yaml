@@ -1,0 +1,84 @@
+title: Quotas
+summary: Limit the rate of requests, and the number of tokens and leases.
+intro: |
+  The [guide to quotas](../quotas.md) explains which quota applies to a request, and how exact the
+  limits are in a cluster.
+objects:
+  rate limit quota:
+    type: (string) Always `rate-limit`.
+    name: (string) The name of the quota.
+    path: (string) The path. A whole mount ends with a slash, and a global quota has an empty text.
+    role: (string) The role of a login method, or an empty text.
+    inheritable: (boolean) True for a global quota.
+    rate: (number) The requests that each group may make in an interval.
+    interval: (seconds) The length of an interval.
+    block_interval: (seconds) How long a group is refused after it has exceeded the rate.
+    group_by: (string) Which requests count together.
+    secondary_rate: (number) The rate of the requests without a holder; 0 for `ip` and `none`.
+    meta_key: (string; optional) The metadata key of `meta_then_ip` and `meta_then_none`.
+routes:
+  - route: POST sys/quotas/rate-limit/{name}
+    summary: Creates or changes a rate limit quota.
+    description: A write with `path` replaces the quota, and omitted parameters get their defaults. A
+      write without `path` changes only the parameters that it names. Every write starts the counts
+      over.
+    parameters:
+      name: (example shop) The name of the quota.
+      type: (compat) Has no effect.
+      path: A mount, a path below one, or a path below `app/` for the checks of gateways. A final `*`
+        makes it a prefix. A new quota without a path is global.
+      role: Limits only the logins with this role at the login method in `path`. AppRole, JWT, OIDC,
+        Kubernetes and certificates have roles.
+      inheritable: (compat) Must be true for a global quota, and false for any other.
+      rate: (required; type number) The requests that each group may make in an interval. A fraction
+        is rounded, and at least one request is admitted.
+      interval: (default 1s) The length of an interval, at most 366 days.
+      block_interval: How long a group is refused after it has exceeded the rate.
+      group_by: (default ip) Which requests count together. `ip` groups by the client's address, and
+        `none` makes one group. `entity_then_ip`, `token_then_ip`, `tree_then_ip` and `meta_then_ip`
+        group by a holder, and the requests without one by address. With `_then_none` instead, those
+        make one group.
+      secondary_rate: (type number) The rate of the requests without a holder. It is `rate` by default.
+      meta_key: The metadata key of `meta_then_ip` and `meta_then_none`.
+    errors:
+      400: No mount serves the path, or another quota has the same path and role.
+    example: {path: app/shop/*, rate: 600, interval: 1m, group_by: meta_then_ip, meta_key: customer}
+
+  - route: GET sys/quotas/rate-limit/{name}
+    summary: Describes a rate limit quota.
+    parameters:
+      name: (example shop) The name of the quota.
+    data:
+      +: rate limit quota
+
+  - route: LIST sys/quotas/rate-limit
+    summary: Lists the rate limit quotas.
+    data:
+      keys: (list of string) The names.
+      key_info: (map of rate limit quota) The quotas that the caller may read, by name.
+
+  - route: DELETE sys/quotas/rate-limit/{name}
+    summary: Deletes a rate limit quota.
+    parameters:
+      name: (example shop) The name of the quota.
+
+  - route: POST sys/quotas/config
+    summary: Changes the settings of all rate limit quotas.
+    description: Omitted parameters keep their values.
+    parameters:
+      enable_rate_limit_audit_logging: Writes audit records for the requests that a rate limit refuses.
+      enable_rate_limit_response_headers: Adds `X-Ratelimit-Limit`, `X-Ratelimit-Remaining` and
+        `X-Ratelimit-Reset` to the response of every request that a rate limit counts.
+      rate_limit_exempt_paths: Prefixes of the paths that no rate limit counts. An entry that starts with
+        `!` is an exception, and the longest matching entry decides. The list replaces the default one,
+        which has `sys/health`.
+      absolute_rate_limit_exempt_paths: A second list with the same effect.
+    example: {enable_rate_limit_response_headers: true}
+
+  - route: GET sys/quotas/config
+    summary: Shows the settings of all rate limit quotas.
+    data:
+      enable_rate_limit_audit_logging: (boolean) Whether refused requests get audit records.
+      enable_rate_limit_response_headers: (boolean) Whether responses describe the limit.
+      rate_limit_exempt_paths: (list of string) Prefixes of the paths that no rate limit counts.
+      absolute_rate_limit_exempt_paths: (list of string) Further such prefixes.

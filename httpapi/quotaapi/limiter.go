@@ -1,0 +1,179 @@
+package quotaapi
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/quota"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// Peers exchanges the counts of rate limits with the other nodes.
+type Peers interface {
+	// ShareRateCounts sends the result of collect to the other nodes after each signal of pending,
+	// and passes their messages to merge. It returns at once.
+	ShareRateCounts(pending <-chan struct{}, collect func() []byte, merge func([]byte) error)
+}
+
+// Limiter enforces the rate limit quotas on one node. It is safe for concurrent use.
+type Limiter struct {
+	node    *request.Node
+	windows *limit.Windows
+	holders *holderFinder
+
+	mu       sync.Mutex
+	refusals map[string]uint64 // by the name of the quota
+}
+
+// NewLimiter returns the limiter of a node. peers may be nil.
+func NewLimiter(node *request.Node, peers Peers) *Limiter {
+	l := &Limiter{node: node, holders: newHolderFinder(node), refusals: map[string]uint64{}}
+	l.windows = limit.NewWindows(node.Now, func() func(uint64) bool {
+		var t *quota.RateTable
+		node.Store.View(func(m *fsm.Machine) { t = m.RateTable() })
+		return t.Has
+	})
+	if peers != nil {
+		peers.ShareRateCounts(l.windows.Pending(), l.windows.Collect, l.windows.Merge)
+	}
+	return l
+}
+
+// Request holds the properties of a request that select its quotas and its group.
+type Request struct {
+	Path, Role string
+	// Applications are the external paths of an authorization check. Each of their quotas counts the
+	// check once. The quota of Path stands in for those that have none.
+	Applications []string
+	// Authenticated reports that the caller is valid for this client, whatever it may do.
+	Authenticated bool
+	// Client is the address for which a gateway asks, or zero. See limit.AddressID.
+	Client        netip.Addr
+	ClientTrusted bool
+	// MayRetry reports that the pipeline can pass a read barrier and ask again. Like any refusal,
+	// that of a quota is then final only after the barrier, because the quota may be gone.
+	MayRetry bool
+}
+
+// match is a quota with the path to which it applies.
+type match struct {
+	rule *quota.RateRule
+	path string
+}
+
+// appendMatches appends the distinct quotas of r.
+func (r *Request) appendMatches(matches []match, t *quota.RateTable) []match {
+	own := t.Find(r.Path, r.Role)
+	if own != nil && t.Config.Exempts(r.Path) {
+		own = nil
+	}
+	if own != nil && len(r.Applications) == 0 {
+		return append(matches, match{own, r.Path})
+	}
+	for _, path := range r.Applications {
+		rule := t.FindInMount(path, "")
+		if rule == nil {
+			rule = own
+		}
+		if rule != nil && !t.Config.Exempts(path) && !slices.ContainsFunc(matches, func(m match) bool { return m.rule == rule }) {
+			matches = append(matches, match{rule, path})
+		}
+	}
+	return matches
+}
+
+// Count counts a request against its quotas in rq.State.RateTable, and reports whether it had any
+// and was admitted. The error is a 429, or apierror.ErrStale if r.MayRetry is set.
+func (l *Limiter) Count(rq *request.Context, r *Request) (counted bool, err error) {
+	var buffer [2]match
+	var tightest limit.Verdict
+	var tightestLimit uint64
+	for _, m := range r.appendMatches(buffer[:0], rq.State.RateTable) {
+		group, allowance := l.groupOf(rq, r, m.rule)
+		v := l.windows.Take(group, allowance)
+		switch {
+		case !v.Allowed && r.MayRetry && !rq.State.BarrierPassed:
+			return false, apierror.ErrStale
+		case !v.Allowed:
+			setHeaders(rq, allowance.Requests, v)
+			return false, l.refuse(rq, m)
+		case !counted || v.Remaining < tightest.Remaining:
+			counted, tightest, tightestLimit = true, v, allowance.Requests
+		}
+	}
+	if counted {
+		setHeaders(rq, tightestLimit, tightest)
+	}
+	return counted, nil
+}
+
+// groupOf returns the group of a request under a quota, and the allowance of that group.
+func (l *Limiter) groupOf(rq *request.Context, r *Request, rule *quota.RateRule) (limit.Group, limit.Allowance) {
+	g, a := limit.Group{Quota: rule.ID}, limit.Allowance{Requests: rule.Limit, Interval: rule.Interval, Block: rule.Block}
+	if rule.Holder != "" && r.Authenticated {
+		if g.ID = l.holders.find(rq, &rq.Caller, rq.Input.Token, rule); g.ID != noHolder {
+			return g, a
+		}
+	}
+	if a.Requests = rule.OtherLimit; rule.GroupBy.UsesAddress() {
+		g.ID, g.ByAddress = limit.AddressID(rq.Input.HTTP.RemoteAddr, r.Client, r.ClientTrusted), true
+	}
+	return g, a
+}
+
+func (l *Limiter) refuse(rq *request.Context, m match) error {
+	l.mu.Lock()
+	l.refusals[m.rule.Name]++
+	l.mu.Unlock()
+	rq.Outcome.RateLimited, rq.Auth.Decision.Allowed = true, false
+	if rq.State.RateTable.Config.Audit {
+		rq.Warn("refused by the rate limit quota %q", m.rule.Name) // an error sends no warnings to the client
+	}
+	return apierror.New(http.StatusTooManyRequests, fmt.Sprintf("request path %q: rate limit quota exceeded", m.path))
+}
+
+// setHeaders describes a verdict to the client.
+//
+// Vault's clients sleep for the whole Retry-After and then report only their own timeout. So they
+// get that header only where Vault sends it too. They identify themselves with X-Vault-Request.
+func setHeaders(rq *request.Context, requests uint64, v limit.Verdict) {
+	enabled := rq.State.RateTable.Config.Headers
+	if v.Allowed && !enabled {
+		return
+	}
+	h, reset := rq.Input.Writer.Header(), []string{strconv.FormatInt(wholeSeconds(v.Reset), 10)}
+	if enabled {
+		h["X-Ratelimit-Limit"] = []string{strconv.FormatUint(requests, 10)}
+		h["X-Ratelimit-Remaining"] = []string{strconv.FormatUint(v.Remaining, 10)}
+		h["X-Ratelimit-Reset"] = reset
+	}
+	if !v.Allowed && (enabled || rq.Input.HTTP.Header["X-Vault-Request"] == nil) {
+		h["Retry-After"] = reset
+	}
+}
+
+// wholeSeconds rounds up, so that a client that waits for that time is not too early.
+func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
+
+// CollectMetrics yields the refusals of each quota, and forgets those of deleted ones.
+func (l *Limiter) CollectMetrics(yield func(metric.Metric)) {
+	quotas := rateQuotas(l.node).All()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	kept := make(map[string]uint64, len(quotas))
+	for _, q := range quotas {
+		kept[q.Name] = l.refusals[q.Name]
+		yield(metric.Metric{ID: metric.RateQuotaRefusals, LabelValue: q.Name, Value: float64(kept[q.Name])})
+	}
+	l.refusals = kept
+	yield(metric.Metric{ID: metric.RateQuotaOverflows, Value: float64(l.windows.Overflows())})
+}

@@ -1,0 +1,102 @@
+package quotaapi
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/quota"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// scopeFields are the fields of every type of quotas. type has no effect, as in Vault.
+var scopeFields = engine.Fields{"type": engine.Text, "path": engine.Text, "role": engine.Text, "inheritable": engine.Boolean}
+
+// scopeData is the part of a response that every type of quotas has.
+type scopeData struct {
+	Type        string `json:"type"`
+	Name        string `json:"name"`
+	Path        string `json:"path"`
+	Role        string `json:"role"`
+	Inheritable bool   `json:"inheritable"`
+}
+
+func describeScope(kind, name string, s quota.Scope) scopeData {
+	return scopeData{Type: kind, Name: name, Path: s.Path(), Role: s.Role, Inheritable: s.Global()}
+}
+
+var namePattern = regexp.MustCompile(`^\w([\w.-]*\w)?$`)
+
+// readName returns the name for a write.
+func readName(rq *request.Context) (string, error) {
+	name := rq.Fields.Text("name")
+	if len(name) > quota.MaxName || !namePattern.MatchString(name) {
+		return "", apierror.BadRequest("name %.64q: want at most %d letters, digits and underscores, with dashes and dots only inside", name, quota.MaxName)
+	}
+	return name, nil
+}
+
+// readScope returns the scope of a write. old is that of the stored quota. It stays without the
+// field path, and its role stays without the field role unless the path changes.
+func readScope(rq *request.Context, old quota.Scope, hasRoles func(*mount.Mount) bool) (s quota.Scope, err error) {
+	if s = old; rq.Fields.Has("path") {
+		if s, err = scopeOfPath(rq, rq.Fields.Text("path")); err != nil {
+			return s, err
+		}
+	}
+	if s.Path() == old.Path() {
+		s.Role = old.Role
+	}
+	engine.Set(rq.Fields, "role", &s.Role)
+	if s.Role != "" {
+		if err := checkRole(rq, s, hasRoles); err != nil {
+			return s, err
+		}
+	}
+	switch inheritable := rq.Fields.Boolean("inheritable"); {
+	case inheritable && !s.Global():
+		return s, apierror.BadRequest("only namespace quotas can be configured as inheritable")
+	case !inheritable && s.Global() && rq.Fields.Has("inheritable"):
+		return s, apierror.BadRequest("all global quotas must be inheritable")
+	}
+	return s, nil
+}
+
+// scopeOfPath splits a path into its mount and the rest.
+func scopeOfPath(rq *request.Context, path string) (s quota.Scope, err error) {
+	if path = strings.Trim(path, "/"); path == "" {
+		return s, nil
+	}
+	if len(path) > quota.MaxPath || strings.ContainsFunc(path, unicode.IsControl) {
+		return s, apierror.BadRequest("path %.64q: want at most %d bytes without control characters", path, quota.MaxPath)
+	}
+	path += "/"
+	rq.Node.Store.View(func(m *fsm.Machine) { s.Mount = m.QuotaMount(path) })
+	if s.Global() {
+		return s, apierror.BadRequest("invalid mount path %q", path)
+	}
+	s.Suffix = strings.TrimSuffix(path[len(s.Mount):], "/")
+	if fixed := strings.TrimSuffix(s.Suffix, "*"); strings.Contains(fixed, "*") || strings.Contains("/"+fixed+"/", "/+/") {
+		rq.Warn("only a final * is a wildcard in the path of a quota: any other * or + matches only itself")
+	}
+	return s, nil
+}
+
+func checkRole(rq *request.Context, s quota.Scope, hasRoles func(*mount.Mount) bool) error {
+	mt := rq.Node.MountOf(s.Mount)
+	switch {
+	case s.Suffix != "":
+		return apierror.BadRequest("Quotas cannot contain both a path suffix and a role. If a role is provided, path must be a valid auth mount with a concept of roles")
+	case !mt.Auth():
+		return apierror.BadRequest("Mount path %q is not a valid auth method and therefore unsuitable for use with role-based quotas", s.Mount)
+	case !hasRoles(&mt):
+		return apierror.BadRequest("Mount path %q does not support use with role-based quotas", s.Mount)
+	case len(s.Role) > quota.MaxPath || strings.ContainsFunc(s.Role, unicode.IsControl):
+		return apierror.BadRequest("role %.64q: want at most %d bytes without control characters", s.Role, quota.MaxPath)
+	}
+	return nil
+}
