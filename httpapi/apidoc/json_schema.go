@@ -38,6 +38,7 @@ var simpleSchemas = map[string]jsonSchema{
 
 var parameterSchemas = map[ParameterType]jsonSchema{
 	StringParameter: stringSchema, IntegerParameter: simpleSchemas["integer"], BooleanParameter: simpleSchemas["boolean"],
+	NumberParameter:   simpleSchemas["number"],
 	DurationParameter: {Type: "string", Format: "duration"},
 	ListParameter:     {Type: "array", Items: &stringSchema}, ArrayParameter: {Type: "array", Items: &stringSchema},
 	MapParameter: {Type: "object", Additional: &stringSchema}, ObjectParameter: objectSchema,

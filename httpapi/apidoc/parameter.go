@@ -52,6 +52,7 @@ type ParameterType string
 const (
 	StringParameter   ParameterType = "string"
 	IntegerParameter  ParameterType = "integer"
+	NumberParameter   ParameterType = "number"
 	BooleanParameter  ParameterType = "boolean"
 	DurationParameter ParameterType = "duration"
 	ListParameter     ParameterType = "list"

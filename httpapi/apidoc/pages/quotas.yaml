@@ -4,18 +4,20 @@ intro: |
   The [guide to quotas](../quotas.md) explains which quota applies to a request, and how exact the
   limits are in a cluster.
 objects:
-  rate limit quota:
-    type: (string) Always `rate-limit`.
-    name: (string) The name of the quota.
-    path: (string) The path. A whole mount ends with a slash, and a global quota has an empty text.
-    role: (string) The role of a login method, or an empty text.
-    inheritable: (boolean) True for a global quota.
-    rate: (number) The requests that each group may make in an interval.
-    interval: (seconds) The length of an interval.
-    block_interval: (seconds) How long a group is refused after it has exceeded the rate.
-    group_by: (string) Which requests count together.
-    secondary_rate: (number) The rate of the requests without a holder; 0 for `ip` and `none`.
-    meta_key: (string; optional) The metadata key of `meta_then_ip` and `meta_then_none`.
+  - name: rate_quota
+    summary: A rate limit quota.
+    fields:
+      type: (string) Always `rate-limit`.
+      name: (string) The name of the quota.
+      path: (string) The path. A whole mount ends with a slash, and a global quota has an empty text.
+      role: (string) The role of a login method, or an empty text.
+      inheritable: (boolean) True for a global quota.
+      rate: (number) The requests that each group may make in an interval.
+      interval: (seconds) The length of an interval.
+      block_interval: (seconds) How long a group is refused after it has exceeded the rate.
+      group_by: (string) Which requests count together.
+      secondary_rate: (number) The rate of the requests without a holder; 0 for `ip` and `none`.
+      meta_key: (string; optional) The metadata key of `meta_then_ip` and `meta_then_none`.
 routes:
   - route: POST sys/quotas/rate-limit/{name}
     summary: Creates or changes a rate limit quota.
@@ -49,13 +51,13 @@ routes:
     parameters:
       name: (example shop) The name of the quota.
     data:
-      +: rate limit quota
+      +: rate_quota
 
   - route: LIST sys/quotas/rate-limit
     summary: Lists the rate limit quotas.
     data:
       keys: (list of string) The names.
-      key_info: (map of rate limit quota) The quotas that the caller may read, by name.
+      key_info: (map of rate_quota) The quotas that the caller may read, by name.
 
   - route: DELETE sys/quotas/rate-limit/{name}
     summary: Deletes a rate limit quota.

@@ -291,8 +291,8 @@ objects:
       time: (time) The time of that log entry.
       type: (string) One of `token.created`, `token.renewed`, `token.used_up`, `token.revoked`,
         `token.expired`, `token.locked`, `token.unlocked`, `lease.issued`, `lease.renewed`,
-        `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `policy.changed` and
-        `leader.changed`.
+        `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `policy.changed`,
+        `quota.changed` and `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`.
       cause: (string; optional) The reason for which a token or a lease has ended. For
@@ -308,5 +308,7 @@ objects:
       descendants: (boolean; optional) Whether that lock also suspends descendants.
       lease_id: (string; optional) The ID of the lease.
       policy: (string; optional) The name of the policy.
+      quota: (string; optional) The path of the quota below `sys/quotas/`. The `cause` of a change is
+        `written`, `deleted`, or `mount` if its mount was moved or disabled.
       leader: (string; optional) The ID of the new leader.
       term: (integer; optional) The Raft term of the new leader.

@@ -112,6 +112,7 @@ type recentEvent struct {
 	Lease     string `json:"lease_id"`
 
 	Lock, Filter, Prefix, Policy, Leader string
+	Quota                                string
 }
 
 // Tone returns the class of the event's badge.
