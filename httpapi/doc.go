@@ -14,6 +14,7 @@
 //	mounts       requests to mounted auth methods and secrets engines
 //	kvapi        handlers for KV mounts, and the encryption of their values
 //	mfaapi       handlers for identity/mfa and sys/mfa/validate
+//	quotaapi     handlers for sys/quotas, and the enforcement of rate limits
 //	passcode     verification of the second factor of a login
 //	request      Route, and the Context that handlers receive
 //	field, wire  request decoding and response encoding

@@ -1,5 +1,14 @@
--- "http-request lua.grove GATEWAY" asks Grove about a request. It sets txn.grove_status and
--- txn.grove_challenge, and copies Grove's X-Grove-* headers to the request. Needs HAProxy 2.6.
+-- "http-request lua.grove GATEWAY" asks Grove about a request. It sets txn.grove_status and the
+-- variables below, and copies Grove's X-Grove-* headers to the request. Needs HAProxy 2.6.
+
+-- The variables for the headers of Grove's answer that the client receives.
+local variables = {
+  ["www-authenticate"] = "txn.grove_challenge",
+  ["retry-after"] = "txn.grove_retry_after",
+  ["x-ratelimit-limit"] = "txn.grove_rate_limit",
+  ["x-ratelimit-remaining"] = "txn.grove_rate_remaining",
+  ["x-ratelimit-reset"] = "txn.grove_rate_reset",
+}
 
 -- Grove receives the client's headers, except those that describe its connection or its body.
 local omitted = {
@@ -36,8 +45,8 @@ core.register_action("grove", { "http-req" }, function(txn, gateway)
     timeout = 30000,
   })
   for name, values in pairs(answer.headers or {}) do
-    if name == "www-authenticate" then
-      txn:set_var("txn.grove_challenge", values[0])
+    if variables[name] then
+      txn:set_var(variables[name], values[0])
     elseif name:find("^x%-grove%-") then
       txn.http:req_set_header(name, values[0])
     end

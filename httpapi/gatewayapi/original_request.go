@@ -25,7 +25,7 @@ const (
 	EnvoyRefusal = ":refusal"
 )
 
-// forbidden returns a 403. Gateways treat any other status than 200, 401 and 403 as an outage.
+// forbidden returns a 403. Gateways treat any other status than 200, 401, 403 and 429 as an outage.
 func forbidden(format string, args ...any) error {
 	return apierror.New(http.StatusForbidden, fmt.Sprintf(format, args...))
 }

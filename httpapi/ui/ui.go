@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/overview"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/ui/policies"
+	"github.com/tokengrove/grove/httpapi/ui/quotaui"
 	"github.com/tokengrove/grove/httpapi/ui/secrets"
 	"github.com/tokengrove/grove/httpapi/ui/settings"
 	"github.com/tokengrove/grove/httpapi/ui/signin"
@@ -35,6 +36,7 @@ func families() []page.Family {
 		identityui.Family(),
 		policies.Family(),
 		settings.Family(),
+		quotaui.Family(),
 		backups.Family(),
 		migration.Family(),
 		mfaui.Family(),

@@ -142,6 +142,15 @@ func TestExtAuthz(t *testing.T) {
 	e.check(chosenID)
 	e.expect(401, chosenID)
 
+	post(204, "sys/quotas/config", map[string]any{"enable_rate_limit_response_headers": true})
+	post(204, "sys/quotas/rate-limit/one", map[string]any{"path": "app/shop/orders/1", "rate": 1, "interval": "1h"})
+	if h := e.expect(200, envoyMessage(id, "/orders/1")).GetOkResponse().GetResponseHeadersToAdd(); len(h) != 3 {
+		t.Errorf("got %v for the client, want the three headers of the rate limit", h)
+	}
+	if r := e.expect(429, envoyMessage(id, "/orders/1")).String(); !strings.Contains(r, "retry-after") || !strings.Contains(r, "x-ratelimit-reset") {
+		t.Errorf("got %v, want Retry-After and the headers of the rate limit", r)
+	}
+
 	post(204, "auth/token/revoke", map[string]any{"token": id})
 	for _, e := range slices.Backward(envoys) {
 		e.expect(401, envoyMessage(id, "/orders/7"))

@@ -87,6 +87,7 @@ func testGateway(t *testing.T, example, program string) {
 	g.checkBoundTokens()
 	g.checkThreeUses()
 	g.checkRevocation()
+	g.checkRateLimit(example == "# nginx" || example == "# HAProxy")
 	if example != "# Traefik" { // it has no request IDs
 		g.checkLostAnswer()
 	}

@@ -36,6 +36,7 @@ var experiments = []experiment{
 	{"failover", performancePage, measureFailover},
 	{"many-tokens", performancePage, measureManyTokens},
 	{"secrets", performancePage, measureSecrets},
+	{"quotas", performancePage, measureQuotas},
 	{"locks", performancePage, measureLocks},
 	{"identities", performancePage, measureIdentities},
 	{"idle", performancePage, measureIdle},

@@ -50,6 +50,7 @@ func (r *run) compareState() error {
 		r.machine.Check(),
 		r.model.audits.compare(r.machine.Audit()),
 		r.model.mounts.compare(r.machine),
+		r.model.rates.compare(r.machine),
 		r.model.compareSecrets(r.machine),
 		r.model.leases.compare(r.machine, r.model.at),
 		r.model.identities.compare(r.machine.Identities()),

@@ -131,6 +131,9 @@ func (g *generator) plain() fsm.Command {
 	if g.r.IntN(80) == 0 || g.raised && g.r.IntN(8) == 0 {
 		return g.mfaCommand()
 	}
+	if g.r.IntN(200) == 0 || g.raised && g.r.IntN(25) == 0 {
+		return g.rateQuotaCommand()
+	}
 	switch n := g.r.IntN(108); {
 	case n < 4:
 		return g.wrapCommand()

@@ -25,6 +25,7 @@ type model struct {
 	filters    filterModel
 	identities identityModel
 	secrets    secretModel
+	rates      rateQuotaModel
 	mfa        mfaModel
 }
 
@@ -104,6 +105,9 @@ func (m *model) stale(c fsm.Command, caller *modelToken, epoch uint64) bool {
 		return true
 	}
 	if tune, ok := c.(*fsm.TuneMount); ok && m.config.changed["mount "+tune.Mount.Path] > epoch {
+		return true
+	}
+	if put, ok := c.(*fsm.PutRateQuota); ok && m.config.changed["mount "+put.Quota.Scope.Mount] > epoch {
 		return true
 	}
 	if staleCubbyhole(c, caller) || m.config.staleIssue(c, epoch) {
@@ -197,6 +201,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.applyMount(c), nil
 	case *fsm.WriteSecret, *fsm.ChangeSecretVersions, *fsm.DeleteSecret, *fsm.PutSecretMetadata, *fsm.ConfigureSecrets, *fsm.DeleteSecrets, *fsm.CopySecrets:
 		return m.applySecrets(c), nil
+	case *fsm.PutRateQuota, *fsm.DeleteRateQuota:
+		return m.applyRateQuota(c), nil
 	case *fsm.RecordLoginFailure, *fsm.UnlockUser:
 		return m.mounts.applyLockout(c, m.at), nil
 	case *fsm.RevokeByFilter, *fsm.PutLock, *fsm.DeleteLock, *fsm.RecordUses, *fsm.PutNotice, *fsm.RecordNotices, *fsm.DeleteNotice:
@@ -245,6 +251,8 @@ func (m *model) preconditionsHold(c fsm.Command) bool {
 		return len(c.Keys) == len(m.batches.keys)
 	case *fsm.PutWrappedSealKey:
 		return m.batches.wrapsCurrentKey(c.Wrapped)
+	case *fsm.PutRateQuota:
+		return c.Replaces == m.rates.id(c.Quota.Name)
 	case *fsm.PutNotice:
 		return c.Notice.Version == m.filters.notice.Version
 	case *fsm.Unwrap:

@@ -173,6 +173,12 @@ var examples = map[string]string{
 
 	"path-help": "grove path-help auth/token/create",
 
+	"quota config":            "grove quota config enable_rate_limit_response_headers=true",
+	"quota rate-limit delete": "grove quota rate-limit delete shop",
+	"quota rate-limit list":   "grove quota rate-limit list",
+	"quota rate-limit read":   "grove quota rate-limit read shop",
+	"quota rate-limit write":  "grove quota rate-limit write shop path='app/shop/*' rate=600 interval=1m group_by=token_then_ip",
+
 	"policy delete": "grove policy delete ci",
 	"policy fmt":    "grove policy fmt ci.hcl",
 	"policy list":   "grove policy list",

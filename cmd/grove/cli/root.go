@@ -81,6 +81,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 		newTop(env),
 		newLogin(env),
 		newUnwrap(env),
+		newQuota(env),
 		group("token", "Create, find, renew, lock and revoke tokens",
 			newTokenCreate(env),
 			newTokenLookup(env),

@@ -31,6 +31,7 @@ intro: |
   |---|---|---|
   | string | a text | `"web"` |
   | integer | a whole number, or a text with one | `3`, `"3"` |
+  | number | a number that may have a fraction, or a text with one | `2.5`, `"2.5"` |
   | boolean | `true` or `false`, or a text with one of them; the default is `false` unless another is stated | `true`, `"true"` |
   | duration | a number of seconds, a text with the units `s`, `m` and `h`, or a whole number of days | `90`, `"1h30m"`, `"7d"` |
   | list | a list of texts, or one text with commas | `["a", "b"]`, `"a,b"` |

@@ -1,0 +1,126 @@
+// Package quotaui has the pages of quotas: a list of all of them, and a form for each quota and for
+// the settings of rate limits.
+//
+// Contract: the API validates all values. A form sends all its fields, so it stores what it shows.
+package quotaui
+
+import (
+	"embed"
+	"net/http"
+	"net/url"
+
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+//go:embed templates
+var files embed.FS
+
+const (
+	listURL    = "/ui/quotas"
+	quotasPath = "sys/quotas"
+)
+
+var crumbs = []page.Crumb{{Label: "Quotas", URL: listURL}}
+
+// quotaType describes the pages of one type of quotas.
+type quotaType struct {
+	Segment string // below quotasPath and listURL
+	Title   string
+	Noun    string
+	Purpose string // one sentence for an empty list
+	Columns []column
+	Inputs  []input
+}
+
+// column shows a value in the list, after the name and the path.
+type column struct {
+	Title string
+	Text  func(quota fields) string
+}
+
+var types = []*quotaType{
+	rateLimits,
+}
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	f := page.Family{
+		Name: "quotaui", Files: files,
+		Links: []page.Link{{Group: "Access", Label: "Quotas", URL: listURL, Icon: "gauge", Needs: page.Need(rateLimits.path().String()+"/", "list")}},
+		Routes: []page.Route{
+			{Pattern: "GET " + listURL, Handle: showList},
+			{Pattern: "GET " + listURL + "/config", Handle: showConfig},
+			{Pattern: "POST " + listURL + "/config", Handle: saveConfig},
+		},
+	}
+	for _, t := range types {
+		f.Routes = append(f.Routes,
+			page.Route{Pattern: "GET " + t.URL() + "/new", Handle: t.showNew}, page.Route{Pattern: "POST " + t.URL() + "/new", Handle: t.create},
+			page.Route{Pattern: "GET " + t.URL() + "/edit", Handle: t.show}, page.Route{Pattern: "POST " + t.URL() + "/edit", Handle: t.update},
+			page.Route{Pattern: "GET " + t.URL() + "/delete", Handle: t.confirmDeletion}, page.Route{Pattern: "POST " + t.URL() + "/delete", Handle: t.delete},
+		)
+	}
+	return f
+}
+
+// URL starts the addresses of the type's pages.
+func (t *quotaType) URL() string { return listURL + "/" + t.Segment }
+
+func (t *quotaType) path() page.APIPath { return page.Path(quotasPath, t.Segment) }
+
+// table is the list of one type.
+type table struct {
+	Type      *quotaType
+	Listing   catalog.Listing
+	Rows      []row
+	CanCreate bool
+	Err       error // the user may not list this type
+}
+
+type row struct {
+	Name, Path, Role string
+	Cells            []string // nil if the user may not read the quota
+}
+
+func showList(c *page.Context) error {
+	var tables []table
+	total := 0
+	for _, t := range types {
+		tab, err := t.readTable(c)
+		if err != nil {
+			return err
+		}
+		tables, total = append(tables, tab), total+tab.Listing.Total
+	}
+	return c.Render(page.View{Template: "list", Title: "Quotas", Data: map[string]any{
+		"Tables": tables, "Search": c.Query("search"), "Searchable": total > 10, "CanConfigure": c.Can(page.Need(configPath.String(), "read")),
+	}})
+}
+
+func (t *quotaType) readTable(c *page.Context) (table, error) {
+	var list struct {
+		Keys []string
+		Info map[string]fields `json:"key_info"`
+	}
+	tab := table{Type: t, CanCreate: catalog.CanCreate(c, t.path())}
+	switch err := c.Read(t.path(), url.Values{"list": {"true"}}, &list); page.Status(err) {
+	case 0, http.StatusNotFound:
+	case http.StatusForbidden:
+		tab.Err = err
+	default:
+		return tab, err
+	}
+	tab.Listing = catalog.NewListing(c, list.Keys)
+	for _, name := range tab.Listing.Names {
+		r := row{Name: name}
+		if q := list.Info[name]; q != nil {
+			r.Path, r.Role = q.text("path"), q.text("role")
+			for _, col := range t.Columns {
+				r.Cells = append(r.Cells, col.Text(q))
+			}
+		}
+		tab.Rows = append(tab.Rows, r)
+	}
+	return tab, nil
+}
