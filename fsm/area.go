@@ -15,6 +15,7 @@ func (m *Machine) listAreas() []area {
 		&m.revokedPaths,
 		&m.tokens,
 		&m.tokens.locks,
+		&m.tokens.holderLocks,
 		&m.tokens.receipts,
 		&m.tokens.recent,
 		&m.adoptions,

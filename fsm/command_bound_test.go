@@ -80,6 +80,19 @@ func newLargeState(t *testing.T) *largeState {
 	return c
 }
 
+// ownChains adds chains of tokens below the root token, and returns the accessors of their tops.
+func (c *largeState) ownChains(chains, length int) (tops []token.Accessor) {
+	f := &holderFixture{fixture: c.fixture, count: 2*million + int(c.m.tokens.forest.Created())}
+	for range chains {
+		last := f.insert(c.as(c.root).Token, token.Login{})
+		tops = append(tops, last.Accessor)
+		for range length - 1 {
+			last = f.insert(last.Hash, token.Login{})
+		}
+	}
+	return tops
+}
+
 // putManyEntities fills the state with entities, and returns the command that adds one more.
 func (c *largeState) putManyEntities() Command {
 	for _, id := range firstIDs(100_000) {
@@ -171,6 +184,18 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{KindPutLock, func(c *largeState) Command {
 		return &PutLock{Caller: c.as(c.root), Lock: Lock{Name: "l", Filter: `"default" in policies`}}
+	}},
+	{KindRevokeOwn, func(c *largeState) Command {
+		return &RevokeOwn{Caller: c.as(c.root), Targets: c.ownChains(MaxOwnTargets, 8)}
+	}},
+	{KindLockOwn, func(c *largeState) Command {
+		return &LockOwn{Caller: c.as(c.root), Name: "own", Targets: c.ownChains(MaxHolderLocks, MaxOwnTokens/MaxHolderLocks)}
+	}},
+	{KindUnlockOwn, func(c *largeState) Command { return &UnlockOwn{Caller: c.as(c.root), Name: "own"} }},
+	{KindDeleteHolderLocks, func(c *largeState) Command {
+		targets := c.ownChains(1, 1)
+		c.mustApply(&LockOwn{Caller: c.as(c.root), Name: "own", Targets: targets})
+		return &DeleteHolderLocks{Caller: c.as(c.root), Target: targets[0]}
 	}},
 	{KindDeleteLock, func(c *largeState) Command { return &DeleteLock{Caller: c.as(c.root), Name: "l"} }},
 	{KindRecordUses, func(*largeState) Command {

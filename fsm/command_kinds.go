@@ -87,6 +87,11 @@ const (
 	KindDeleteNotice  Kind = 157
 	KindRecordNotices Kind = 158
 
+	KindRevokeOwn         Kind = 360
+	KindLockOwn           Kind = 361
+	KindUnlockOwn         Kind = 362
+	KindDeleteHolderLocks Kind = 363
+
 	KindChargeToken Kind = 160
 
 	KindPutSetting Kind = 165
@@ -223,6 +228,11 @@ var commandTypes = map[Kind]func() Command{
 	KindPutNotice:     func() Command { return new(PutNotice) },
 	KindDeleteNotice:  func() Command { return new(DeleteNotice) },
 	KindRecordNotices: func() Command { return new(RecordNotices) },
+
+	KindRevokeOwn:         func() Command { return new(RevokeOwn) },
+	KindLockOwn:           func() Command { return new(LockOwn) },
+	KindUnlockOwn:         func() Command { return new(UnlockOwn) },
+	KindDeleteHolderLocks: func() Command { return new(DeleteHolderLocks) },
 
 	KindChargeToken: func() Command { return new(ChargeToken) },
 

@@ -69,3 +69,6 @@ func (ts *Tokens) mergeUses(now *Tokens, sameCluster bool) {
 		}
 	}
 }
+
+// TrackedSince returns the time from which uses are recorded; see filter.IdleSince.
+func (ts *Tokens) TrackedSince() token.Instant { return ts.trackedSince }

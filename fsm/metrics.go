@@ -14,6 +14,9 @@ type Metrics struct {
 	// read every token, in the same period. The others had a Preselection.
 	FullScans uint64
 
+	HolderLocks       int    // trees that holders have locked
+	HolderRevocations uint64 // trees that holders have revoked, in the period of Charges
+
 	Entities, Groups int
 }
 
@@ -23,6 +26,7 @@ func (m *Machine) Metrics() Metrics {
 	return Metrics{
 		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t, Restores: m.maintenance.lastRestore.StoreEpoch,
 		Created: m.tokens.forest.Created(), Charges: m.tokens.charges, FullScans: m.tokens.preselections.fullScans,
+		HolderLocks: m.tokens.holderLocks.byToken.Len(), HolderRevocations: m.tokens.holderRevocations,
 		Entities: m.Identities().Len(), Groups: m.Identities().GroupCount(),
 	}
 }

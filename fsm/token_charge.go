@@ -72,7 +72,7 @@ func (ts *Tokens) UsedUp(h token.Hash, now token.Instant) *token.Record {
 	if parent := ts.forest.FindAccessor(u.Parent); u.Parent != "" && (parent == 0 || !ts.forest.Alive(parent, now)) {
 		return nil
 	}
-	if ts.identities.standing(u.Record.Login) != identity.Active {
+	if ts.identities.standing(u.Record.Login) != identity.Active || len(ts.inheritedHolderLocks(u.Parent, now)) > 0 {
 		return nil
 	}
 	if t := ts.detach(&u.Record, u.Parent, now); len(ts.locks.matching(now, t.lockedBy)) > 0 || ts.recent.revokes(t, u.At()) {

@@ -163,6 +163,9 @@ func (ts *Tokens) Locks(now token.Instant) []Lock {
 
 // NextLockDeadline returns the time at which the next lock expires, 0 if none does.
 func (ts *Tokens) NextLockDeadline() (next token.Instant) {
+	if l := ts.holderLocks.nextToExpire(); l != nil {
+		next = l.Until
+	}
 	for _, l := range ts.locks {
 		if next == 0 || l.expired(next) {
 			next = l.Until
@@ -191,7 +194,7 @@ func (l *Lock) eventDetail() *EventDetail {
 
 // TokenStatus is the state of a token that is not part of its record.
 type TokenStatus struct {
-	Locks    []Lock            // that suspend the token, sorted by name
+	Locks    []Lock            // that suspend the token, sorted by name; those of holders come last
 	LastUsed token.Instant     // 0 if no use is recorded
 	Entity   identity.Standing // of the token's entity, or of that of an ancestor
 }
@@ -223,20 +226,21 @@ func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {
 
 func (ts *Tokens) locksOf(ref forest.Ref, now token.Instant) []Lock {
 	if len(ts.locks) == 0 {
-		return nil
+		return ts.withHolderLocks(nil, ref, now)
 	}
 	now = ts.meta.now(now)
 	s := ts.subject(ref, now)
-	return ts.locks.matching(now, func(l *compiledLock) bool { return s.LockedBy(&l.selector) })
+	return ts.withHolderLocks(ts.locks.matching(now, func(l *compiledLock) bool { return s.LockedBy(&l.selector) }), ref, now)
 }
 
 // BatchLocks returns the locks that suspend a batch token.
 func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
+	inherited := ts.inheritedHolderLocks(b.Parent, now)
 	if len(ts.locks) == 0 {
-		return nil
+		return inherited
 	}
 	now = ts.meta.now(now)
-	return ts.locks.matching(now, ts.detach(new(ts.batchRecord(b, token.Hash{})), b.Parent, now).lockedBy)
+	return append(ts.locks.matching(now, ts.detach(new(ts.batchRecord(b, token.Hash{})), b.Parent, now).lockedBy), inherited...)
 }
 
 // WouldLock reports whether the filter of a lock matches batch, or the service token h if batch is
@@ -260,7 +264,7 @@ func (f *Frozen) CountMatches(by *filter.Filter, now token.Instant) (int, error)
 
 // CountLocked returns the number of live service tokens that a lock suspends.
 func (f *Frozen) CountLocked(now token.Instant) (int, error) {
-	if len(frozenOf[lockTable](f)) == 0 {
+	if len(frozenOf[lockTable](f)) == 0 && frozenOf[holderLocks](f).byToken.Len() == 0 {
 		return 0, nil
 	}
 	locked, err := filter.Parse("locked == true")

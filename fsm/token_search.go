@@ -22,6 +22,8 @@ type Search struct {
 	leases *lease.Frozen
 	mounts ordered.Map[mount.Mount]
 	locks  lockTable
+	// holderLocks are the locks on env.LockedTrees.
+	holderLocks holderLocks
 	// identities is nil if env can decide all conditions on owners, and not only those of the locks.
 	identities *identity.Frozen
 	// ancestry caches the tests of locks on ancestors, so that deep trees are walked once.
@@ -36,18 +38,21 @@ type Search struct {
 func (f *Frozen) Search(now token.Instant) *Search {
 	now = max(f.header.At, now)
 	tokens, locks := frozenOf[frozenTokens](f), frozenOf[lockTable](f)
-	return &Search{
+	s := &Search{
 		view: tokens.forest.LiveView(now), index: f.Index(), locks: locks, identities: f.Identities(),
 		leases: frozenOf[frozenLeases](f).table, mounts: frozenOf[frozenMounts](f).mounts,
 		env: forest.Environment{Now: now, TrackedSince: tokens.trackedSince, Locks: locks.selectors(now), Owners: frozenOwners(f.Identities(), nil, locks)},
 	}
+	s.holderLocks = frozenOf[holderLocks](f)
+	s.env.LockedTrees = s.holderLocks.tops(now)
+	return s
 }
 
 // searchInPlace returns a search that is valid until m changes.
 func (m *Machine) searchInPlace() *Search {
 	return &Search{
 		view: m.tokens.forest.LiveView(m.meta.at), index: m.meta.index,
-		leases: m.leases.table.Freeze(), mounts: m.mounts.byPath, locks: m.tokens.locks,
+		leases: m.leases.table.Freeze(), mounts: m.mounts.byPath, locks: m.tokens.locks, holderLocks: m.tokens.holderLocks,
 		env: m.tokens.environment(m.meta.at), find: m.tokens.forest.Find, originalReport: m.meta.version < DialectVersion,
 	}
 }
@@ -112,6 +117,7 @@ func (s *Search) describe(ref forest.Ref) ListedToken {
 		}
 		return s.ancestry[f](ref)
 	}))
+	t.Locks = append(t.Locks, s.holderLockNames(ref)...)
 	return t
 }
 

@@ -18,10 +18,13 @@ type Tokens struct {
 	// trackedSince is the time from which uses are recorded, 0 before FilterVersion.
 	trackedSince  token.Instant
 	locks         lockTable
+	holderLocks   holderLocks
 	receipts      receiptTable
 	recent        recentRevocations
 	charges       uint64 // for monitoring only: a snapshot does not contain it
 	preselections preselections
+	// holderRevocations counts the trees that RevokeOwn has revoked, for monitoring only.
+	holderRevocations uint64
 
 	meta       *metadata
 	audit      *auditState // decides when dead tokens may be removed
@@ -44,7 +47,7 @@ func (ts *Tokens) sweep(*Machine) { ts.preselections.dropExpired(ts.meta.at) }
 
 // environment returns the inputs of a filter that is evaluated at now.
 func (ts *Tokens) environment(now token.Instant) forest.Environment {
-	return forest.Environment{Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.selectors(now), Owners: ts.identities.owners()}
+	return forest.Environment{Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.selectors(now), Owners: ts.identities.owners(), LockedTrees: ts.holderLocks.tops(now)}
 }
 
 // lookup implements Machine.Lookup.

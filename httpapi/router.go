@@ -98,7 +98,7 @@ func New(cfg Config) (http.Handler, error) {
 	ro.kv.Register(&node.Engines, cluster.Metrics)
 	node.Engines.SampleMount, cluster.SecretWaits = cfg.Engines.SampleMount, ro.kv.Waits
 
-	search := &searchapi.API{Events: cfg.Events}
+	search := &searchapi.API{Events: cfg.Events, HolderSlots: limit.NewConcurrency(maxConcurrentLists, maxWaitingDryRuns, maxListWait)}
 	routes := routeTable(cluster, search, migration, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
 	ro.register(routes, cluster.Metrics)

@@ -28,6 +28,7 @@ func (f *Forest) Checks() []func() error {
 		{"accessors", f.checkAccessors},
 		{"trees", f.checkTrees},
 		{"paths", func() error { return f.paths.checkLists(f.nextSeq) }},
+		{"entities", f.owners.check},
 		{"deadlines", f.checkDeadlines},
 		{"creation numbers", f.checkNumbers},
 		{"properties", f.checkProperties},

@@ -47,6 +47,7 @@
 //   - A token is in the deadline heap if and only if it is active and has a deadline.
 //   - A token or path is in the reclaim queue if and only if it was revoked itself.
 //   - Request IDs belong to entries of the reclaim queue.
+//   - An active token with an entity that its parent lacks is in the list of that entity.
 //   - A dead token gets no children.
 //   - Properties and paths exist as long as something refers to them.
 package forest

@@ -28,6 +28,8 @@ type Forest struct {
 	properties propertyTable
 	paths      pathTable
 	index      tokenIndex
+	owners     entityIndex
+	lockHints  lockHints
 	deadlines  deadlines
 	queue      reclaimQueue
 	revoked    revokedSets
@@ -45,6 +47,7 @@ func New() *Forest {
 	f.properties.init()
 	f.paths.init(&f.nodes)
 	f.index.init(&f.nodes, &f.properties)
+	f.owners.init(f)
 	f.queue = reclaimQueue{nodes: &f.nodes, paths: &f.paths}
 	f.deadlines.hashOf = func(r Ref) *token.Hash { return &f.nodes.detail(r).hash }
 	return f
@@ -66,6 +69,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	if parent != 0 {
 		f.nodes.linkChild(parent, r)
 	}
+	f.owners.update(r, firstEntity(rec.Login))
 	return r, nil
 }
 
@@ -123,6 +127,8 @@ func (f *Forest) remove(r Ref) {
 		f.paths.release(path)
 	}
 	f.index.remove(r)
+	f.owners.remove(r)
+	f.lockHints.remove(r)
 	f.revoked.remove(r)
 	f.properties.release(n.properties)
 	f.lastUses.set(r, 0)

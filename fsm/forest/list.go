@@ -53,7 +53,8 @@ type Query struct {
 	Limit      int       // 0 only counts
 }
 
-func (q *Query) compare(a, b Position) int {
+// Compare orders two positions in the direction of the query.
+func (q *Query) Compare(a, b Position) int {
 	if q.Descending {
 		a, b = b, a
 	}
@@ -72,7 +73,7 @@ type ListEntry struct {
 // List returns a page and the number of matches on all pages, in one scan.
 func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, err error) {
 	p := pageBuilder{view: c, query: &q}
-	p.best = smallest[ListEntry]{limit: q.Limit, compare: func(a, b ListEntry) int { return q.compare(a.Position, b.Position) }}
+	p.best = smallest[ListEntry]{limit: q.Limit, compare: func(a, b ListEntry) int { return q.Compare(a.Position, b.Position) }}
 	add := p.addByNumber
 	if q.Sort == filter.DisplayName || q.Sort == filter.Path {
 		add, p.texts = p.addByText, make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
@@ -110,7 +111,7 @@ const (
 )
 
 func (p *pageBuilder) add(r Ref, at Position) {
-	if q := p.query; q.After == nil || q.compare(*q.After, at) < 0 {
+	if q := p.query; q.After == nil || q.Compare(*q.After, at) < 0 {
 		p.best.add(ListEntry{r, at})
 	}
 }
@@ -182,7 +183,7 @@ func (q *Query) rank(a, b Position, tie textRank) textRank {
 	switch {
 	case a.Text == b.Text:
 		return tie
-	case q.compare(a, b) < 0:
+	case q.Compare(a, b) < 0:
 		return outsidePage
 	}
 	return 0

@@ -3,6 +3,7 @@ package forest
 import (
 	"cmp"
 	"hash/fnv"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -17,6 +18,9 @@ type Environment struct {
 	TrackedSince token.Instant // see filter.IdleSince
 	Locks        []*Lock       // that are in force
 	Owners       filter.Owners
+	// LockedTrees yields the tops of the trees that holders have locked. It is nil if there are none.
+	// Only scans read it.
+	LockedTrees iter.Seq[Ref]
 	// IgnoreCost lets a scan in the original dialect continue beyond maxScanCost. Commands must not
 	// set it.
 	IgnoreCost bool

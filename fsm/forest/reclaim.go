@@ -29,6 +29,8 @@ func (f *Forest) reclaimStep() (removed int) {
 		f.nodes.detach(child)
 		if f.nodes.get(r).state != Orphaning {
 			removed += f.removeOrRequeueFirst(child, f.queue.requestOf(r, f.queue.requests.of[l]))
+		} else {
+			f.owners.update(child, f.owners.entityOf(child))
 		}
 		if f.nodes.detail(r).links.child != 0 {
 			return removed

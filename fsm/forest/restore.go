@@ -71,6 +71,7 @@ func (b *Builder) add(row *TokenRow) error {
 	if parent != 0 {
 		b.forest.nodes.linkChild(parent, r)
 	}
+	b.forest.owners.update(r, firstEntity(rec.Login))
 	b.forest.lastUses.set(r, row.LastUsed)
 	b.last = row.Seq
 	if b.forest.Len() == reserveAfter {

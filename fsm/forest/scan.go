@@ -380,6 +380,9 @@ func (m *matcher) compileLocks(env Environment) blockTest {
 	for _, lock := range env.Locks {
 		tests = append(tests, lock.Covered.among, m.compile(lock.Filter, env.withoutLocks()))
 	}
+	if env.LockedTrees != nil {
+		tests = append(tests, m.compileSubtrees(env.LockedTrees))
+	}
 	cache := newResultCache(len(m.view.nodes.pages))
 	m.locked = func(b block, open uint64) uint64 {
 		known, locked := &cache.known[b.first/64], &cache.holds[b.first/64]

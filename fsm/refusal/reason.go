@@ -293,6 +293,17 @@ const (
 	InvalidExemptPaths Reason = 1354
 )
 
+// A holder's own tokens.
+const (
+	OwnTreeUnsupported  Reason = 1450
+	TooManyOwnTargets   Reason = 1451
+	TooManyHolderLocks  Reason = 1452
+	LockedTreesTooLarge Reason = 1453
+	TooManyLocksOfToken Reason = 1454
+	NoOwnLock           Reason = 1455
+	NoHolderLock        Reason = 1456
+)
+
 // Multi-factor authentication.
 const (
 	MFAUnsupported              Reason = 1200

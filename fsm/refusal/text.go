@@ -274,6 +274,14 @@ var texts = map[Reason]string{
 	TooManyQuotas:      "there are %d quotas of this type: delete one first",
 	InvalidExemptPaths: "a list of exempt paths may have %d entries of 1 to %d bytes",
 
+	OwnTreeUnsupported:  "revoking and locking one's own tokens needs cluster version %d: finish the upgrade of all servers first",
+	TooManyOwnTargets:   "one request revokes at most %d of your trees: narrow the filter, or revoke their parent",
+	TooManyHolderLocks:  "a holder may keep %d trees locked: lift a lock, or lock their parent instead",
+	LockedTreesTooLarge: "a holder's lock covers at most %d tokens: lock smaller trees, or revoke them",
+	TooManyLocksOfToken: "one of the tokens already has %d locks of holders, and is suspended by them: lift one first",
+	NoOwnLock:           "none of your tokens with this accessor has a lock that you may lift; lookups name the locks of ancestors and administrators, too",
+	NoHolderLock:        "no holder has attached a lock to a live token with this accessor",
+
 	MFAUnsupported:              "multi-factor authentication needs cluster version %d: finish the upgrade of all servers first",
 	MFAChoice:                   "%s must be one of %s",
 	MFARange:                    "%s must be between %s and %s",

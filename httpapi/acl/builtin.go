@@ -24,8 +24,8 @@ func WrappingPolicy() policy.Policy {
 	}}
 }
 
-// DefaultPolicyText is the text of the built-in default policy. It grants the same rights as
-// Vault's default policy.
+// DefaultPolicyText is the text of the built-in default policy. It grants the rights of Vault's
+// default policy, and the routes for one's own tokens.
 const DefaultPolicyText = `
 # A token may look itself up, renew itself and revoke itself.
 path "auth/token/lookup-self" {
@@ -36,6 +36,11 @@ path "auth/token/renew-self" {
 }
 path "auth/token/revoke-self" {
     capabilities = ["update"]
+}
+
+# It may list, lock and revoke its descendants; after a login, also the tokens of its entity.
+path "sys/grove/own/*" {
+    capabilities = ["read", "update", "delete", "list"]
 }
 
 # It may ask what it is allowed to do.

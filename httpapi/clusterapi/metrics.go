@@ -61,6 +61,8 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	collectMemoryMetrics(n, yield)
 	collectMFAMetrics(n, yield)
 	gauge(metric.Restores, float64(f.Restores))
+	yield(metric.Metric{ID: metric.HolderLocks, Value: float64(f.HolderLocks)})
+	yield(metric.Metric{ID: metric.HolderRevocations, Value: float64(f.HolderRevocations)})
 	yield(metric.Metric{ID: metric.BlockingScans, Value: float64(f.FullScans)})
 	// The registry sorts the metrics, so map order does not matter.
 	for state, n := range revocationsByState(&f) {

@@ -26,6 +26,8 @@ const (
 	AdoptionAttempts
 	AdoptionCheckAge
 	Restores
+	HolderLocks
+	HolderRevocations
 	BlockingScans
 	MFASecrets
 	MFALockouts
@@ -172,6 +174,15 @@ var definitions = [numberOfIDs]Definition{
 	Restores: {
 		Name: "grove_restores", Type: Gauge,
 		Help: "Snapshots that were restored in the history of this state.",
+	},
+	HolderLocks: {
+		Name: "grove_holder_locks", Type: Gauge,
+		Help: "Trees that holders have locked among their own tokens.",
+	},
+	HolderRevocations: {
+		Name: "grove_holder_revocations_total", Type: Counter,
+		Help:    "Trees that holders have revoked among their own tokens.",
+		Details: "It includes those that a starting node has replayed.",
 	},
 	BlockingScans: {
 		Name: "grove_blocking_scans_total", Type: Counter,

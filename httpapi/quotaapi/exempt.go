@@ -9,7 +9,7 @@ import (
 )
 
 // revocations are parts of the patterns of the routes whose updates end or lock credentials.
-var revocations = []string{"/revoke", "/offboard", "/report-leak", "sys/grove/locks/"}
+var revocations = []string{"/revoke", "/offboard", "/report-leak", "sys/grove/locks/", request.OwnPrefix + "locks/"}
 
 // NeverLimited reports whether a permitted request is exempt from rate limits, whatever their
 // configuration says: it manages quotas, or it ends or locks credentials. rt may be nil.

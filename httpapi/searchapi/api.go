@@ -1,7 +1,8 @@
 // Package searchapi serves the routes below sys/grove that select tokens by a filter: lists, bulk
 // revocation, locks, expiry notices and events.
 //
-// Contract: every route requires the sudo capability. No response contains a token ID.
+// Contract: every route requires the sudo capability, except those below sys/grove/own/, which reach
+// only the caller's own tokens and never scan the others. No response contains a token ID.
 package searchapi
 
 import (
@@ -10,12 +11,16 @@ import (
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // API holds the dependencies of the routes.
 type API struct {
 	Events *event.Buffer // nil disables the route of events
+	// HolderSlots limits the concurrent requests for one's own tokens. They share no queue with the
+	// lists of administrators, which holders could otherwise delay.
+	HolderSlots *limit.Concurrency
 }
 
 // Routes returns the routes of this package.
@@ -25,6 +30,7 @@ func (a *API) Routes() []request.Route {
 		a.eventRoutes(),
 		noticeRoutes(),
 		lockRoutes(),
+		a.ownRoutes(),
 	)
 }
 

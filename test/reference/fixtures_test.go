@@ -22,6 +22,7 @@ var fixtures = map[string]func(*lab){
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
 	"kv-folders":     prepareKVFolders,
 	"migration":      prepareMigration,
+	"own-tokens":     prepareOwnTokens,
 	"owners":         prepareOwners,
 	"engine-webhook": func(l *lab) { l.standIns["https://ci.example.com"] = l.receiver(http.StatusOK) },
 }

@@ -56,6 +56,7 @@ func (r *run) compareState() error {
 		r.model.identities.compare(r.machine.Identities()),
 		r.model.compareRefusals(r.machine),
 		r.model.compareMFA(r.machine.MFA()),
+		r.model.compareOwnTokens(r.machine, r.index),
 		r.model.compareBatches(r.machine),
 		r.model.compareFilter(state, filterTexts[int(r.index)%len(filters)]),
 		r.model.compareNotice(state, r.machine.Notices()),

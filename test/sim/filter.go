@@ -198,13 +198,14 @@ func (m *model) locksOf(n *modelToken) (names []string) {
 			}
 		}
 	}
+	names = append(names, m.holderLocksOf(n)...)
 	slices.Sort(names)
 	return names
 }
 
 // inLockedTree reports whether a lock covers n with its descendants.
 func (m *model) inLockedTree(n *modelToken) bool {
-	return slices.ContainsFunc(m.locksOf(n), func(name string) bool { return m.filters.locks[name].Descendants })
+	return m.holderLocksOf(n) != nil || slices.ContainsFunc(m.locksOf(n), func(name string) bool { return m.filters.locks[name].Descendants })
 }
 
 // suspended reports whether a lock on the caller prevents c.
@@ -239,7 +240,7 @@ func (m *model) compareFilter(state *fsm.Frozen, text string) error {
 	}
 	var got, want []string
 	for _, t := range page.Tokens {
-		got = append(got, fmt.Sprint(t.Record.Accessor, t.Locks, t.LastUsed))
+		got = append(got, fmt.Sprint(t.Record.Accessor, slices.Sorted(slices.Values(t.Locks)), t.LastUsed))
 	}
 	for _, n := range m.matching(text, filter.Current) {
 		want = append(want, fmt.Sprint(n.rec.Accessor, m.locksOf(n), n.lastUsed))

@@ -27,6 +27,8 @@ type model struct {
 	secrets    secretModel
 	rates      rateQuotaModel
 	mfa        mfaModel
+
+	holderLocks []modelHolderLock
 }
 
 // stage is the lifecycle stage of the cluster.
@@ -154,6 +156,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 	case *fsm.PutMFAMethod, *fsm.DeleteMFAMethod, *fsm.PutMFAEnforcement, *fsm.DeleteMFAEnforcement, *fsm.AddMFASecret, *fsm.DestroyMFASecret,
 		*fsm.UnlockMFASecret, *fsm.VerifyMFA:
 		return m.applyMFA(c), nil
+	case *fsm.RevokeOwn, *fsm.LockOwn, *fsm.UnlockOwn, *fsm.DeleteHolderLocks:
+		return m.applyOwnCommand(c, caller), nil
 	case *fsm.Offboard:
 		return m.offboard(c), nil
 	case *fsm.PutEntity, *fsm.DeleteEntities, *fsm.PutEntityAlias, *fsm.DeleteEntityAlias,

@@ -21,6 +21,7 @@ type session struct {
 	env    *process.Env
 	client *client.Client
 	print  *output.Printer
+	scope  tokenScope
 
 	nonInteractive bool // never prompt
 	exactValues    bool // key=value arguments are stored as they are, not read as settings
@@ -51,7 +52,7 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 		if err != nil {
 			return err
 		}
-		return do(&session{ctx: cmd.Context(), env: env, client: cl, print: p, nonInteractive: *nonInteractive}, args)
+		return do(&session{ctx: cmd.Context(), env: env, client: cl, print: p, scope: tokenScopeOf(cmd), nonInteractive: *nonInteractive}, args)
 	}
 	return c
 }
@@ -68,11 +69,7 @@ type request struct {
 // do sends a request and prints the response's warnings. If the response is wrapped, the command
 // cannot use its content: do then prints the wrapping token and returns an error with exit code 0.
 func (s *session) do(r request) (*client.Response, error) {
-	var body any
-	if r.body != nil {
-		body = r.body
-	}
-	a, err := s.client.Call(s.ctx, r.method, r.path, r.query, body)
+	a, err := s.call(r)
 	var exit *process.ExitError
 	if errors.As(err, &exit) {
 		return a, process.Exit(exit.Code, fmt.Errorf("error %s: %w", r.action, exit.Err))

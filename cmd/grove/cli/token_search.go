@@ -171,7 +171,7 @@ func (f *revokeFlags) revokeByFilter(s *session, args []string) error {
 
 // confirmRevocation shows a dry run, and returns the number of tokens that the user confirmed.
 func (s *session) confirmRevocation(body map[string]any) (int64, error) {
-	a, err := s.client.DryRun(s.ctx, revokeByFilterPath, body)
+	a, err := s.dryRun(revokeByFilterPath, body)
 	if err != nil {
 		return 0, err
 	}
@@ -197,7 +197,7 @@ func (s *session) confirmRevocation(body map[string]any) (int64, error) {
 
 // printDryRun shows the effect that a request to a revocation endpoint would have.
 func (s *session) printDryRun(path string, body map[string]any) error {
-	a, err := s.client.DryRun(s.ctx, path, body)
+	a, err := s.dryRun(path, body)
 	if err != nil {
 		return err
 	}

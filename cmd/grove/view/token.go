@@ -120,6 +120,7 @@ type Lock struct {
 	Descendants    bool
 	ExpireTime     time.Time `json:"expire_time"`
 	Tokens         int64
+	Accessors      []string // a holder's lock has them instead of a filter
 }
 
 // Locks returns a table of locks, sorted by name.
@@ -127,6 +128,9 @@ func Locks(locks map[string]Lock, now time.Time, width int) []output.Line {
 	var rows [][]string
 	for _, name := range slices.Sorted(maps.Keys(locks)) {
 		l := locks[name]
+		if len(l.Accessors) > 0 {
+			l.Filter, l.Descendants = strings.Join(l.Accessors, ", "), true
+		}
 		if l.Descendants {
 			l.Filter = "(with descendants) " + l.Filter
 		}

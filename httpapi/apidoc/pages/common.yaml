@@ -11,6 +11,7 @@ pages:
   - mfa
   - audit
   - search
+  - own-tokens
   - gateways
   - oauth
   - status

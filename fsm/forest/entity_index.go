@@ -1,0 +1,104 @@
+package forest
+
+import (
+	"fmt"
+	"hash/maphash"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// entityIndex finds the tops of the trees of an entity: the tokens that have the entity and whose
+// parent, if there is one, has another. The tops of an entity are one list, and a hash table leads
+// to its head. The order of a list differs between replicas, so commands must not read it.
+type entityIndex struct {
+	forest *Forest
+	heads  index
+	links  sparseTable[entityLinks]
+}
+
+// entityLinks are zero for a token that is in no list. The head of a list is its own newer token.
+type entityLinks struct{ newer, older Ref }
+
+func (x *entityIndex) init(f *Forest) {
+	x.forest = f
+	x.heads = newIndex(func(i uint32) uint64 { return x.hash(x.entityOf(Ref(i))) })
+}
+
+func (x *entityIndex) entityOf(r Ref) string { return firstEntity(x.forest.Token(r).Login()) }
+
+// firstEntity returns the entity of a token, or that of its creator if it has none.
+func firstEntity(l token.Login) string {
+	for id := range l.Entities {
+		return id
+	}
+	return ""
+}
+
+func (x *entityIndex) hash(entity string) uint64 { return maphash.String(x.forest.index.seed, entity) }
+
+func (x *entityIndex) at(r Ref) entityLinks { return sparseAt(x.links.pages, r) }
+
+func (x *entityIndex) head(entity string) Ref {
+	return Ref(x.heads.find(x.hash(entity), func(i uint32) bool { return x.entityOf(Ref(i)) == entity }))
+}
+
+func (x *entityIndex) isTop(r Ref, entity string) bool {
+	parent := x.forest.nodes.get(r).parent
+	return entity != "" && (parent == 0 || x.entityOf(parent) != entity)
+}
+
+// update adds r, which has the given entity, if r has become a top.
+func (x *entityIndex) update(r Ref, entity string) {
+	if !x.isTop(r, entity) || x.at(r).newer != 0 {
+		return
+	}
+	older := x.head(entity)
+	if older != 0 {
+		x.heads.remove(x.hash(entity), uint32(older))
+		x.links.set(older, entityLinks{r, x.at(older).older})
+	}
+	x.links.set(r, entityLinks{r, older})
+	x.heads.add(x.hash(entity), uint32(r))
+}
+
+// remove takes r out of its list, if it is in one. r must still have its properties.
+func (x *entityIndex) remove(r Ref) {
+	k := x.at(r)
+	if k.newer == 0 {
+		return
+	}
+	x.links.set(r, entityLinks{})
+	if k.newer != r {
+		x.links.set(k.newer, entityLinks{x.at(k.newer).newer, k.older})
+	} else {
+		hash := x.hash(x.entityOf(r))
+		x.heads.remove(hash, uint32(r))
+		if k.newer = k.older; k.older != 0 {
+			x.heads.add(hash, uint32(k.older))
+		}
+	}
+	if k.older != 0 {
+		x.links.set(k.older, entityLinks{k.newer, x.at(k.older).older})
+	}
+}
+
+// check verifies that every active top is in the list of its entity, and that the lists are intact.
+func (x *entityIndex) check() error {
+	heads := 0
+	for r := range x.forest.Walk {
+		k, entity := x.at(r), x.entityOf(r)
+		switch {
+		case k.newer == 0 && x.forest.nodes.get(r).state == Active && x.isTop(r, entity):
+			return fmt.Errorf("token %s is not in the list of its entity", x.forest.Token(r).Hash())
+		case k.newer == 0:
+		case k.newer == r && x.head(entity) == r:
+			heads++
+		case x.at(k.newer).older != r || x.entityOf(k.newer) != entity:
+			return fmt.Errorf("the list of entity %s is broken at token %s", entity, x.forest.Token(r).Hash())
+		}
+	}
+	if heads != x.heads.count {
+		return fmt.Errorf("%d lists, %d heads", heads, x.heads.count)
+	}
+	return nil
+}

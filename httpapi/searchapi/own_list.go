@@ -1,0 +1,164 @@
+package searchapi
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// maxCursorText is the length of the prefix by which a holder's list sorts texts.
+const maxCursorText = 256
+
+// readOwnMatches returns the caller's tokens that match the field "filter", within the tree that
+// another field names.
+func readOwnMatches(rq *request.Context, treeField string) (*ownSet, []*ownToken, error) {
+	f, err := parseOwnFilter(rq)
+	if err != nil {
+		return nil, nil, err
+	}
+	below := token.Accessor(rq.Fields.Text(treeField))
+	s := loadOwnSet(rq, below)
+	if below != "" && len(s.tokens) == 0 {
+		return nil, nil, errUnknownAccessor
+	}
+	s.warnIfIncomplete()
+	matches, err := s.matching(f)
+	return s, matches, err
+}
+
+func listOwnTokens(rq *request.Context) (*wire.Response, error) {
+	order := cmp.Or(rq.Fields.Text("sort"), "created")
+	q, err := decodeOwnQuery(rq, order)
+	if err != nil {
+		return nil, err
+	}
+	s, matches, err := readOwnMatches(rq, "below")
+	if err != nil {
+		return nil, err
+	}
+	page, next := ownPage(matches, q)
+	return &wire.Response{MountType: "system", Data: map[string]any{
+		"tokens": tokenRows(s.describe(page), rq.State.Now), "keys": accessorsOf(page), "count": len(matches),
+		"complete": s.complete, "next": encodeCursor(order, next),
+	}}, nil
+}
+
+func decodeOwnQuery(rq *request.Context, order string) (q forest.Query, err error) {
+	name, descending := strings.CutPrefix(order, "-")
+	field, ok := sortFields[name]
+	if !ok {
+		return q, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path or accessor; a leading - reverses the order", order)
+	}
+	q.Sort, q.Descending = field, descending
+	if q.Limit, err = PageLimit(rq, 0); err != nil {
+		return q, err
+	}
+	q.After, err = decodeCursor(order, rq.Fields.Text("after"))
+	return q, err
+}
+
+// ownPage sorts the matches, and returns one page and the cursor of the next one.
+func ownPage(matches []*ownToken, q forest.Query) (page []*ownToken, next *forest.Position) {
+	page = slices.DeleteFunc(slices.Clone(matches), func(t *ownToken) bool {
+		return q.After != nil && q.Compare(*q.After, t.position(q.Sort)) >= 0
+	})
+	slices.SortFunc(page, func(a, b *ownToken) int { return q.Compare(a.position(q.Sort), b.position(q.Sort)) })
+	if q.Limit > 0 && len(page) > q.Limit {
+		next = new(page[q.Limit-1].position(q.Sort))
+	}
+	return page[:min(len(page), q.Limit)], next
+}
+
+func (t *ownToken) position(sort filter.Field) forest.Position {
+	at := forest.Position{Seq: t.Seq}
+	switch sort {
+	case filter.Expires:
+		at.Number = filter.Expiry(t.End)
+	case filter.LastUsed:
+		at.Number = int64(t.LastUsed)
+	case filter.Accessor:
+		at.Text = string(t.record.Accessor)
+	case filter.DisplayName:
+		at.Text = t.record.DisplayName
+	case filter.Path:
+		at.Text = t.record.Path
+	default:
+		at.Number = int64(t.record.Created)
+	}
+	at.Text = at.Text[:min(len(at.Text), maxCursorText)]
+	return at
+}
+
+func accessorsOf(tokens []*ownToken) []token.Accessor {
+	accessors := make([]token.Accessor, len(tokens))
+	for i, t := range tokens {
+		accessors[i] = t.record.Accessor
+	}
+	return accessors
+}
+
+func readOwnToken(rq *request.Context) (*wire.Response, error) {
+	s := loadOwnSet(rq, token.Accessor(rq.Fields.Text("accessor")))
+	if len(s.tokens) == 0 {
+		return nil, errUnknownAccessor
+	}
+	top, listed := s.tokens[0], s.describe(s.tokens[:1])
+	if parent, own := rq.FindOwnToken(top.Token.Parent()); own {
+		listed[0].Parent = parent.Accessor
+	}
+	for _, l := range s.locksOf(top) {
+		rq.Warn("%s", l.Explain())
+	}
+	return &wire.Response{Data: tokenRows(listed, rq.State.Now)[0], MountType: "system"}, nil
+}
+
+// ownBranch describes a token and the size of its tree, as sys/grove/forest does.
+type ownBranch struct {
+	Accessor     token.Accessor `json:"accessor"`
+	Children     uint64         `json:"children"`
+	CreationTime int64          `json:"creation_time"`
+	DisplayName  string         `json:"display_name"`
+	ExpireTime   *time.Time     `json:"expire_time"`
+	Parent       token.Accessor `json:"parent"` // "" at the top of a listed tree
+	Path         string         `json:"path"`
+	Policies     []string       `json:"policies"`
+	Tokens       int            `json:"tokens"`
+}
+
+func readOwnForest(rq *request.Context) (*wire.Response, error) {
+	limit := int64(50)
+	if rq.Fields.Has("limit") {
+		limit = rq.Fields.Integer("limit")
+	}
+	if limit < 0 || limit > fsm.MaxBranches {
+		return nil, apierror.BadRequest("limit %d: 0 to %d branches can be shown", limit, fsm.MaxBranches)
+	}
+	s, matches, err := readOwnMatches(rq, "accessor")
+	if err != nil {
+		return nil, err
+	}
+	tops, all := s.treesOf(matches)
+	slices.SortStableFunc(all, func(a, b *ownToken) int { return b.size - a.size })
+	branches, listed := []ownBranch{}, map[*ownToken]token.Accessor{}
+	for _, t := range all[:min(len(all), int(limit))] {
+		rec := t.record
+		rec.Deadline, listed[t] = t.End, rec.Accessor
+		d := wire.NewTokenData(&rec, "", rq.State.Now)
+		branches = append(branches, ownBranch{
+			Accessor: d.Accessor, Children: t.children, CreationTime: d.CreationTime, DisplayName: d.DisplayName,
+			ExpireTime: d.ExpireTime, Parent: listed[t.parent], Path: d.Path, Policies: d.Policies, Tokens: t.size,
+		})
+	}
+	return &wire.Response{MountType: "system", Data: map[string]any{
+		"tokens": len(all), "trees": len(tops), "branches": branches, "complete": s.complete, "filter": rq.Fields.Text("filter"),
+	}}, nil
+}

@@ -1,0 +1,81 @@
+package searchapi
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// The bounds of the report of a holder's revocation.
+const (
+	maxOwnReportNames  = 100
+	maxOwnReportSample = 10
+	maxOwnReportLeases = 10_000
+)
+
+func revokeOwnTokens(rq *request.Context) (*wire.Response, error) {
+	sel, err := selectOwnTokens(rq)
+	if err != nil {
+		return nil, err
+	}
+	if len(sel.tops) > fsm.MaxOwnTargets {
+		return nil, apierror.BadRequest("the filter selects %d trees, and one request revokes at most %d: narrow the filter, or revoke their parent", len(sel.tops), fsm.MaxOwnTargets)
+	}
+	c := &fsm.RevokeOwn{Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: accessorsOf(sel.tops)}
+	rs, r, err := commitOwn(rq, showOwnRevocation(rq, &sel), c)
+	rq.Outcome.RevokedTokens = r.Count
+	return rs, err
+}
+
+// showOwnRevocation describes the tokens as they were just before the revocation.
+func showOwnRevocation(rq *request.Context, sel *ownSelection) *wire.Response {
+	byPath, byPolicy := map[string]uint64{}, map[string]uint64{}
+	for _, t := range sel.all {
+		byPath[t.record.Path]++
+		for _, name := range t.record.Policies {
+			byPolicy[name]++
+		}
+	}
+	if max(len(byPath), len(byPolicy)) > maxOwnReportNames {
+		rq.Warn("by_path and by_policy show only the most frequent names")
+	}
+	byEngine, leases := countOwnLeases(rq, sel.all)
+	sample := sel.set.describe(sel.all[:min(len(sel.all), maxOwnReportSample)])
+	return &wire.Response{MountType: "system", Data: map[string]any{
+		"dry_run": rq.Fields.Boolean("dry_run"), "matched": sel.matched, "tokens": len(sel.all),
+		"by_path": mostFrequent(byPath), "by_policy": mostFrequent(byPolicy),
+		"leases": leases, "leases_by_engine": byEngine, "sample": tokenRows(sample, rq.State.Now),
+	}}
+}
+
+func mostFrequent(counts map[string]uint64) map[string]uint64 {
+	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
+	for _, name := range names[min(len(names), maxOwnReportNames):] {
+		delete(counts, name)
+	}
+	return counts
+}
+
+// countOwnLeases counts the leases of the tokens by the path of their mount.
+func countOwnLeases(rq *request.Context, tokens []*ownToken) (byEngine map[string]uint64, total int) {
+	byEngine = map[string]uint64{}
+	for _, t := range tokens {
+		if total == maxOwnReportLeases {
+			rq.Warn("only the first %d leases are counted", total)
+			break
+		}
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			for _, l := range m.Leases().OwnedBy(t.Hash, 0, maxOwnReportLeases-total, rq.State.Now) {
+				mt, _ := m.MountTable().Containing(l.ID)
+				byEngine[mt.Path]++
+				total++
+			}
+		})
+	}
+	return byEngine, total
+}

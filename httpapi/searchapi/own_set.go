@@ -1,0 +1,176 @@
+package searchapi
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// ownSet is a copy of a holder's tokens. Filters run on the copy and not under the replica's lock,
+// and they see no token outside of it: the parent of the caller has no accessor here.
+type ownSet struct {
+	rq           *request.Context
+	holder       fsm.Holder
+	tokens       []*ownToken // oldest first, so a token follows its parent
+	byAccessor   map[token.Accessor]*ownToken
+	complete     bool // false if the holder has more than one request reads
+	trackedSince token.Instant
+}
+
+// ownToken is a token of an ownSet.
+type ownToken struct {
+	forest.Member
+	record   token.Record
+	parent   *ownToken // nil at the top
+	children uint64
+	// The tree of the token has the positions first to first+size-1 in a pre-order of the set.
+	first, size int
+}
+
+func (t *ownToken) isBelow(ancestor *ownToken) bool {
+	return ancestor != nil && ancestor.first < t.first && t.first < ancestor.first+ancestor.size
+}
+
+// loadOwnSet copies the caller's tokens, or the tree of below if it is not empty. The set is empty
+// if below is unknown or foreign.
+func loadOwnSet(rq *request.Context, below token.Accessor) *ownSet {
+	s := &ownSet{rq: rq, holder: rq.Holder(), byAccessor: map[token.Accessor]*ownToken{}}
+	var members []forest.Member
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		members, s.complete = m.Tokens().OwnTokens(s.holder, below, rq.State.Now)
+		s.trackedSince = m.Tokens().TrackedSince()
+	})
+	forest.SortMembers(members)
+	for _, m := range members {
+		t := &ownToken{Member: m, record: m.Token.Record(), parent: s.byAccessor[m.Token.Parent()], size: 1}
+		t.record.Hash = m.Hash
+		s.tokens, s.byAccessor[t.record.Accessor] = append(s.tokens, t), t
+	}
+	s.measureTrees()
+	return s
+}
+
+func (s *ownSet) measureTrees() {
+	for _, t := range slices.Backward(s.tokens) {
+		if t.parent != nil {
+			t.parent.size += t.size
+			t.parent.children++
+		}
+	}
+	next := map[*ownToken]int{} // position of the next child; that of nil is for the next top
+	for _, t := range s.tokens {
+		t.first = next[t.parent]
+		next[t.parent], next[t] = t.first+t.size, t.first+1
+	}
+}
+
+// warnIfIncomplete tells a reader how to reach the remaining tokens.
+func (s *ownSet) warnIfIncomplete() {
+	if !s.complete {
+		s.rq.Warn("You have more tokens than one request reads (at most %d), so this covers only the upper levels. Name a token to read its tree.", fsm.MaxOwnTokens)
+	}
+}
+
+// parseOwnFilter parses the field "filter". Unlike Context.Filter, it does not reveal which entities
+// and groups exist.
+func parseOwnFilter(rq *request.Context) (*filter.Filter, error) {
+	f, err := filter.Parse(rq.Fields.Text("filter"))
+	if err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	return f, nil
+}
+
+// matching returns the tokens that match a filter, oldest first.
+func (s *ownSet) matching(f *filter.Filter) (matches []*ownToken, err error) {
+	owners, readsLocks := &cachedOwners{node: s.rq.Node, results: map[ownerQuestion]bool{}}, f.Uses(filter.Locked)
+	for _, t := range s.tokens {
+		if err := s.rq.Ctx.Err(); err != nil {
+			return nil, apierror.AsUnavailable(err)
+		}
+		subject := filter.Token{
+			Record: &t.record, InheritedDeadline: t.End, LastUsed: t.LastUsed, TrackedSince: s.trackedSince, Owners: owners,
+			HasAncestor: func(a token.Accessor) bool { return t.isBelow(s.byAccessor[a]) },
+			Locked:      readsLocks && len(s.locksOf(t)) > 0,
+		}
+		if t.parent != nil {
+			subject.Ancestors = []token.Accessor{t.parent.record.Accessor}
+		}
+		if f.Match(&subject, s.rq.State.Now) {
+			matches = append(matches, t)
+		}
+	}
+	return matches, nil
+}
+
+// treesOf returns those of the matches that are below no other, and all tokens of their trees.
+func (s *ownSet) treesOf(matches []*ownToken) (tops, all []*ownToken) {
+	covered := map[*ownToken]bool{}
+	for _, t := range matches {
+		covered[t] = true
+	}
+	for _, t := range s.tokens {
+		if covered[t] && !covered[t.parent] {
+			tops = append(tops, t)
+		}
+		if covered[t] || covered[t.parent] {
+			covered[t], all = true, append(all, t)
+		}
+	}
+	return tops, all
+}
+
+func (s *ownSet) locksOf(t *ownToken) (locks []fsm.Lock) {
+	s.rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().Status(t.Hash, s.rq.State.Now).Locks })
+	return locks
+}
+
+// describe returns the tokens as a search of all tokens lists them.
+func (s *ownSet) describe(tokens []*ownToken) []fsm.ListedToken {
+	listed := make([]fsm.ListedToken, len(tokens))
+	for i, t := range tokens {
+		listed[i] = fsm.ListedToken{Record: t.record, Children: t.children, LastUsed: t.LastUsed, Locks: fsm.LockNames(s.locksOf(t))}
+		if t.parent != nil {
+			listed[i].Parent = t.parent.record.Accessor
+		}
+		if t.End != t.record.Deadline {
+			listed[i].EarlierEnd = t.End
+		}
+	}
+	return listed
+}
+
+// cachedOwners implements filter.Owners outside of the replica's lock.
+type cachedOwners struct {
+	node    *request.Node
+	results map[ownerQuestion]bool
+}
+
+type ownerQuestion struct {
+	entity, value string
+	group         bool
+}
+
+func (c *cachedOwners) IsOwner(entity, owner string) bool {
+	return c.answer(ownerQuestion{entity, owner, false})
+}
+
+func (c *cachedOwners) InGroup(entity, group string) bool {
+	return c.answer(ownerQuestion{entity, group, true})
+}
+
+func (c *cachedOwners) answer(q ownerQuestion) bool {
+	result, known := c.results[q]
+	if !known {
+		c.node.Store.View(func(m *fsm.Machine) {
+			result = q.group && m.Owners().InGroup(q.entity, q.value) || !q.group && m.Owners().IsOwner(q.entity, q.value)
+		})
+		c.results[q] = result
+	}
+	return result
+}
