@@ -26,6 +26,9 @@ type applyContext struct {
 	at    token.Instant
 	// caller is the live token that sent the request; 0 for the system.
 	caller forest.Ref
+	// budget is the nearest token budget of the caller, which may be a batch token; 0 for none.
+	budget token.BudgetID
+	paying bool // an enclosing command pays for the request
 }
 
 // Apply applies the log entry at index and returns one Result per item, in the order of the groups.
@@ -110,7 +113,7 @@ func (m *Machine) applyCommand(c Command) Result {
 	return r
 }
 
-// applyEffect is the only caller of the apply method of a command, and the only place that refuses
+// applyEffect is the only way to the apply method of a command, and the only place that refuses
 // growth. The command that fills the budget may exceed it: a full budget thus refuses small and
 // large growth alike, and freeing one object makes room for another of its size.
 func (m *Machine) applyEffect(c Command, x *applyContext) Result {
@@ -120,6 +123,9 @@ func (m *Machine) applyEffect(c Command, x *applyContext) Result {
 		} else if !m.budget.admit(g.growth(m), used) {
 			return m.budget.refuseGrowth(c.Kind() == KindOnce)
 		}
+	}
+	if x.budget != 0 && !x.paying {
+		return m.applyAndSpend(c, x)
 	}
 	return c.apply(m, x)
 }
@@ -145,20 +151,24 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 	if m.readsChanged(c) || isSuspended(c, m.tokens.locksOf(ref, m.meta.at), m.identities.standing(login)) {
 		return nil, &Result{Stale: true}
 	}
-	x.caller = ref
+	x.caller, x.budget = ref, m.tokens.forest.Token(ref).Budget()
 	if !m.tokens.forest.Token(ref).Limited() || traitsOf(c).uncharged {
 		return nil, nil
 	}
-	m.tokens.forest.Token(ref).Charge()
-	m.tokens.charges++
-	rec := m.tokens.forest.Record(ref)
-	return &rec, nil
+	return m.tokens.chargeUse(ref), nil
+}
+
+// chargeUse consumes one use of a limited token and returns its record.
+func (ts *Tokens) chargeUse(ref forest.Ref) *token.Record {
+	ts.forest.Token(ref).Charge()
+	ts.charges++
+	return new(ts.forest.Record(ref))
 }
 
 // refund returns the use to the caller of an unavailable command: it was not applied, and will be
 // sent again. At cluster version 0 the use is lost.
 func (ts *Tokens) refund(caller forest.Ref, r *Result) bool {
-	if ts.meta.version < 1 || r.Code != Unavailable {
+	if ts.meta.version < 1 || !r.retryable() {
 		return false
 	}
 	ts.forest.Token(caller).Refund()

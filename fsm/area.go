@@ -18,6 +18,7 @@ func (m *Machine) listAreas() []area {
 		&m.tokens.holderLocks,
 		&m.tokens.receipts,
 		&m.tokens.recent,
+		&m.tokens.budgets,
 		&m.adoptions,
 		new(Notices),
 		&m.rules,

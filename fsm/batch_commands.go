@@ -119,5 +119,5 @@ func (c *ByBatch) apply(m *Machine, x *applyContext) Result {
 	if m.readsChanged(c.command) || isSuspended(c.command, m.tokens.BatchLocks(&c.Token, m.meta.at), m.identities.standing(login)) {
 		return Result{Stale: true}
 	}
-	return m.applyEffect(c.command, &applyContext{index: x.index, at: x.at})
+	return m.applyEffect(c.command, &applyContext{index: x.index, at: x.at, budget: c.Token.Budget})
 }

@@ -39,6 +39,9 @@ type BatchToken struct {
 	// Settled and Inherited are as in token.Record, from InheritanceVersion on.
 	Settled   bool             `cbor:"12,keyasint,omitempty"`
 	Inherited *token.Inherited `cbor:"13,keyasint,omitempty"`
+
+	// Budget is that of the creator, from TokenBudgetVersion on.
+	Budget token.BudgetID `cbor:"20,keyasint,omitempty"`
 }
 
 // EncodeBatchToken returns the bytes to seal.
@@ -96,6 +99,7 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 		Hash: h, Type: token.Batch, DisplayName: b.DisplayName, Meta: b.Meta, Policies: b.Policies, Path: b.Path, Role: b.Role,
 		BoundCIDRs: b.BoundCIDRs, Created: b.Created, TTL: b.TTL, Deadline: b.deadline(), Login: b.Login,
 		Settled: b.Settled, Inherited: b.Inherited,
+		Budget: b.Budget,
 	}
 	if b.Parent != "" {
 		rec.Parent = token.Hash{1}
@@ -109,6 +113,9 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	now = m.meta.now(now)
 	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) || m.batchOwnerRevoked(b) {
 		return false
+	}
+	if b.Budget != 0 && !m.tokens.budgets.table.Has(b.Budget) {
+		return false // an orphan must not outlive its budget, which ends with its last service token
 	}
 	if b.Parent == "" {
 		return true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/cbor"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -72,6 +73,11 @@ func (c *CreateToken) appendFields(b []byte) ([]byte, bool) {
 	}
 	w.Record(2, &c.Token)
 	w.Bool(3, c.Elevated)
+	w.Maps(10, len(c.Budgets), func(i int) {
+		w.Uint(1, c.Budgets[i].Requests)
+		w.Uint(2, c.Budgets[i].Tokens)
+		w.Uint(3, uint64(c.Budgets[i].Refill))
+	})
 	return w.Finish()
 }
 
@@ -84,10 +90,30 @@ func (c *CreateToken) readFields(r *cbor.Reader) {
 			r.Record(&c.Token)
 		case 3:
 			c.Elevated = r.Bool()
+		case 10:
+			for n := r.MapsHead(); n > 0 && r.OK(); n-- {
+				c.Budgets = append(c.Budgets, readBudgetLimits(r))
+			}
 		default:
 			r.Fail()
 		}
 	}
+}
+
+func readBudgetLimits(r *cbor.Reader) (l budget.Limits) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			l.Requests = r.Uint(math.MaxUint64)
+		case 2:
+			l.Tokens = r.Uint(math.MaxUint64)
+		case 3:
+			l.Refill = budget.Refill(r.Uint(math.MaxUint8))
+		default:
+			r.Fail()
+		}
+	}
+	return l
 }
 
 func (c *UseToken) appendFields(b []byte) ([]byte, bool) {

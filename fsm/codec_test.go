@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -69,8 +70,8 @@ func fill(v reflect.Value, n *int) {
 // laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec,
 // TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
-	reflect.TypeFor[token.Record](): {"Settled", "Inherited"},
-	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited"},
+	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Budget"},
+	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited", "Budget"},
 
 	reflect.TypeFor[token.Login]():   {"Creators"},
 	reflect.TypeFor[policy.Policy](): {"Templates"},
@@ -79,6 +80,9 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[Lock]():           {"Dialect", "Descendants"},
 	reflect.TypeFor[Notice]():         {"Dialect"},
 	reflect.TypeFor[RevokeByFilter](): {"Dialect"},
+
+	reflect.TypeFor[CreateToken](): {"Budgets"},
+	reflect.TypeFor[role.Role]():   {"Budget"},
 }
 
 // firstKindWith maps types that were added to records to the first command kind that carries them.

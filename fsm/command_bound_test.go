@@ -179,6 +179,10 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindDeleteGroup, func(c *largeState) Command { return &DeleteGroup{Caller: c.as(c.root), ID: nthID(-1)} }},
 	{KindUseToken, func(c *largeState) Command { return &UseToken{Caller: c.as(nthHash(1))} }},
 	{KindChargeToken, func(c *largeState) Command { return &ChargeToken{Caller: c.as(nthHash(1))} }},
+	{KindSpendBudget, func(c *largeState) Command { return &SpendBudget{Caller: c.as(c.createBudgets().Hash), Cost: 1} }},
+	{KindResizeBudget, func(c *largeState) Command {
+		return &ResizeBudget{Caller: c.as(c.root), ID: c.createBudgets().Budget, Reset: true}
+	}},
 	{KindRenewToken, func(c *largeState) Command {
 		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	}},

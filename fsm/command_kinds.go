@@ -94,6 +94,9 @@ const (
 
 	KindChargeToken Kind = 160
 
+	KindSpendBudget  Kind = 310
+	KindResizeBudget Kind = 311
+
 	KindPutSetting Kind = 165
 
 	KindPutRateQuota    Kind = 320
@@ -198,6 +201,9 @@ var commandTypes = map[Kind]func() Command{
 	KindByBatch:           func() Command { return new(ByBatch) },
 	KindBatchLogin:        func() Command { return new(BatchLogin) },
 	KindIssueBatch:        func() Command { return new(IssueBatch) },
+
+	KindSpendBudget:  func() Command { return new(SpendBudget) },
+	KindResizeBudget: func() Command { return new(ResizeBudget) },
 
 	KindRotateSealKey:     func() Command { return new(RotateSealKey) },
 	KindPutWrappedSealKey: func() Command { return new(PutWrappedSealKey) },

@@ -22,7 +22,7 @@ const (
 	// Deduplication.Answer returns the first answer.
 	Replayed  Code = 7
 	KeyReused Code = 8 // the idempotency key was used for another request
-	TooMany   Code = 9 // the caller has too many idempotency keys; nothing was applied
+	TooMany   Code = 9 // a limit of the caller is reached; nothing was applied
 	// Conflict: the state differs from the client's expectation. Nothing was changed.
 	Conflict Code = 11
 )

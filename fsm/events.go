@@ -34,6 +34,7 @@ const (
 func EventTypes() []EventType {
 	return []EventType{
 		EventTokenCreated, EventTokenRenewed, EventTokenUsedUp, EventTokenRevoked, EventTokenExpired, EventTokenLocked, EventTokenUnlocked,
+		EventBudgetExhausted, EventBudgetChanged,
 		EventLeaseIssued, EventLeaseRenewed, EventLeaseRevoking, EventLeaseFailed, EventLeaseParked, EventLeaseRevoked,
 		EventPolicyChanged, EventLeaderChanged,
 		EventQuotaChanged,
@@ -67,6 +68,7 @@ type EventDetail struct {
 	Filter string `json:"filter,omitempty"`
 	Count  uint64 `json:"count,omitempty"` // tokens; for a prefix, without descendants
 	Lock   string `json:"lock,omitempty"`
+	Budget string `json:"budget,omitempty"`
 	Lease  string `json:"lease_id,omitempty"`
 	Policy string `json:"policy,omitempty"`
 	Quota  string `json:"quota,omitempty"` // its path below sys/quotas/

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 
@@ -125,9 +126,9 @@ func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) R
 	if charged != nil && m.tokens.refund(ref, &r) {
 		charged = nil
 	}
-	r.Index, r.At, r.Caller = m.meta.index, m.meta.at, charged
+	r.Index, r.At, r.Caller = m.meta.index, m.meta.at, cmp.Or(charged, r.Caller)
 	m.meta.explain(&r)
-	if r.Stale || r.Code == Unavailable {
+	if r.Stale || r.retryable() {
 		return r
 	}
 	encoded, err := AppendResults(nil, []Result{r.stored()})

@@ -22,12 +22,14 @@ type Result struct {
 	Refusal *refusal.Refusal `cbor:"13,keyasint,omitempty"`
 	// Index is the log index of the entry. A read at this index or later sees the effect.
 	Index uint64 `cbor:"4,keyasint"`
-	// Caller is the record of a limited caller after the charge; nil for any other caller.
+	// Caller is the record of a limited caller after the charge, or of a caller that has paid for a
+	// read from its budget; nil for any other caller.
 	Caller *token.Record `cbor:"5,keyasint,omitempty"`
 	// Token is the created or renewed token, after the effect.
 	Token *token.Record `cbor:"6,keyasint,omitempty"`
 	// Granted is the TTL of a renewal. Asked and Max are set if it was capped.
 	// WriteSecret uses Granted, Count and Report; see WrittenSecret.
+	// Token budgets use Granted and Report; see RefuseSpending and Budgets.
 	Granted time.Duration `cbor:"7,keyasint,omitempty"`
 	Asked   time.Duration `cbor:"8,keyasint,omitempty"`
 	Max     time.Duration `cbor:"9,keyasint,omitempty"`
@@ -54,6 +56,10 @@ func (r *Result) size() int {
 	}
 	return n
 }
+
+// retryable reports a refusal that the same request may not get later. It costs its caller nothing,
+// and no idempotency key remembers it.
+func (r *Result) retryable() bool { return r.Code == Unavailable || r.Code == TooMany }
 
 // Err returns the refusal in r as an *Error, or nil.
 func (r *Result) Err() error {

@@ -84,6 +84,9 @@ func (c *PutRole) apply(m *Machine, _ *applyContext) Result {
 	if c.Role.Name == "" {
 		return refuse(Invalid, refusal.RoleWithoutName)
 	}
+	if r, ok := m.tokens.budgets.checkLimits(c.Role.Budget); !ok {
+		return r
+	}
 	putCounted(&m.rules.roles, c.Role.Name, c.Role, roleFootprint)
 	return m.rules.bumpEpoch(roleKey(c.Role.Name))
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -32,6 +33,9 @@ type CreateToken struct {
 	// with sudo on the path and for a role with allowed policies. Without a caller, it permits an
 	// expiring root token, for an operator with access to a node's disk.
 	Elevated bool `cbor:"3,keyasint,omitempty"`
+
+	// Budgets are opened for the token inside the budget of the caller, the outermost first.
+	Budgets []budget.Limits `cbor:"10,keyasint,omitempty"`
 }
 
 func (*CreateToken) Kind() Kind       { return KindCreateToken }
@@ -59,7 +63,7 @@ func (c *CreateToken) apply(m *Machine, x *applyContext) Result {
 	if r, ok := m.tokens.assignEntity(&create.Token, x); !ok {
 		return r
 	}
-	return create.insert(m, x)
+	return m.tokens.budgets.create(&create.Token, x.budget, c.Budgets, func() Result { return create.insert(m, x) })
 }
 
 // insert adds the token. Unlike apply, it accepts the token of a login.

@@ -73,7 +73,7 @@ func (m *Machine) BatchRecord(b *BatchToken, h token.Hash) token.Record {
 
 // BatchStatus returns the status of a batch token.
 func (ts *Tokens) BatchStatus(b *BatchToken, now token.Instant) TokenStatus {
-	return TokenStatus{Locks: ts.BatchLocks(b, now), Entity: ts.identities.standing(ts.batchLogin(b))}
+	return TokenStatus{Locks: ts.BatchLocks(b, now), Entity: ts.identities.standing(ts.batchLogin(b)), Budgets: ts.budgets.Chain(b.Budget, now)}
 }
 
 // assignEntity completes the entities of a token that its caller creates. It has the entity of its

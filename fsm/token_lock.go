@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -197,6 +198,7 @@ type TokenStatus struct {
 	Locks    []Lock            // that suspend the token, sorted by name; those of holders come last
 	LastUsed token.Instant     // 0 if no use is recorded
 	Entity   identity.Standing // of the token's entity, or of that of an ancestor
+	Budgets  budget.Chain      // nil for most tokens
 }
 
 // Locked reports whether the token's requests must be refused, because of a lock or its entity.
@@ -217,7 +219,7 @@ func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 		return TokenStatus{}
 	}
 	t := ts.forest.Token(ref)
-	return TokenStatus{Locks: ts.locksOf(ref, now), LastUsed: t.LastUsed(), Entity: ts.identities.standing(t.Login())}
+	return TokenStatus{Locks: ts.locksOf(ref, now), LastUsed: t.LastUsed(), Entity: ts.identities.standing(t.Login()), Budgets: ts.budgets.Chain(t.Budget(), now)}
 }
 
 func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {

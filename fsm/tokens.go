@@ -21,6 +21,7 @@ type Tokens struct {
 	holderLocks   holderLocks
 	receipts      receiptTable
 	recent        recentRevocations
+	budgets       TokenBudgets
 	charges       uint64 // for monitoring only: a snapshot does not contain it
 	preselections preselections
 	// holderRevocations counts the trees that RevokeOwn has revoked, for monitoring only.
@@ -41,6 +42,7 @@ func (ts *Tokens) init(m *Machine) {
 func (ts *Tokens) setForest(m *Machine, f *forest.Forest) {
 	ts.forest = f
 	f.OnRemove(m.areas.removeToken)
+	f.OnBudget(ts.budgets.table.CountTokens)
 }
 
 func (ts *Tokens) sweep(*Machine) { ts.preselections.dropExpired(ts.meta.at) }

@@ -171,7 +171,7 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 	}
 	allowed := rq.Auth.Decision.Allowed && (err == nil || apierror.From(err).Status != http.StatusForbidden)
 	out := &audit.Auth{
-		Accessor: string(c.Accessor), ClientToken: string(rq.Input.Token), DisplayName: c.DisplayName,
+		Accessor: string(c.Accessor), Budget: c.Budget.String(), ClientToken: string(rq.Input.Token), DisplayName: c.DisplayName,
 		Metadata: c.Meta, Policies: c.Policies, Locks: fsm.LockNames(rq.Auth.Status.Locks),
 		TokenPolicies: c.Policies, RemainingUses: t.usesLeft, PolicyResults: &audit.PolicyResults{Allowed: allowed},
 	}

@@ -10,25 +10,46 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// chargeAndRun runs an authorized operation. A limited token is charged here for a read, and by the
-// handler's command for a write.
+// chargeAndRun runs an authorized operation. A limited token and a token budget are charged here for
+// a read, and by the handler's command for a write.
 func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, error) {
 	if !op.Write {
 		if err := rq.CheckWrapCapacity(); err != nil {
 			return nil, err
 		}
 	}
+	if rq.Outcome.Free = op.Free && rq.Input.WrapTTL == 0; rq.Outcome.Free {
+		return op.Run(rq)
+	}
+	if err := checkTokenBudget(rq, op); err != nil {
+		return nil, err
+	}
 	switch {
-	case !op.Write && rq.Idempotency != nil && (rq.Caller.Limited() || rq.Input.WrapTTL > 0):
+	case !op.Write && rq.Idempotency != nil && (isCharged(rq) || rq.Input.WrapTTL > 0):
 		return readIdempotently(rq, op)
 	case op.ChargeAfterRun && rq.Caller.Limited():
 		return readThenCharge(rq, op)
-	case !op.Write && rq.Caller.Limited():
+	case !op.Write && isCharged(rq):
 		if err := chargeUse(rq, op.CallerOnly); err != nil {
 			return nil, err
 		}
 	}
 	return op.Run(rq)
+}
+
+// isCharged reports whether requests cost the caller a use or a unit of a budget.
+func isCharged(rq *request.Context) bool { return rq.Caller.Limited() || rq.Metered() }
+
+// checkTokenBudget refuses a caller with an empty budget before a read, and before an engine may call
+// another system. Other writes are checked with their command, which may be free.
+func checkTokenBudget(rq *request.Context, op request.Operation) error {
+	switch {
+	case rq.Caller.Budget == 0 || op.Write && rq.Mount == nil:
+		return nil
+	case !op.Write && !isCharged(rq) && !rq.State.BarrierPassed && rq.State.Staleness < 0:
+		return apierror.ErrStale // the limit was lifted after chargedByCommand, so no command orders the read
+	}
+	return rq.CheckTokenBudget(1)
 }
 
 // chargeUse consumes one use of the caller for a read; the last use is still served. It waits for
@@ -42,9 +63,7 @@ func chargeUse(rq *request.Context, callerOnly bool) error {
 	if err != nil {
 		return err
 	}
-	if r.Caller != nil {
-		rq.Caller = *r.Caller
-	}
+	rq.UpdateCaller(&r)
 	rq.State.Staleness = -1
 	if callerOnly && r.Caller != nil {
 		return nil
@@ -71,7 +90,7 @@ func readThenCharge(rq *request.Context, op request.Operation) (*wire.Response, 
 // chargeIfUncharged charges a limited token for a request that ended without a command, except
 // after a server error or while it is locked. Apply charges for a command even if it refuses it.
 func chargeIfUncharged(rq *request.Context, err error) error {
-	if rq.Outcome.Decided || !rq.Caller.Limited() || rq.Auth.Status.Locked() {
+	if rq.Outcome.Decided || !isCharged(rq) || rq.Auth.Status.Locked() || rq.Outcome.Free || rq.Outcome.OverTokenBudget {
 		return err
 	}
 	if err != nil && apierror.From(err).Status >= http.StatusInternalServerError {

@@ -85,15 +85,15 @@ func (ro *router) withinStaleAge() bool {
 	return st.StateAge <= ro.maxStaleAge
 }
 
-// chargedByCommand reports whether a read is preceded by a command that charges a limited token.
-// That command orders the read in the log, so no read barrier is needed.
+// chargedByCommand reports whether a read is preceded by a command that charges a limited token
+// or a budget. That command orders the read in the log, so no read barrier is needed.
 func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
 	if !rt.ChargesFirst(rq.Op) || rq.Idempotency != nil || rq.Input.WrapTTL > 0 || request.IsBatchToken(rq.Input.Token) {
 		return false
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.State.Identity = m.Identity()
-		limited = m.Tokens().Limited(rq.CallerHash())
+		limited = m.Tokens().Limited(rq.CallerHash()) || m.Tokens().LimitsRequestsOf(rq.CallerHash())
 	})
 	return limited
 }

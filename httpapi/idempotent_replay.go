@@ -158,9 +158,7 @@ func readIdempotently(rq *request.Context, op request.Operation) (*wire.Response
 
 // showAfterCharge runs a lookup of the caller on its record after the charge.
 func showAfterCharge(rq *request.Context, op request.Operation, r *fsm.Result) (*wire.Response, error) {
-	if r.Caller != nil {
-		rq.Caller = *r.Caller
-	}
+	rq.UpdateCaller(r)
 	rq.State.Now = r.At
 	return op.Run(rq)
 }

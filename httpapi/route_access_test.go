@@ -89,6 +89,11 @@ var accesses = []access{
 	{"POST identity/mfa/method/totp/self-enroll", `{}`, 400, 400, 400},
 	{"POST sys/mfa/validate", `{}`, 400, 400, 400},
 
+	// Token budgets.
+	{"GET sys/grove/budgets/self", ``, 403, 404, 404},
+	{"GET sys/grove/budgets/0123456789abcdef", ``, 403, 403, 403},
+	{"POST sys/grove/budgets/0123456789abcdef", `{"requests":1}`, 403, 403, 403},
+
 	// Folders of secrets need rights on their keys, and none on these routes.
 	{"POST sys/grove/kv/copy", `{}`, 403, 400, 400},
 	{"POST sys/grove/kv/move", `{}`, 403, 400, 400},

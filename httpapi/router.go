@@ -111,6 +111,7 @@ func routeTable(cluster *clusterapi.API, search *searchapi.API, migration *migra
 	routes = append(routes, migration.Routes()...)
 	routes = append(routes, kvapi.Routes()...)
 	routes = append(routes, quotaapi.Routes()...)
+	routes = append(routes, tokenapi.BudgetRoutes()...)
 	routes = append(routes, ownerapi.Routes()...)
 	routes = append(routes, mfaapi.Routes()...)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }

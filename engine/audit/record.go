@@ -16,6 +16,7 @@ type Entry struct {
 // Auth describes the token of a request or, in a response, the token that was issued.
 type Auth struct {
 	Accessor         string            `json:"accessor,omitempty"`
+	Budget           string            `json:"budget,omitempty"` // ID of the nearest token budget
 	ClientToken      string            `json:"client_token,omitempty"`
 	DisplayName      string            `json:"display_name,omitempty"`
 	EntityID         string            `json:"entity_id,omitempty"`

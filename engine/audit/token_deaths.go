@@ -173,7 +173,7 @@ func NoticeRecord(id, notice string, t *token.Record) *Record {
 func storedTokenAuth(t *token.Record) *Auth {
 	auth := &Auth{
 		Accessor: string(t.Accessor), DisplayName: t.DisplayName, EntityID: t.Login.Entity, Metadata: t.Meta, NumUses: t.NumUses, Policies: t.Policies,
-		RemainingUses: t.UsesLeft, TokenPolicies: t.Policies,
+		Budget: t.Budget.String(), RemainingUses: t.UsesLeft, TokenPolicies: t.Policies,
 	}
 	auth.TokenIssueTime, auth.TokenTTL, auth.TokenType = t.Created.Time().Format(time.RFC3339), int64(t.TTL/time.Second), t.Type.String()
 	return auth

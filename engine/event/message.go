@@ -78,6 +78,7 @@ type Token struct {
 	Orphan       bool              `json:"orphan"`
 	Parent       token.Accessor    `json:"parent,omitempty"`
 	NumUses      uint32            `json:"num_uses"`
+	Budget       string            `json:"budget_id,omitempty"`
 	CreationTime int64             `json:"creation_time"`
 	ExpireTime   *time.Time        `json:"expire_time"`
 	fsm.Owner
@@ -89,6 +90,7 @@ func NewToken(rec *token.Record, parent token.Accessor) *Token {
 		Accessor: rec.Accessor, DisplayName: rec.DisplayName, Path: rec.Path, Policies: engine.OrEmpty(rec.Policies), Meta: rec.Meta, Role: rec.Role,
 		Type: rec.Type.String(), Orphan: parent == "", Parent: parent, NumUses: rec.UsesLeft, CreationTime: rec.Created.Time().Unix(),
 	}
+	t.Budget = rec.Budget.String()
 	if rec.Deadline != 0 {
 		expires := rec.Deadline.Time()
 		t.ExpireTime = &expires

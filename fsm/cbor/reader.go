@@ -140,6 +140,9 @@ func (r *Reader) Texts() []string {
 	return list
 }
 
+// MapsHead reads the length of a list that Writer.Maps has written.
+func (r *Reader) MapsHead() int { return r.count(majorList) }
+
 // Pairs reads a map of texts.
 func (r *Reader) Pairs() map[string]string {
 	n := r.count(majorMap)

@@ -38,6 +38,7 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 	if rec.Inherited != nil {
 		w.inherited(23, rec.Inherited)
 	}
+	w.Uint(30, uint64(rec.Budget))
 	w.EndMap(outer)
 }
 
@@ -91,6 +92,8 @@ func (r *Reader) Record(rec *token.Record) {
 			rec.Settled = r.Bool()
 		case 23:
 			rec.Inherited = r.inherited()
+		case 30:
+			rec.Budget = token.BudgetID(r.Uint(math.MaxUint64))
 		default:
 			r.ok = false
 		}

@@ -141,6 +141,21 @@ func (w *Writer) Texts(k byte, list []string) {
 	}
 }
 
+// Maps appends a list of n maps. fields appends the fields of the map i.
+func (w *Writer) Maps(k byte, n int, fields func(i int)) {
+	if w.ok = w.ok && n <= MaxElements; n == 0 || !w.ok {
+		return
+	}
+	w.key(k)
+	w.b = appendHead(w.b, majorList, uint64(n))
+	outer := w.at
+	for i := range n {
+		w.at, w.b = len(w.b), append(w.b, majorMap)
+		fields(i)
+	}
+	w.at = outer
+}
+
 // Pairs appends a map of texts, sorted by its encoded keys: shorter keys first.
 func (w *Writer) Pairs(k byte, m map[string]string) {
 	w.ok = w.ok && len(m) <= MaxElements

@@ -39,6 +39,8 @@ type Forest struct {
 	ttlOffsets sparseTable[time.Duration]
 	nextSeq    uint64
 	onRemove   func(token.Hash) // may be nil
+
+	onBudget func(token.BudgetID, int) // may be nil
 }
 
 // New returns a forest without tokens.
@@ -66,6 +68,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	f.queue.revokePathIfCovered(rec.Path)
 	r := f.addNode(rec, f.nextSeq, Active, f.paths.acquire(rec.Path))
 	f.nextSeq++
+	f.countInBudget(r, 1)
 	if parent != 0 {
 		f.nodes.linkChild(parent, r)
 	}
@@ -130,6 +133,7 @@ func (f *Forest) remove(r Ref) {
 	f.owners.remove(r)
 	f.lockHints.remove(r)
 	f.revoked.remove(r)
+	f.countInBudget(r, -1)
 	f.properties.release(n.properties)
 	f.lastUses.set(r, 0)
 	f.ttlOffsets.set(r, 0)

@@ -18,6 +18,7 @@ import (
 // inherited is present if its flag is set, and consists of a display name and meta. The login is
 // optional and consists of mount, entity, data and any creators. Texts and lists start with their length as a
 // uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
+// The ID of a budget follows at the very end; see flagBudget.
 type properties struct {
 	text   string
 	tokens uint32 // reference count
@@ -61,11 +62,11 @@ func (t *propertyTable) init() {
 func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 	// A pair has at least two bytes. Sorting thousands of keys twice would delay all other writes.
 	if 2*len(rec.Meta) <= LargeProperties {
-		t.scratch = appendProperties(t.scratch[:0], rec, 0)
+		t.scratch = appendBudget(appendProperties(t.scratch[:0], rec, 0), rec.Budget)
 		ttlOmitted = len(t.scratch)+binary.MaxVarintLen64 <= LargeProperties
 	}
 	if !ttlOmitted {
-		t.scratch = appendProperties(t.scratch[:0], rec, rec.TTL)
+		t.scratch = appendBudget(appendProperties(t.scratch[:0], rec, rec.TTL), rec.Budget)
 	}
 	h := maphash.Bytes(t.seed, t.scratch)
 	i = t.byText.find(h, func(i uint32) bool { return t.at(i).text == string(t.scratch) })
@@ -155,7 +156,8 @@ func appendPairs(b []byte, pairs map[string]string) []byte {
 // copyTo decodes the properties into rec; the strings share the memory of the encoding,
 // which never changes.
 func (p *properties) copyTo(rec *token.Record) {
-	d := decoder{data: p.text}
+	rec.Budget = p.budget()
+	d := decoder{data: p.withoutBudget()}
 	flags := d.byte()
 	rec.Renewable, rec.Settled = flags&flagRenewable != 0, flags&flagSettled != 0
 	rec.Type = token.Type(d.byte())

@@ -118,9 +118,9 @@ func (p *properties) cidrs() textList {
 // login returns a decoder of the login, which is done if there is none.
 func (p *properties) login() decoder {
 	if p.index != nil {
-		return decoder{p.text, p.index.login}
+		return decoder{p.withoutBudget(), p.index.login}
 	}
-	d := decoder{p.text, p.cidrs().end()}
+	d := decoder{p.withoutBudget(), p.cidrs().end()}
 	for range 4 { // TTL, explicit max, period, uses
 		d.uvarint()
 	}

@@ -304,6 +304,20 @@ const (
 	NoHolderLock        Reason = 1456
 )
 
+// Token budgets.
+const (
+	BudgetsUnsupported  Reason = 1325
+	InvalidTokenBudget  Reason = 1326
+	BudgetsTooDeep      Reason = 1327
+	BudgetTokensFull    Reason = 1328
+	BudgetSpent         Reason = 1329
+	BudgetSpentUntil    Reason = 1330
+	CostExceedsBudget   Reason = 1331
+	BudgetNotFound      Reason = 1332
+	OwnBudget           Reason = 1333
+	CallerWithoutBudget Reason = 1334
+)
+
 // Multi-factor authentication.
 const (
 	MFAUnsupported              Reason = 1200

@@ -282,6 +282,17 @@ var texts = map[Reason]string{
 	NoOwnLock:           "none of your tokens with this accessor has a lock that you may lift; lookups name the locks of ancestors and administrators, too",
 	NoHolderLock:        "no holder has attached a lock to a live token with this accessor",
 
+	BudgetsUnsupported:  "token budgets need cluster version %d: finish the upgrade of all servers first",
+	InvalidTokenBudget:  "a token budget has limits of at most %d, and a refill only with a limit of requests",
+	BudgetsTooDeep:      "a token can be in at most %d nested budgets: create it without a budget, or with a token higher up in the tree",
+	BudgetTokensFull:    "token budget exhausted: the budget %s allows %d living tokens; revoke one first",
+	BudgetSpent:         "token budget exhausted: the budget %s has %d of %d requests left, and does not refill",
+	BudgetSpentUntil:    "token budget exhausted: the budget %s has %d of %d requests left, and refills at %s",
+	CostExceedsBudget:   "token budget exhausted: the request costs %d, and the budget %s has only %d requests when it is full",
+	BudgetNotFound:      "no token budget has the ID %s: a budget ends with its last token",
+	OwnBudget:           "a token cannot change the budget %s, because it is in that budget: use a token outside of it",
+	CallerWithoutBudget: "the token has no budget to spend",
+
 	MFAUnsupported:              "multi-factor authentication needs cluster version %d: finish the upgrade of all servers first",
 	MFAChoice:                   "%s must be one of %s",
 	MFARange:                    "%s must be between %s and %s",

@@ -1,7 +1,11 @@
 // Package role holds token roles: templates that `auth/token/create/<role>` applies.
 package role
 
-import "time"
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/budget"
+)
 
 // Role is a named template for tokens. The CBOR keys are on disk: never reuse one.
 type Role struct {
@@ -25,4 +29,7 @@ type Role struct {
 	Period         time.Duration `cbor:"16,keyasint,omitempty"`
 	ExplicitMaxTTL time.Duration `cbor:"17,keyasint,omitempty"`
 	BoundCIDRs     []string      `cbor:"18,keyasint,omitempty"`
+
+	// Budget is opened for each token of the role.
+	Budget budget.Limits `cbor:"30,keyasint,omitzero"`
 }

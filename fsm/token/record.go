@@ -32,6 +32,8 @@ type Record struct {
 	// Settled marks a child whose Inherited is complete, even if it is nil.
 	Settled   bool       `cbor:"22,keyasint,omitempty"`
 	Inherited *Inherited `cbor:"23,keyasint,omitempty"`
+
+	Budget BudgetID `cbor:"30,keyasint,omitempty"` // the nearest one
 }
 
 // Orphan reports whether the token has no parent.

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -18,10 +20,19 @@ type Error struct {
 	Status   int
 	Messages []string
 	InData   bool // the messages are repeated in data.error
+	// RetryAfter is sent in the header of that name if it is positive.
+	RetryAfter time.Duration
 }
 
 // Error joins the messages.
 func (f *Error) Error() string { return strings.Join(f.Messages, "; ") }
+
+// SetRetryAfter sets the header Retry-After, if the error has such a time. It rounds up.
+func (f *Error) SetRetryAfter(h http.Header) {
+	if f.RetryAfter > 0 {
+		h.Set("Retry-After", strconv.FormatInt(int64((f.RetryAfter+time.Second-1)/time.Second), 10))
+	}
+}
 
 // New returns an error response.
 func New(status int, texts ...string) *Error {
@@ -100,6 +111,8 @@ func From(err error) *Error {
 		return &Error{Status: http.StatusNotFound, Messages: []string{e.Message}, InData: errors.As(err, new(*engine.InData))}
 	case fsm.Conflict:
 		return New(http.StatusConflict, e.Message)
+	case fsm.TooMany:
+		return New(http.StatusTooManyRequests, e.Message)
 	case fsm.Unavailable:
 		return New(http.StatusServiceUnavailable, e.Message)
 	}

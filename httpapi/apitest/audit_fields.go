@@ -19,7 +19,7 @@ var reference = map[string]string{
 	"auth.accessor": "text", "auth.client_token": "text", "auth.display_name": "text", "auth.entity_created": "flag", "auth.entity_id": "text",
 	"auth.external_namespace_policies.*": "texts", "auth.identity_policies": "texts", "auth.metadata.*": "text", "auth.no_default_policy": "flag",
 	"auth.num_uses": "number", "auth.policies": "texts", "auth.policy_results.allowed": "flag", "auth.policy_results.granting_policies": "policies",
-	"auth.remaining_uses": "number", "auth.token_issue_time": "text", "auth.token_policies": "texts", "auth.token_ttl": "number", "auth.token_type": "text",
+	"auth.budget": "text", "auth.remaining_uses": "number", "auth.token_issue_time": "text", "auth.token_policies": "texts", "auth.token_ttl": "number", "auth.token_type": "text",
 
 	// Grove adds the owner of a token.
 	"auth.owner": "text", "auth.groups": "texts", "auth.groups_omitted": "number",

@@ -37,6 +37,7 @@ type decision struct {
 	Token   struct {
 		Accessor, Type string
 		Limited        bool
+		Budget         *struct{}
 		ExpireTime     time.Time `json:"expire_time"`
 	}
 }
@@ -48,7 +49,8 @@ type decision struct {
 // With a cache, revocations, new locks and changes of policies take effect within a second, also
 // if the network fails. A token's expiry takes effect at once, that of an ancestor when the leader
 // has logged it. An existing lock that begins to match as time passes takes up to ten seconds.
-// Limited, batch and invalid tokens are never cached.
+// Limited, batch and invalid tokens are never cached, nor are tokens with a budget. A positive answer
+// takes one unit from that budget, and an empty budget is an error with the status 429.
 func (c *Client) Allowed(ctx context.Context, token, capability, path string) (bool, error) {
 	return c.AllowedFrom(ctx, netip.IPv4Unspecified(), token, capability, path)
 }
@@ -72,7 +74,7 @@ func (c *Client) AllowedFrom(ctx context.Context, from netip.Addr, token, capabi
 		return false, err
 	}
 	// A batch token dies without an event.
-	if d.Token.Type == "service" && !d.Token.Limited {
+	if d.Token.Type == "service" && !d.Token.Limited && d.Token.Budget == nil {
 		entry.allowed, entry.accessor, entry.expires = d.Allowed, d.Token.Accessor, d.Token.ExpireTime
 		c.cache.put(key, entry)
 	}

@@ -2,7 +2,8 @@
 // (sys/grove/authorize), and stores the configurations of gateways (sys/grove/gateways).
 //
 // Contract: the token under test is the caller, and needs no policy for the check itself. A check
-// is linearizable and fails closed. It consumes a use only if it asks for that and is allowed.
+// is linearizable and fails closed. It consumes a use only if it asks for that and is allowed. An
+// allowed check always pays from the budgets of the token.
 package gatewayapi
 
 import (
@@ -35,6 +36,8 @@ var (
 	errDenied       = apierror.New(http.StatusForbidden, "permission denied")
 )
 
+var errIdempotencyKey = apierror.BadRequest("header Idempotency-Key: use request_id to charge a repeated check once")
+
 // Check is one request to Path. After a read barrier, the pipeline calls Decide, Charge and
 // Response. It starts over after apierror.ErrStale.
 type Check struct {
@@ -47,7 +50,8 @@ type Check struct {
 	client      netip.Addr // as reported by the peer; zero if unknown
 	requestID   string
 	charge      bool
-	preflight   bool // a CORS preflight that needs no token
+	cost        uint64 // for a token with a budget
+	preflight   bool   // a CORS preflight that needs no token
 
 	paid  bool   // the request is a repeat of one that was charged
 	index uint64 // the decision has seen all writes up to this index
@@ -55,7 +59,7 @@ type Check struct {
 
 // NewCheck starts the check of a request to Path or below it.
 func NewCheck(rq *request.Context, gateways *Cache) *Check {
-	c := &Check{rq: rq, gateways: gateways}
+	c := &Check{rq: rq, gateways: gateways, cost: defaultCost}
 	if c.FromGateway() {
 		c.gatewayName, rq.Op, rq.Input.Token = rq.Path[len(Path)+1:], acl.Read, ""
 	}
@@ -167,9 +171,13 @@ func (c *Check) addressAllowed(cidrs []string) bool {
 	return (peerAllowed || peerTrusted) && engine.AddressAllowed(cidrs, netip.AddrPortFrom(c.client, 0).String())
 }
 
-// Charge consumes one use of a limited token if the check asks for it and is allowed.
+// Charge consumes one use of a limited token if the check asks for it and is allowed, and pays from
+// the budgets of the token.
 func (c *Check) Charge() error {
 	rq := c.rq
+	if rq.Caller.Budget != 0 && rq.Auth.Decision.Allowed && !c.paid {
+		return c.spendBudget()
+	}
 	if !c.charge || c.paid || !rq.Auth.Decision.Allowed || !rq.Caller.Limited() {
 		return nil
 	}
@@ -201,6 +209,9 @@ func (c *Check) receiptKey(rec *token.Record) receipt.Key {
 	for _, q := range c.questions {
 		b = fmt.Appendf(b, " %s %q", q.Capability, q.Path)
 	}
+	if rec.Budget != 0 {
+		return c.budgetReceiptKey(sha256.Sum256(b), rec.Hash)
+	}
 	return sha256.Sum256(b)
 }
 
@@ -214,6 +225,9 @@ func (c *Check) AuditData() (data map[string]any, plain []string) {
 	data = map[string]any{"questions": questions, "charge": c.charge, "gateway": c.gatewayName, "request_id": c.requestID}
 	if c.client.IsValid() {
 		data["client_address"] = c.client.String()
+	}
+	if c.rq.Caller.Budget != 0 {
+		data["cost"] = c.cost
 	}
 	if c.preflight {
 		data["preflight"] = true

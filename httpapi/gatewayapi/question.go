@@ -34,7 +34,7 @@ var capabilities = map[string]policy.Capability{
 }
 
 var checkFields = engine.Fields{
-	"path": engine.Text, "capability": engine.Text, "charge": engine.Boolean,
+	"path": engine.Text, "capability": engine.Text, "charge": engine.Boolean, "cost": engine.Integer,
 	"request_id": engine.Text, "client_address": engine.Text, "gateway": engine.Text,
 }
 
@@ -118,13 +118,13 @@ func (c *Check) ReadFields() error {
 	c.charge, c.requestID, c.gatewayName = fields.Boolean("charge"), fields.Text("request_id"), fields.Text("gateway")
 	switch {
 	case len(unknown) > 0:
-		return apierror.BadRequest("unknown field %.64q: want path and capability or questions, and charge, request_id, client_address, gateway", unknown[0])
+		return apierror.BadRequest("unknown field %.64q: want path and capability or questions, and charge, cost, request_id, client_address, gateway", unknown[0])
 	case rq.Op == acl.Update && rq.Input.HTTP.URL.RawQuery != "":
 		return apierror.BadRequest("a POST takes its fields in the body, not in the query")
 	case rq.Input.WrapTTL > 0:
 		return apierror.BadRequest("header X-Vault-Wrap-TTL: a decision cannot be wrapped")
 	case c.charge && c.requestID == "" && rq.Input.HTTP.Header["Idempotency-Key"] != nil:
-		return apierror.BadRequest("header Idempotency-Key: use request_id to charge a repeated check once")
+		return errIdempotencyKey
 	case len(c.requestID) > maxRequestID || len(c.gatewayName) > maxName:
 		return apierror.BadRequest("request_id has at most %d bytes, and gateway at most %d", maxRequestID, maxName)
 	}
@@ -132,6 +132,9 @@ func (c *Check) ReadFields() error {
 		if c.client = parseAddress(text); !c.client.IsValid() {
 			return apierror.BadRequest("client_address %.64q is not an IP address", text)
 		}
+	}
+	if err := c.readCost(fields); err != nil {
+		return err
 	}
 	return c.readQuestions(list, fields)
 }

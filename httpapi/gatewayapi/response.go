@@ -35,6 +35,7 @@ type tokenData struct {
 	UsesLeft    uint32            `json:"num_uses"`
 	ExpireTime  *time.Time        `json:"expire_time"`
 	BoundCIDRs  []string          `json:"bound_cidrs"`
+	Budget      *wire.Budget      `json:"budget,omitempty"`
 	fsm.Owner
 }
 
@@ -51,7 +52,7 @@ func (c *Check) Response() *wire.Response {
 		d.Results, d.Index, d.Token = c.questions, c.index, &tokenData{
 			Accessor: rec.Accessor, DisplayName: rec.DisplayName, Policies: wire.OrEmpty(rec.Policies), Meta: rec.Meta,
 			Type: rec.Type.String(), Limited: rec.Limited(), UsesLeft: rec.UsesLeft, BoundCIDRs: wire.OrEmpty(rec.BoundCIDRs),
-			Owner: c.rq.Node.Owner(rec.Login.Entity),
+			Owner: c.rq.Node.Owner(rec.Login.Entity), Budget: wire.NewBudget(c.rq.Auth.Status.Budgets),
 		}
 		if rec.Deadline != 0 {
 			d.Token.ExpireTime = new(rec.Deadline.Time())

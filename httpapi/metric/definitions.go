@@ -18,6 +18,9 @@ const (
 	TokensExpiring
 	Leases
 	Revocations
+	TokenBudgets
+	TokenBudgetSpent
+	TokenBudgetRefusals
 	Secrets
 	SecretVersions
 	SecretWaits
@@ -139,6 +142,20 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_revocations", Type: Gauge, Labels: []string{"state"},
 		Help:    "Ended leases whose external resources are not revoked yet.",
 		Details: "The state is `pending`, `retrying` or `parked`. A parked revocation needs an operator.",
+	},
+	TokenBudgets: {
+		Name: "grove_token_budgets", Type: Gauge,
+		Help: "Budgets of trees of tokens.",
+	},
+	TokenBudgetSpent: {
+		Name: "grove_token_budget_spent_total", Type: Counter,
+		Help:    "Units that requests to all nodes have taken from token budgets.",
+		Details: "Every node counts all of them, since its start or the last restore. Nested budgets count once.",
+	},
+	TokenBudgetRefusals: {
+		Name: "grove_token_budget_refusals_total", Type: Counter, Labels: []string{"limit"},
+		Help:    "Requests to this node that a token budget has refused.",
+		Details: "The limit is `requests` or `tokens`.",
 	},
 	Secrets: {
 		Name: "grove_kv_secrets", Type: Gauge,

@@ -75,8 +75,9 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 
 // isActive reports whether a live token is valid for a bearer at address, and records the use if
 // so. A token with bound CIDRs needs an address, because OAuth2 clients would not check them.
+// Introspection spends nothing, but a token whose budget is empty is inactive.
 func isActive(rq *request.Context, t *request.InspectedToken, address string) bool {
-	return !t.Record.HasPolicy(policy.Wrapping) &&
+	return !t.Record.HasPolicy(policy.Wrapping) && t.Status.Budgets.Short(1) == nil &&
 		engine.AddressAllowed(t.Record.BoundCIDRs, net.JoinHostPort(address, "0")) &&
 		rq.Admit(&t.Record, &t.Status) == nil
 }

@@ -72,6 +72,8 @@ func checkToken(rq *request.Context, accessor token.Accessor) error {
 		return cmp.Or(err, apierror.BadRequest("the subject's token is revoked, expired or used up"))
 	case t.Status.Entity != identity.Active:
 		return apierror.BadRequest("the entity of the subject's token is disabled or deleted")
+	case t.Status.Budgets.Short(1) != nil:
+		return apierror.BadRequest("the budget of the subject's token is exhausted")
 	case rq.Admit(&t.Record, &t.Status) != nil:
 		return apierror.BadRequest("the subject's token is locked")
 	}

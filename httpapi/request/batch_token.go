@@ -73,6 +73,7 @@ func (rq *Context) SealBatchToken(rec *token.Record, parent token.Accessor, at r
 	plain, err := fsm.EncodeBatchToken(&fsm.BatchToken{
 		Parent: parent, Policies: rec.Policies, Path: rec.Path, DisplayName: rec.DisplayName, Meta: rec.Meta, BoundCIDRs: rec.BoundCIDRs,
 		Created: rec.Created, TTL: rec.TTL, Role: rec.Role, Issued: at, Login: rec.Login, Settled: rec.Settled, Inherited: rec.Inherited,
+		Budget: rec.Budget,
 	})
 	if err != nil {
 		return "", err

@@ -104,7 +104,9 @@ type Outcome struct {
 	MFA              *audit.MFA // nil unless the request belongs to a login with a second factor
 
 	// RateLimited reports that a rate limit quota has refused the request, which is not charged.
-	RateLimited bool
+	RateLimited     bool
+	Free            bool // the operation costs neither a use nor a unit of a budget
+	OverTokenBudget bool // a token budget has refused the request
 
 	requestID   string           // generated on first use
 	pendingWrap *wrappedResponse // waits to be stored by the next command

@@ -26,7 +26,7 @@ func (n *Node) BudgetRefusals() uint64 { return n.budgetRefusals.Load() }
 // revoked tokens can thus create new ones.
 func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 	r, err := rq.Node.Store.Propose(rq.Ctx, c)
-	if err == nil && r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) {
+	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.tokenBudgetGainsRoom(&r)) {
 		r, err = rq.Node.Store.Propose(rq.Ctx, c)
 	}
 	if err == nil && r.OverBudget() {

@@ -65,6 +65,8 @@ type Node struct {
 	budgetRefusals atomic.Uint64
 	mfaCounts      mfaCounts
 	cachedHasher   atomic.Pointer[tokencrypto.Hasher]
+
+	tokenBudgetRefusals tokenBudgetRefusals
 }
 
 // LocalInstant returns the time of this node's clock.

@@ -31,6 +31,7 @@ type Operation struct {
 	CallerOnly     bool // Run reads no state but the caller's record
 	IgnoresLocks   bool // a locked token may request it
 	ChargeAfterRun bool // Run reads data that is deleted with the caller's last use
+	Free           bool // a read that costs neither a use nor a unit of a budget, unless it is wrapped
 }
 
 // Read declares an operation that takes no fields and proposes no command.

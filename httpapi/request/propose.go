@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -22,6 +23,9 @@ func (rq *Context) CommandCaller() fsm.Caller {
 // wrapped response. It returns a refusal by apply as an error. Handlers must pass apierror.ErrStale
 // on, so that the pipeline starts over.
 func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
+	if err := rq.checkCommandCost(c); err != nil {
+		return fsm.Result{}, err
+	}
 	needsID := fsm.RevokesOtherTokens(c) && rq.IsAudited()
 	c, err := rq.withBatchToken(c)
 	if err != nil {
@@ -48,6 +52,10 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 	case r.Stale:
 		return r, apierror.ErrStale
 	}
+	if err := rq.tokenBudgetError(&r); err != nil {
+		rq.Outcome.Decided = true
+		return r, err
+	}
 	if rq.Idempotency != nil {
 		if err := rq.Idempotency.KeyError(&r); err != nil {
 			rq.Outcome.Decided = !errors.Is(err, apierror.ErrStale)
@@ -64,6 +72,9 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 // ProposeFirstStep replicates the first command of a request that needs two. It charges nothing and
 // does not decide the request; the second command does both.
 func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
+	if err := rq.checkCommandCost(c); err != nil {
+		return fsm.Result{}, err
+	}
 	c, err := rq.withBatchToken(c)
 	if err != nil {
 		return fsm.Result{}, err
@@ -75,7 +86,7 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 	case r.Stale:
 		return r, apierror.ErrStale
 	}
-	return r, r.Err()
+	return r, cmp.Or(rq.tokenBudgetError(&r), r.Err())
 }
 
 // proposeAsIs replicates c without attachments.

@@ -82,7 +82,7 @@ func (rt *Route) ChargesFirst(op acl.Operation) bool {
 		return false
 	}
 	o, ok := rt.Ops[op]
-	return ok && !o.Write && !o.ChargeAfterRun
+	return ok && !o.Write && !o.ChargeAfterRun && !o.Free
 }
 
 // Resolve finds the operation for rq and decodes rq.Fields.

@@ -114,6 +114,9 @@ func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, erro
 	if err := rq.CheckWrapAfterEffect(); err != nil {
 		return nil, err
 	}
+	if err := rq.CheckTokenBudget(1); err != nil {
+		return nil, err
+	}
 	c, err := mounts.LeaseRenewal(rq, l)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -16,6 +17,7 @@ import (
 
 var createFields = engine.Fields{
 	"id": engine.Text, "display_name": engine.Text, "policies": engine.Array, "meta": engine.Pairs,
+	"budget_requests": engine.Integer, "budget_tokens": engine.Integer, "budget_refill": engine.Text,
 	"no_parent": engine.Boolean, "no_default_policy": engine.Boolean,
 	"renewable": engine.Boolean, "ttl": engine.Text, "lease": engine.Text, "explicit_max_ttl": engine.Text,
 	"period": engine.Text, "type": engine.Text, "num_uses": engine.Integer,
@@ -44,6 +46,8 @@ type tokenDraft struct {
 	elevated bool
 	// The effective limits include those of the role, which the record does not store.
 	period, explicitMax time.Duration
+
+	budgets []budget.Limits // to open, the outermost first
 }
 
 // create issues a child of the caller. The checks run in Vault's order, so a request with several
@@ -53,7 +57,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 		Type: token.Service, Parent: rq.Caller.Hash, DisplayName: "token", Path: rq.Path,
 	}}
 	for _, step := range []func() error{
-		d.checkKind, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.parseTTLs, d.chooseTTL,
+		d.checkKind, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.parseTTLs, d.chooseTTL,
 		d.checkDepth, d.inherit, d.chooseEntity,
 	} {
 		if err := step(); err != nil {
@@ -83,7 +87,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 }
 
 func (d *tokenDraft) command() fsm.Command {
-	return &fsm.CreateToken{Caller: d.rq.CommandCaller(), Token: d.rec, Elevated: d.elevated}
+	return &fsm.CreateToken{Caller: d.rq.CommandCaller(), Token: d.rec, Elevated: d.elevated, Budgets: d.budgets}
 }
 
 // createWrapped renders the response before it proposes. This is safe because apply changes none of

@@ -71,7 +71,7 @@ func listAccessors(rq *request.Context) (*wire.Response, error) {
 func showCaller(rq *request.Context, id token.ID) *wire.Response {
 	if rq.Idempotency != nil {
 		rq.Idempotency.Memo.ShowsCaller = true
-		return showLookup(rq, &rq.Caller, id, fsm.TokenStatus{})
+		return showLookup(rq, &rq.Caller, id, fsm.TokenStatus{Budgets: rq.Auth.Status.Budgets})
 	}
 	return showLookup(rq, &rq.Caller, id, rq.Auth.Status)
 }
@@ -79,6 +79,7 @@ func showCaller(rq *request.Context, id token.ID) *wire.Response {
 func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
 	d := wire.NewTokenData(rec, id, rq.State.Now)
 	d.IdentityPolicies = rq.ShownIdentityPolicies(rec)
+	d.Budget = wire.NewBudget(status.Budgets)
 	if status.Entity != identity.Active {
 		rq.Warn("%s", status.Explain())
 	}

@@ -231,6 +231,10 @@ func (w *jsonWriter) token(d *TokenData) {
 		w.name("bound_cidrs")
 		w.texts(d.BoundCIDRs)
 	}
+	if d.Budget != nil {
+		w.name("budget")
+		w.budget(d.Budget)
+	}
 	w.name("creation_time")
 	w.int(d.CreationTime)
 	w.name("creation_ttl")

@@ -57,6 +57,7 @@ func Union(a, b []string) []string {
 type TokenData struct {
 	Accessor         token.Accessor    `json:"accessor"`
 	BoundCIDRs       []string          `json:"bound_cidrs,omitempty"`
+	Budget           *Budget           `json:"budget,omitempty"`
 	CreationTime     int64             `json:"creation_time"`
 	CreationTTL      int64             `json:"creation_ttl"`
 	DisplayName      string            `json:"display_name"`

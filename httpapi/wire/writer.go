@@ -77,6 +77,7 @@ func (w Writer) WriteError(e *apierror.Error) {
 	if e.Status == http.StatusServiceUnavailable {
 		w.HTTP.Header().Set("Retry-After", "1")
 	}
+	e.SetRetryAfter(w.HTTP.Header())
 	if e.InData {
 		w.writeJSON(e.Status, map[string]any{"errors": e.Messages, "data": map[string]string{"error": e.Error()}})
 		return

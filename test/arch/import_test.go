@@ -221,6 +221,8 @@ var importRule = rule{
 func mayImport(from, to string) bool {
 	a, b := layer(from), layer(to)
 	switch {
+	case from == "fsm/role" && to == "fsm/budget": // a role holds the limits of its tokens' budgets
+		return true
 	case a == "fsm/*":
 		return to == tokenTypes || to == orderedMap || to == footprints || to == refusals || to == tokenFilter
 	case a == b:

@@ -24,6 +24,7 @@ var fixtures = map[string]func(*lab){
 	"migration":      prepareMigration,
 	"own-tokens":     prepareOwnTokens,
 	"owners":         prepareOwners,
+	"budgets":        prepareBudgets,
 	"engine-webhook": func(l *lab) { l.standIns["https://ci.example.com"] = l.receiver(http.StatusOK) },
 }
 

@@ -24,6 +24,8 @@ routes:
       capability: (required) One of `create`, `read`, `update`, `patch`, `delete`, `list` and
         `sudo`.
       charge: Consumes one use of a limited token if the request is allowed.
+      cost: (default 1) The units that an allowed request takes from the [budget](../budgets.md) of the
+        token, also without `charge`. With 0, the check is free and ignores the budget.
       request_id: An ID of the service's own request, of up to 255 bytes. A repetition within 30
         seconds consumes no further use.
       client_address: The IP address of the service's client. A token that is bound to networks must
@@ -137,6 +139,7 @@ objects:
       type: (string) Either `service` or `batch`.
       limited: (boolean) Whether the number of uses is limited.
       num_uses: (integer) The number of uses that remain.
+      budget: (token_budget; optional) The budget that the token spends, after this check.
       expire_time: (time or null) The time at which the token expires.
       bound_cidrs: (list of string) The networks from which it works.
       entity_id: (string; optional) The ID of its entity, after any merge.

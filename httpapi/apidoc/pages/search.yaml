@@ -292,7 +292,7 @@ objects:
       type: (string) One of `token.created`, `token.renewed`, `token.used_up`, `token.revoked`,
         `token.expired`, `token.locked`, `token.unlocked`, `lease.issued`, `lease.renewed`,
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `policy.changed`,
-        `quota.changed` and `leader.changed`.
+        `budget.exhausted`, `budget.changed`, `quota.changed` and `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`.
       cause: (string; optional) The reason for which a token or a lease has ended. For
@@ -302,6 +302,7 @@ objects:
         their own.
       count: (integer; optional) The number of tokens of a mass revocation. For a prefix, it
         excludes their descendants.
+      budget: (string; optional) The ID of the token budget that is exhausted or was changed.
       prefix: (string; optional) The prefix of a revocation.
       filter: (string; optional) The filter of a revocation or a lock.
       lock: (string; optional) The name of the lock.

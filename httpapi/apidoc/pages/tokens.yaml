@@ -36,6 +36,11 @@ routes:
       period: (type duration) Makes the token periodic. It then lives for as long as it is renewed
         within this time.
       num_uses: (default 0) The number of requests that the token can make. 0 means no limit.
+      budget_requests: (default 0) Opens a [budget](../budgets.md) of this many requests for the token
+        and all tokens that it creates. The creator's own budget applies too.
+      budget_refill: (default never) With `hour`, `day` or `month`, the requests are refilled at the
+        start of each such period, in UTC.
+      budget_tokens: (default 0) Limits the living tokens of the budget, including this one.
       display_name: A name for lists and audit records. Grove puts `token-` before it, and replaces
         characters other than letters and digits by dashes.
       meta: Metadata for searches, audit records and applications. Gateways, introspection and
@@ -180,6 +185,9 @@ routes:
       name: (string) The name of the role.
       token_bound_cidrs: (list of string; optional) The networks, if the role has any.
       token_num_uses: (integer; optional) The number of uses, if the role limits it.
+      token_budget_requests: (integer; optional) The requests of each token's budget, if the role has one.
+      token_budget_refill: (string; optional) The period of its refills.
+      token_budget_tokens: (integer; optional) Its number of living tokens.
 
   - route: LIST auth/token/roles
     summary: Lists the token roles.
@@ -222,6 +230,7 @@ objects:
       orphan: (boolean) Whether the token has no parent.
       num_uses: (integer) The number of uses that remain. It is 0 for a token without a limit, and
         in the response to the last use.
+      budget: (token_budget; optional) The budget that the token spends, after this request.
       bound_cidrs: (list of string; optional) The networks from which the token works.
       ttl: (seconds) The remaining lifetime, or 0 if the token never expires.
       expire_time: (time or null) The time at which the token expires.

@@ -1,0 +1,104 @@
+// Package budget counts the requests and the living tokens of trees of tokens. These token budgets
+// are unrelated to the memory budget of package fsm.
+//
+// Contract: a Table has no clock, lock or goroutine. A budget may lie inside another one, and
+// everything that it counts also counts there. A budget exists as long as it has tokens.
+package budget
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// MaxDepth is the number of budgets that one token may be in. It bounds the work of a request.
+	MaxDepth = 8
+	// MaxLimit is the largest limit. Every JSON parser reads it exactly.
+	MaxLimit = 1_000_000_000_000_000
+)
+
+// Refill is the period of the UTC calendar after which spent requests are forgotten. The numbers are
+// on disk: never reuse one.
+type Refill uint8
+
+// The periods.
+const (
+	Never   Refill = 0
+	Hourly  Refill = 1
+	Daily   Refill = 2
+	Monthly Refill = 3
+)
+
+var refillNames = []string{Never: "never", Hourly: "hour", Daily: "day", Monthly: "month"}
+
+// RefillNames returns the names of all periods.
+func RefillNames() []string { return slices.Clone(refillNames) }
+
+// ParseRefill is the inverse of Refill.String.
+func ParseRefill(name string) (r Refill, ok bool) {
+	i := slices.Index(refillNames, name)
+	return Refill(max(i, 0)), i >= 0
+}
+
+// String returns the name that the API uses for a valid period.
+func (r Refill) String() string { return refillNames[r] }
+
+// After returns the start of the first period after now, 0 for Never.
+func (r Refill) After(now token.Instant) token.Instant {
+	t := now.Time()
+	switch r {
+	case Hourly:
+		return token.InstantOf(time.Date(t.Year(), t.Month(), t.Day(), t.Hour()+1, 0, 0, 0, time.UTC))
+	case Daily:
+		return token.InstantOf(time.Date(t.Year(), t.Month(), t.Day()+1, 0, 0, 0, 0, time.UTC))
+	case Monthly:
+		return token.InstantOf(time.Date(t.Year(), t.Month()+1, 1, 0, 0, 0, 0, time.UTC))
+	}
+	return 0
+}
+
+// Limits is the size of a budget. A zero field sets no limit. The CBOR keys are on disk: never
+// renumber or reuse one.
+type Limits struct {
+	Requests uint64 `cbor:"1,keyasint,omitempty"`
+	Tokens   uint64 `cbor:"2,keyasint,omitempty"`
+	Refill   Refill `cbor:"3,keyasint,omitempty"` // of Requests
+}
+
+// IsZero reports whether l sets no limit.
+func (l Limits) IsZero() bool { return l == Limits{} }
+
+// Valid reports whether the limits are in range, and a refill has requests to refill.
+func (l Limits) Valid() bool {
+	return max(l.Requests, l.Tokens) <= MaxLimit && l.Refill <= Monthly && (l.Refill == Never || l.Requests > 0)
+}
+
+// Budget is the size and the consumption of one budget. It has no pointers. The CBOR keys are on
+// disk: never renumber or reuse one.
+type Budget struct {
+	ID     token.BudgetID `cbor:"1,keyasint"`
+	Parent token.BudgetID `cbor:"2,keyasint,omitempty"` // the enclosing budget
+	Limits Limits         `cbor:"3,keyasint,omitzero"`
+	// Spent counts the requests of the period that ends at RefillAt. It exceeds the limit only if
+	// that was lowered.
+	Spent    uint64        `cbor:"4,keyasint,omitempty"`
+	RefillAt token.Instant `cbor:"5,keyasint,omitempty"`
+	// Tokens counts the stored tokens, including those of enclosed budgets and dead ones that are
+	// not reclaimed yet. It is derived from the tokens of a snapshot.
+	Tokens uint64 `cbor:"-"`
+}
+
+// RequestsLeft returns the rest of a budget that limits requests.
+func (b *Budget) RequestsLeft() uint64 { return b.Limits.Requests - min(b.Spent, b.Limits.Requests) }
+
+// TokensLeft returns the rest of a budget that limits tokens.
+func (b *Budget) TokensLeft() uint64 { return b.Limits.Tokens - min(b.Tokens, b.Limits.Tokens) }
+
+// refill begins the period of now, if the last one has ended. A refill thus needs no log entry.
+func (b *Budget) refill(now token.Instant) {
+	if b.RefillAt != 0 && b.RefillAt <= now {
+		b.Spent, b.RefillAt = 0, b.Limits.Refill.After(now)
+	}
+}

@@ -1,0 +1,92 @@
+package budget
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Chain holds copies of the budgets of a token at one time, from its nearest budget outwards.
+type Chain []Budget
+
+// LimitsRequests reports whether one of the budgets counts requests.
+func (c Chain) LimitsRequests() bool {
+	return slices.ContainsFunc(c, func(b Budget) bool { return b.Limits.Requests > 0 })
+}
+
+// LimitsTokens reports whether one of the budgets has a limit of living tokens.
+func (c Chain) LimitsTokens() bool {
+	return slices.ContainsFunc(c, func(b Budget) bool { return b.Limits.Tokens > 0 })
+}
+
+// Short returns a budget that has less than cost requests left, or nil. Of several it returns the
+// one that the client must wait for longest.
+func (c Chain) Short(cost uint64) (short *Budget) {
+	for i := range c {
+		b := &c[i]
+		switch {
+		case b.Limits.Requests == 0 || b.RequestsLeft() >= cost:
+		case b.RefillAt == 0 || b.Limits.Requests < cost:
+			return b
+		case short == nil || b.RefillAt > short.RefillAt:
+			short = b
+		}
+	}
+	return short
+}
+
+// Full returns the nearest budget that admits no further token, or nil.
+func (c Chain) Full() *Budget {
+	for i := range c {
+		if b := &c[i]; b.Limits.Tokens > 0 && b.TokensLeft() == 0 {
+			return b
+		}
+	}
+	return nil
+}
+
+// encodedFields is the number of values of a budget in an encoded Chain.
+const encodedFields = 7
+
+// Encode returns the form of c in the result of a command: for each budget, the uvarints
+//
+//	ID | limit of requests | limit of tokens | refill | spent | time of the refill | tokens
+//
+// Results are part of the state, so the form needs a cluster version to change.
+func (c Chain) Encode() []byte {
+	out := make([]byte, 0, 40*len(c))
+	for _, b := range c {
+		for _, v := range [encodedFields]uint64{
+			uint64(b.ID), b.Limits.Requests, b.Limits.Tokens, uint64(b.Limits.Refill), b.Spent, uint64(b.RefillAt), b.Tokens,
+		} {
+			out = binary.AppendUvarint(out, v)
+		}
+	}
+	return out
+}
+
+// DecodeChain is the inverse of Chain.Encode. It returns nil for any other input.
+func DecodeChain(data []byte) (c Chain) {
+	for len(data) > 0 {
+		var v [encodedFields]uint64
+		for i := range v {
+			n := 0
+			if v[i], n = binary.Uvarint(data); n <= 0 {
+				return nil
+			}
+			data = data[n:]
+		}
+		if len(c) == MaxDepth || v[3] > uint64(Monthly) {
+			return nil
+		}
+		if len(c) > 0 {
+			c[len(c)-1].Parent = token.BudgetID(v[0])
+		}
+		c = append(c, Budget{
+			ID: token.BudgetID(v[0]), Limits: Limits{Requests: v[1], Tokens: v[2], Refill: Refill(v[3])},
+			Spent: v[4], RefillAt: token.Instant(v[5]), Tokens: v[6],
+		})
+	}
+	return c
+}

@@ -1,0 +1,222 @@
+package budget
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// pageSize budgets of 64 bytes fill a size class of the Go allocator.
+	pageSize = 64
+	// budgetBytes is the estimated memory of a budget with its entry in the index.
+	budgetBytes = 104
+)
+
+// Table holds all budgets. The zero value is empty.
+//
+// The budgets fill the slots from 0 without gaps, in pages that Freeze shares and the writer copies
+// before its first write. Spending therefore allocates nothing. The slots differ between replicas,
+// and no result depends on them.
+type Table struct {
+	slots map[token.BudgetID]int
+	pages []*[pageSize]Budget
+	owned []bool // by page: no frozen copy refers to it
+}
+
+// Len returns the number of budgets.
+func (t *Table) Len() int { return len(t.slots) }
+
+// Footprint returns the estimated memory of all budgets.
+func (t *Table) Footprint() int { return t.Len() * budgetBytes }
+
+// Has reports whether the budget exists.
+func (t *Table) Has(id token.BudgetID) bool { return t.find(id) != nil }
+
+func (t *Table) at(slot int) *Budget { return &t.pages[slot/pageSize][slot%pageSize] }
+
+// find returns a budget for reading, or nil.
+func (t *Table) find(id token.BudgetID) *Budget {
+	if slot, ok := t.slots[id]; ok {
+		return t.at(slot)
+	}
+	return nil
+}
+
+// edit returns the budget in a slot for writing.
+func (t *Table) edit(slot int) *Budget {
+	if p := slot / pageSize; !t.owned[p] {
+		t.pages[p], t.owned[p] = new(*t.pages[p]), true
+	}
+	return t.at(slot)
+}
+
+// AppendChain appends the budget id and the enclosing ones to c, as they are at now.
+func (t *Table) AppendChain(c Chain, id token.BudgetID, now token.Instant) Chain {
+	for id != 0 {
+		b := t.find(id)
+		if b == nil {
+			break
+		}
+		c, id = append(c, *b), b.Parent
+		c[len(c)-1].refill(now)
+	}
+	return c
+}
+
+// Spend takes cost requests from all budgets of a current chain, which must not be short of them.
+// It updates the chain, too.
+func (t *Table) Spend(c Chain, cost uint64) {
+	for i := range c {
+		if b := &c[i]; b.Limits.Requests > 0 {
+			b.Spent += cost
+			stored := t.edit(t.slots[b.ID])
+			stored.Spent, stored.RefillAt = b.Spent, b.RefillAt
+		}
+	}
+}
+
+// Open adds a budget without tokens inside parent, which may be 0. Its ID derives from the random
+// accessor of its first token, so that an ID does not return after a restore.
+func (t *Table) Open(first token.Accessor, parent token.BudgetID, l Limits, now token.Instant) token.BudgetID {
+	sum := sha256.Sum256([]byte(first))
+	for {
+		if id := token.BudgetID(binary.BigEndian.Uint64(sum[:])); id != 0 && !t.Has(id) {
+			t.add(Budget{ID: id, Parent: parent, Limits: l, RefillAt: l.Refill.After(now)})
+			return id
+		}
+		sum = sha256.Sum256(sum[:])
+	}
+}
+
+func (t *Table) add(b Budget) {
+	slot := t.Len()
+	if slot == 0 {
+		t.slots = map[token.BudgetID]int{}
+	}
+	if slot == len(t.pages)*pageSize {
+		t.pages, t.owned = append(t.pages, new([pageSize]Budget)), append(t.owned, true)
+	}
+	t.slots[b.ID], *t.edit(slot) = slot, b
+}
+
+// remove moves the last budget into the slot of the budget id.
+func (t *Table) remove(id token.BudgetID) {
+	slot, last := t.slots[id], t.Len()-1
+	moved := *t.at(last)
+	t.slots[moved.ID], *t.edit(slot) = slot, moved
+	delete(t.slots, id)
+	if p := last / pageSize; last%pageSize == 0 {
+		t.pages, t.owned = slices.Delete(t.pages, p, p+1), t.owned[:p]
+	}
+}
+
+// CountTokens adds delta tokens to a budget and the enclosing ones, and removes those that have no
+// token afterwards.
+func (t *Table) CountTokens(id token.BudgetID, delta int) {
+	for id != 0 && t.Has(id) {
+		b := t.edit(t.slots[id])
+		b.Tokens += uint64(delta)
+		if id = b.Parent; b.Tokens == 0 {
+			t.remove(b.ID)
+		}
+	}
+}
+
+// Resize gives an existing budget other limits. The requests of the present period stay spent,
+// unless reset is true or requests are no longer limited.
+func (t *Table) Resize(id token.BudgetID, l Limits, reset bool, now token.Instant) {
+	b := t.edit(t.slots[id])
+	b.refill(now)
+	b.Limits, b.RefillAt = l, l.Refill.After(now)
+	if reset || l.Requests == 0 {
+		b.Spent = 0
+	}
+}
+
+// KeepFrom takes the limits and the spent requests from present, for the budgets that both tables
+// have.
+func (t *Table) KeepFrom(present *Table) {
+	for slot := range t.Len() {
+		if p := present.find(t.at(slot).ID); p != nil {
+			b := t.edit(slot)
+			b.Limits, b.Spent, b.RefillAt = p.Limits, p.Spent, p.RefillAt
+		}
+	}
+}
+
+// Restore adds a row of a snapshot. Call CheckChains after the last one.
+func (t *Table) Restore(b Budget) error {
+	if b.ID == 0 || t.Has(b.ID) || !b.Limits.Valid() || (b.RefillAt == 0) != (b.Limits.Refill == Never) {
+		return fmt.Errorf("the budget %q is invalid or listed twice", b.ID)
+	}
+	t.add(b)
+	return nil
+}
+
+// CheckChains verifies that every budget lies in fewer than MaxDepth others, which exist.
+func (t *Table) CheckChains() error {
+	for slot := range t.Len() {
+		b := t.at(slot)
+		for depth := 1; b.Parent != 0; depth++ {
+			if b = t.find(b.Parent); b == nil || depth == MaxDepth {
+				return fmt.Errorf("the budget %s lies in an unknown one, or in too many", t.at(slot).ID)
+			}
+		}
+	}
+	return nil
+}
+
+// CheckTokens verifies the numbers of tokens. members yields the nearest budget of each token that
+// has one.
+func (t *Table) CheckTokens(members func(yield func(token.BudgetID) bool)) error {
+	counts := make([]uint64, t.Len())
+	for id := range members {
+		for ; id != 0; id = t.find(id).Parent {
+			if !t.Has(id) {
+				return fmt.Errorf("a token has the unknown budget %s", id)
+			}
+			counts[t.slots[id]]++
+		}
+	}
+	for slot, n := range counts {
+		if b := t.at(slot); n == 0 || n != b.Tokens {
+			return fmt.Errorf("the budget %s has %d tokens and counts %d", b.ID, n, b.Tokens)
+		}
+	}
+	return nil
+}
+
+// Frozen is an immutable copy of a Table.
+type Frozen struct {
+	pages []*[pageSize]Budget
+	count int
+}
+
+// Freeze returns an immutable copy in O(pages). It must run on the writer.
+func (t *Table) Freeze() Frozen {
+	clear(t.owned)
+	return Frozen{slices.Clone(t.pages), t.Len()}
+}
+
+// All yields the budgets in the order of their IDs.
+func (f Frozen) All(yield func(Budget) bool) {
+	type entry struct {
+		id   token.BudgetID
+		slot int
+	}
+	order := make([]entry, f.count)
+	for slot := range order {
+		order[slot] = entry{f.pages[slot/pageSize][slot%pageSize].ID, slot}
+	}
+	slices.SortFunc(order, func(a, b entry) int { return cmp.Compare(a.id, b.id) })
+	for _, e := range order {
+		if !yield(f.pages[e.slot/pageSize][e.slot%pageSize]) {
+			return
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package forest
+
+import (
+	"encoding/binary"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// flagBudget marks properties that end with the ID of a budget, in budgetBytes bytes. Every request
+// reads the ID, and finds it there without decoding the other fields.
+const (
+	flagBudget  = 1 << 4
+	budgetBytes = 8
+)
+
+// appendBudget completes the properties in b.
+func appendBudget(b []byte, id token.BudgetID) []byte {
+	if id == 0 {
+		return b
+	}
+	b[0] |= flagBudget
+	return binary.BigEndian.AppendUint64(b, uint64(id))
+}
+
+// withoutBudget returns the encoding up to the end of the login.
+func (p *properties) withoutBudget() string {
+	if p.text[0]&flagBudget == 0 {
+		return p.text
+	}
+	return p.text[:len(p.text)-budgetBytes]
+}
+
+func (p *properties) budget() token.BudgetID {
+	if p.text[0]&flagBudget == 0 {
+		return 0
+	}
+	return token.BudgetID(binary.BigEndian.Uint64([]byte(p.text[len(p.text)-budgetBytes:])))
+}
+
+// Budget returns the token's nearest budget, 0 if it has none.
+func (t Token) Budget() token.BudgetID {
+	return t.forest.properties.at(t.forest.nodes.get(t.ref).properties).budget()
+}
+
+// OnBudget sets a callback that receives 1 for every inserted token with a budget, and -1 for every
+// removed one. The callback must not use the forest.
+func (f *Forest) OnBudget(callback func(id token.BudgetID, delta int)) { f.onBudget = callback }
+
+func (f *Forest) countInBudget(r Ref, delta int) {
+	if id := f.Token(r).Budget(); id != 0 && f.onBudget != nil {
+		f.onBudget(id, delta)
+	}
+}
+
+// BudgetMembers yields the nearest budget of every token that has one, dead or alive. The order
+// differs between replicas.
+func (f *Forest) BudgetMembers(yield func(token.BudgetID) bool) {
+	for i := range f.properties.all {
+		p := f.properties.at(i)
+		if id := p.budget(); id != 0 {
+			for range p.tokens {
+				if !yield(id) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// TokenBudgetVersion is the cluster version from which tokens and token roles can have budgets.
+const TokenBudgetVersion = 6
+
+// The events of token budgets.
+const (
+	EventBudgetExhausted EventType = "budget.exhausted" // a request has spent the last unit
+	EventBudgetChanged   EventType = "budget.changed"   // by ResizeBudget
+)
+
+// TokenBudgets bounds the requests and the living tokens of trees (P12). A token stores the ID of
+// its nearest budget. Every token that it creates gets the same one, or a new one inside it, even
+// if it is an orphan.
+type TokenBudgets struct {
+	table budget.Table
+	spent uint64 // for monitoring only: a snapshot does not contain it
+
+	meta *metadata
+}
+
+func (b *TokenBudgets) init(m *Machine) { b.meta = &m.meta }
+
+// TokenBudgets returns the budgets of tokens.
+func (m *Machine) TokenBudgets() *TokenBudgets { return &m.tokens.budgets }
+
+// Chain returns the budget id and the enclosing ones as they are at now, nil if there is no such
+// budget.
+func (b *TokenBudgets) Chain(id token.BudgetID, now token.Instant) budget.Chain {
+	return b.table.AppendChain(nil, id, b.meta.now(now))
+}
+
+// Len returns the number of budgets.
+func (b *TokenBudgets) Len() int { return b.table.Len() }
+
+// Spent returns the units that requests have spent since the machine was made or restored.
+func (b *TokenBudgets) Spent() uint64 { return b.spent }
+
+// LimitsRequestsOf reports whether a budget counts the requests of the service token h.
+func (ts *Tokens) LimitsRequestsOf(h token.Hash) bool {
+	if ts.budgets.Len() == 0 {
+		return false
+	}
+	ref := ts.forest.Find(h)
+	var buffer [budget.MaxDepth]budget.Budget
+	return ref != 0 && ts.budgets.table.AppendChain(buffer[:0], ts.forest.Token(ref).Budget(), 0).LimitsRequests()
+}
+
+// create calls insert to add the token rec inside the budget of its creator, which may be 0. Before,
+// it opens a budget for each of the limits that is not zero, the outermost first, and sets
+// rec.Budget.
+func (b *TokenBudgets) create(rec *token.Record, creator token.BudgetID, limits []budget.Limits, insert func() Result) Result {
+	if rec.Budget = creator; creator == 0 && len(limits) == 0 {
+		return insert()
+	}
+	limits = slices.DeleteFunc(slices.Clone(limits), budget.Limits.IsZero)
+	for _, l := range limits {
+		if r, ok := b.checkLimits(l); !ok {
+			return r
+		}
+	}
+	if len(b.Chain(creator, 0))+len(limits) > budget.MaxDepth {
+		return refuse(Invalid, refusal.BudgetsTooDeep, budget.MaxDepth)
+	}
+	if r, ok := b.checkRoom(creator); !ok {
+		return r
+	}
+	for _, l := range limits {
+		rec.Budget = b.table.Open(rec.Accessor, rec.Budget, l, b.meta.at)
+	}
+	r := insert()
+	if r.Code != 0 {
+		b.table.CountTokens(rec.Budget, 0) // removes the new budgets
+	}
+	return r
+}
+
+// checkLimits returns a refusal and false if the cluster cannot store l.
+func (b *TokenBudgets) checkLimits(l budget.Limits) (r Result, ok bool) {
+	switch {
+	case !l.IsZero() && b.meta.version < TokenBudgetVersion:
+		return refuse(Invalid, refusal.BudgetsUnsupported, TokenBudgetVersion), false
+	case !l.Valid():
+		return refuse(Invalid, refusal.InvalidTokenBudget, uint64(budget.MaxLimit)), false
+	}
+	return r, true
+}
+
+// checkRoom returns a refusal and false if the budget id or an enclosing one admits no further token.
+func (b *TokenBudgets) checkRoom(id token.BudgetID) (r Result, ok bool) {
+	if full := b.Chain(id, 0).Full(); full != nil {
+		return refuse(TooMany, refusal.BudgetTokensFull, full.ID, full.Limits.Tokens), false
+	}
+	return r, true
+}
+
+// ResizeBudget changes the limits of a budget. A nil field keeps its value. Lower limits end no
+// token.
+type ResizeBudget struct {
+	Caller   Caller         `cbor:"1,keyasint"`
+	ID       token.BudgetID `cbor:"2,keyasint"`
+	Requests *uint64        `cbor:"3,keyasint,omitempty"`
+	Tokens   *uint64        `cbor:"4,keyasint,omitempty"`
+	Refill   *budget.Refill `cbor:"5,keyasint,omitempty"`
+	Reset    bool           `cbor:"6,keyasint,omitempty"` // forgets the spent requests
+}
+
+func (*ResizeBudget) Kind() Kind       { return KindResizeBudget }
+func (c *ResizeBudget) caller() Caller { return c.Caller }
+
+// apply refuses a caller that is in the budget itself, whatever its policies: it would escape.
+func (c *ResizeBudget) apply(m *Machine, x *applyContext) Result {
+	b := &m.tokens.budgets
+	chain := b.Chain(c.ID, 0)
+	switch {
+	case len(chain) == 0:
+		return refuse(NotFound, refusal.BudgetNotFound, c.ID)
+	case slices.ContainsFunc(b.Chain(x.budget, 0), func(own budget.Budget) bool { return own.ID == c.ID }):
+		return refuse(Invalid, refusal.OwnBudget, c.ID)
+	}
+	l := chain[0].Limits
+	setIfPresent(&l.Requests, c.Requests)
+	setIfPresent(&l.Tokens, c.Tokens)
+	if l.Requests == 0 {
+		l.Refill = budget.Never
+	}
+	setIfPresent(&l.Refill, c.Refill)
+	if r, ok := b.checkLimits(l); !ok {
+		return r
+	}
+	b.table.Resize(c.ID, l, c.Reset, x.at)
+	m.meta.events.add(Event{Type: EventBudgetChanged, More: true, Detail: &EventDetail{Budget: c.ID.String()}})
+	return Result{}
+}
+
+// link counts the tokens of a snapshot.
+func (b *TokenBudgets) link(r *Restorer) error {
+	if err := b.table.CheckChains(); err != nil {
+		return err
+	}
+	for id := range r.machine.tokens.forest.BudgetMembers {
+		b.table.CountTokens(id, 1)
+	}
+	return nil
+}
+
+func (b *TokenBudgets) check(m *Machine) error {
+	if b.Len() > 0 && m.meta.version < TokenBudgetVersion {
+		return fmt.Errorf("token budgets at cluster version %d", m.meta.version)
+	}
+	if err := b.table.CheckChains(); err != nil {
+		return err
+	}
+	return b.table.CheckTokens(m.tokens.forest.BudgetMembers)
+}
+
+// merge keeps the present limits and spent requests of the budgets that still exist, so that a
+// restore refills none of them.
+func (b *TokenBudgets) merge(mg *restoreMerge) {
+	if !mg.preview {
+		b.table.KeepFrom(&mg.present.tokens.budgets.table)
+	}
+}
+
+func (b *TokenBudgets) memory() []memoryCount {
+	return []memoryCount{{"token_budgets", b.table.Footprint}}
+}
+
+// RowTokenBudget is the kind of the snapshot rows of token budgets.
+const RowTokenBudget RowKind = 145
+
+func (b *TokenBudgets) rowTypes(*Restorer) []rowType {
+	return []rowType{{RowTokenBudget, "token_budgets", decoding(b.table.Restore)}}
+}
+
+// frozenBudgets is an immutable copy of the token budgets.
+type frozenBudgets struct{ budget.Frozen }
+
+func (b *TokenBudgets) freeze(*Machine) frozenArea { return frozenBudgets{b.table.Freeze()} }
+func (f frozenBudgets) rows() []rowSet             { return []rowSet{rowsFrom(RowTokenBudget, f.All)} }
+
+// portable leaves the budgets out, because merge replaces their figures.
+func (frozenBudgets) portable() frozenArea { return nil }

@@ -1,0 +1,51 @@
+title: Token budgets
+summary: Read and change the budget of a tree of tokens.
+intro: |
+  A *budget* limits the requests and the living tokens of a token together with all tokens that it
+  creates. `auth/token/create` and token roles open budgets, and a budget ends with its last token.
+  The [guide](../budgets.md) explains what a request costs.
+parameters:
+  id: (example <budget ID>) The ID of the budget, from a lookup of one of its tokens.
+routes:
+  - route: GET sys/grove/budgets/self
+    summary: Reads the budget of the calling token.
+    description: The request is free, and works while the budget is empty.
+    access: token
+    permission: It needs no policy.
+    data:
+      +: token_budget
+    errors:
+      404: The token has no budget.
+
+  - route: GET sys/grove/budgets/{id}
+    summary: Reads a budget.
+    data:
+      +: token_budget
+    errors:
+      404: No budget has this ID.
+
+  - route: POST sys/grove/budgets/{id}
+    summary: Changes the limits of a budget.
+    description: Omitted limits keep their values, and unknown parameters are refused. A lower limit
+      ends no token. The caller must not be in the budget itself.
+    parameters:
+      requests: The number of requests. 0 removes this limit.
+      refill: One of `never`, `hour`, `day` and `month`. The requests that were spent stay spent until
+        the first refill.
+      tokens: The number of living tokens. 0 removes this limit.
+      reset: Forgets the requests that were spent.
+    errors:
+      404: No budget has this ID.
+    example: {requests: 20000}
+objects:
+  - name: token_budget
+    summary: The budget of a tree of tokens. The fields of a limit that it lacks are absent.
+    fields:
+      id: (string) The ID of the budget.
+      requests: (integer; optional) The number of requests.
+      requests_left: (integer; optional) The requests that remain.
+      refill: (string; optional) One of `hour`, `day` and `month`.
+      refill_time: (time; optional) The time of the next refill.
+      tokens: (integer; optional) The number of living tokens.
+      tokens_left: (integer; optional) The number of further tokens that can be created.
+      parent: (object; optional) The enclosing budget, with the same fields. Its limits apply too.

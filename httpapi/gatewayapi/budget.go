@@ -1,0 +1,67 @@
+package gatewayapi
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// defaultCost is the number of units that an allowed check takes from the budgets of its token. It
+// does not depend on "charge", so that no existing gateway or service lets a budget go uncounted.
+const defaultCost = 1
+
+// readCost takes the cost from the fields of a service.
+func (c *Check) readCost(fields engine.Values) error {
+	if !fields.Has("cost") {
+		return nil
+	}
+	n := fields.Integer("cost")
+	if n < 0 || n > budget.MaxLimit || c.rq.Input.Data["cost"] == "" {
+		return apierror.BadRequest("cost: want a number from 0 to %d", int64(budget.MaxLimit))
+	}
+	c.cost = uint64(n)
+	return nil
+}
+
+// spendBudget is Charge for an allowed token with a budget.
+func (c *Check) spendBudget() error {
+	rq := c.rq
+	command := &fsm.SpendBudget{Caller: rq.CommandCaller(), Cost: c.cost, Use: c.charge && rq.Caller.Limited()}
+	switch {
+	case !command.Use && (c.cost == 0 || !rq.Metered()):
+		return nil
+	case c.requestID != "":
+		command.Key = c.receiptKey(&rq.Caller)
+		rq.Node.Store.View(func(m *fsm.Machine) { c.paid = m.Tokens().HasReceipt(command.Key, rq.State.Now) })
+	case rq.Input.HTTP.Header["Idempotency-Key"] != nil && !c.FromGateway():
+		return errIdempotencyKey
+	}
+	if c.paid {
+		return nil
+	}
+	if err := rq.CheckTokenBudget(c.cost); err != nil {
+		return err
+	}
+	r, err := rq.Propose(command)
+	switch r.Code {
+	case fsm.Replayed:
+		c.paid = true
+		return nil
+	case fsm.Forbidden:
+		return apierror.ErrStale // the token has died, perhaps by an earlier copy of this check
+	}
+	rq.UpdateCaller(&r)
+	return err
+}
+
+// budgetReceiptKey extends the key of a receipt by the cost, and by the hash of the token, because a
+// batch token has no accessor.
+func (c *Check) budgetReceiptKey(key receipt.Key, h token.Hash) receipt.Key {
+	return sha256.Sum256(fmt.Appendf(nil, "%s %s %d", key[:], h[:], c.cost))
+}

@@ -1,0 +1,193 @@
+package tokenapi
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// The fields of a budget are requests, tokens and refill. They have these prefixes at
+// auth/token/create and in a role.
+const (
+	createBudgetPrefix = "budget_"
+	roleBudgetPrefix   = "token_budget_"
+)
+
+var roleBudgetGroup = engine.Group{Title: "Budget", Fields: []engine.Field{
+	{Name: "token_budget_requests", Kind: engine.Integer,
+		Help: "Requests that each token may make, together with the tokens that it creates. 0 sets no limit."},
+	{Name: "token_budget_refill", Kind: engine.Text, Default: "never", Choices: budget.RefillNames(),
+		Help: "The requests are refilled at the start of each hour, day or month, in UTC."},
+	{Name: "token_budget_tokens", Kind: engine.Integer,
+		Help: "Living tokens that each token and the tokens that it creates may number together. 0 sets no limit."},
+}}
+
+var resizeFields = engine.Fields{"requests": engine.Integer, "tokens": engine.Integer, "refill": engine.Text, "reset": engine.Boolean}
+
+// BudgetRoutes returns the routes below sys/grove/budgets.
+func BudgetRoutes() []request.Route {
+	return []request.Route{
+		{Path: "sys/grove/budgets/self", ChecksOwnRights: true, Ops: request.Ops{acl.Read: {Run: readOwnBudget, Free: true}}},
+		{Path: "sys/grove/budgets/{id}", Sudo: true, PlainFields: []string{"refill"}, Ops: request.Ops{
+			acl.Read: request.Read(readBudget), acl.Update: request.Write(resizeFields, resizeBudget),
+		}},
+	}
+}
+
+// readOwnBudget needs no policy, because a refusal tells the holder most of it anyway.
+func readOwnBudget(rq *request.Context) (*wire.Response, error) {
+	if len(rq.Auth.Status.Budgets) == 0 {
+		return nil, apierror.New(http.StatusNotFound, "the token has no budget")
+	}
+	return &wire.Response{Data: wire.NewBudget(rq.Auth.Status.Budgets), MountType: "system"}, nil
+}
+
+func readBudget(rq *request.Context) (*wire.Response, error) {
+	id, err := budgetID(rq)
+	if err != nil {
+		return nil, err
+	}
+	var chain budget.Chain
+	rq.Node.Store.View(func(m *fsm.Machine) { chain = m.TokenBudgets().Chain(id, rq.State.Now) })
+	if len(chain) == 0 {
+		return nil, apierror.ErrNotFound
+	}
+	return &wire.Response{Data: wire.NewBudget(chain), MountType: "system"}, nil
+}
+
+func resizeBudget(rq *request.Context) (*wire.Response, error) {
+	id, err := budgetID(rq)
+	if err != nil {
+		return nil, err
+	}
+	c := &fsm.ResizeBudget{Caller: rq.CommandCaller(), ID: id, Reset: rq.Fields.Boolean("reset")}
+	var l budget.Limits
+	if err := readLimits(rq, "", &l); err != nil {
+		return nil, err
+	}
+	c.Requests, c.Tokens, c.Refill = ifSent(rq, "requests", l.Requests), ifSent(rq, "tokens", l.Tokens), ifSent(rq, "refill", l.Refill)
+	switch unknown := rq.Outcome.IgnoredFields; {
+	case len(unknown) > 0:
+		return nil, apierror.BadRequest("unknown field %.64q: want requests, tokens, refill or reset", unknown[0])
+	case c.Requests == nil && c.Tokens == nil && c.Refill == nil && !c.Reset:
+		return nil, apierror.BadRequest("nothing to change: send requests, tokens, refill or reset")
+	case !rq.Node.SupportsVersion(fsm.TokenBudgetVersion):
+		return nil, errBudgetsUnsupported
+	}
+	_, err = rq.Propose(c)
+	return nil, err
+}
+
+func ifSent[T any](rq *request.Context, field string, value T) *T {
+	if !rq.Fields.Has(field) {
+		return nil
+	}
+	return &value
+}
+
+func budgetID(rq *request.Context) (token.BudgetID, error) {
+	id := token.ParseBudgetID(rq.Fields.Text("id"))
+	if id == 0 {
+		return 0, apierror.BadRequest("the ID of a budget has 16 hexadecimal digits: a lookup of one of its tokens shows it")
+	}
+	return id, nil
+}
+
+var errBudgetsUnsupported = apierror.BadRequest("token budgets need cluster version %d: finish the upgrade of all servers first", fsm.TokenBudgetVersion)
+
+// readLimits overwrites the limits for which the request has fields. It refuses an empty number,
+// which is often an unset variable and would mean no limit.
+func readLimits(rq *request.Context, prefix string, l *budget.Limits) error {
+	for _, f := range []struct {
+		name  string
+		limit *uint64
+	}{{prefix + "requests", &l.Requests}, {prefix + "tokens", &l.Tokens}} {
+		if !rq.Fields.Has(f.name) {
+			continue
+		}
+		n := rq.Fields.Integer(f.name)
+		if n < 0 || n > budget.MaxLimit || rq.Input.Data[f.name] == "" {
+			return apierror.BadRequest("field %s: want a number from 1 to %d, or 0 for no limit", f.name, int64(budget.MaxLimit))
+		}
+		*f.limit = uint64(n)
+	}
+	if l.Requests == 0 {
+		l.Refill = budget.Never
+	}
+	if name := prefix + "refill"; rq.Fields.Text(name) != "" {
+		var known bool
+		if l.Refill, known = budget.ParseRefill(rq.Fields.Text(name)); !known {
+			return apierror.BadRequest("field %s: want one of %s", name, strings.Join(budget.RefillNames(), ", "))
+		}
+	}
+	return nil
+}
+
+// readNewLimits is readLimits for the budgets of future tokens.
+func readNewLimits(rq *request.Context, prefix string, l *budget.Limits) error {
+	for _, name := range rq.Outcome.IgnoredFields {
+		if strings.Contains(strings.ToLower(name), "budget") { // ignoring it would create a token without a limit
+			return apierror.BadRequest("unknown field %.64q: want %srequests, %[2]stokens or %[2]srefill", name, prefix)
+		}
+	}
+	switch err := readLimits(rq, prefix, l); {
+	case err != nil:
+		return err
+	case !l.Valid():
+		return apierror.BadRequest("field %srefill needs %[1]srequests", prefix)
+	case !l.IsZero() && !rq.Node.SupportsVersion(fsm.TokenBudgetVersion):
+		return errBudgetsUnsupported
+	}
+	return nil
+}
+
+// chooseBudgets keeps the token in the budget of its creator. A budget of the role lies inside that
+// one, and a budget of the request inside both.
+func (d *tokenDraft) chooseBudgets() error {
+	rq := d.rq
+	var asked budget.Limits
+	if err := readNewLimits(rq, createBudgetPrefix, &asked); err != nil {
+		return err
+	}
+	if d.role != nil && !d.role.Budget.IsZero() {
+		d.budgets = append(d.budgets, d.role.Budget)
+	}
+	if !asked.IsZero() {
+		d.budgets = append(d.budgets, asked)
+	}
+	if d.rec.Type != token.Batch {
+		return nil // Apply sets the budget
+	}
+	switch d.rec.Budget = rq.Caller.Budget; {
+	case len(d.budgets) > 0:
+		return apierror.BadRequest("batch tokens cannot have a budget of their own: create a service token, whose batch tokens share its budget")
+	case rq.Auth.Status.Budgets.LimitsTokens():
+		return apierror.BadRequest("the budget of this token limits its living tokens, and batch tokens cannot be counted: create a service token")
+	}
+	return nil
+}
+
+func setRoleBudget(rq *request.Context, ro *tokenRole) error {
+	if err := readNewLimits(rq, roleBudgetPrefix, &ro.Budget); err != nil {
+		return err
+	}
+	if !ro.Budget.IsZero() && ro.TokenType == "batch" {
+		return apierror.BadRequest("'token_type' cannot be 'batch' when role is set to generate tokens with a budget")
+	}
+	return nil
+}
+
+// showBudget adds the fields of the role's budget to its data, if it has one.
+func (ro *tokenRole) showBudget(data map[string]any) {
+	if l := ro.Budget; !l.IsZero() {
+		data["token_budget_requests"], data["token_budget_tokens"], data["token_budget_refill"] = l.Requests, l.Tokens, l.Refill.String()
+	}
+}
