@@ -92,6 +92,7 @@ type tokenRow struct {
 	// show the real end.
 	OwnExpireTime    *time.Time `json:"own_expire_time,omitempty"`
 	EndsWithAncestor bool       `json:"ends_with_ancestor,omitempty"`
+	BudgetID         string     `json:"budget_id,omitempty"` // a lookup has its figures
 }
 
 func tokenRows(tokens []fsm.ListedToken, now token.Instant) []tokenRow {
@@ -104,6 +105,7 @@ func tokenRows(tokens []fsm.ListedToken, now token.Instant) []tokenRow {
 			rows[i].OwnExpireTime = new(own.Time())
 		}
 		rows[i].Locks = t.Locks
+		rows[i].BudgetID = t.Record.Budget.String()
 		if t.LastUsed != 0 {
 			rows[i].LastUsed = t.LastUsed.Time()
 		}

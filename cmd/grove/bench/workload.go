@@ -16,6 +16,7 @@ var workloads = []workload{
 	{"create", "create tokens", true, steady("create", createPlan)},
 	{"lookup", "call lookup-self with random tokens", true, steady("lookup", lookupPlan)},
 	{"use", "call lookup-self with use-limited tokens: each request is a replicated write", true, steady("use", usePlan)},
+	{"budget", "the same with tokens that share a budget (Grove only)", false, steady("budget", budgetPlan)},
 	{"renew", "call renew-self with random tokens", true, steady("renew", renewPlan)},
 	{"revoke", "revoke tokens created in advance, until none is left", true, steady("revoke", revokePlan)},
 	{"mixed", "90 % lookup, 5 % use, 3 % create, 1 % renew, 1 % revoke", true, steady("mixed", mixedPlan)},

@@ -185,6 +185,7 @@ var examples = map[string]string{
 	"policy read":   "grove policy read ci",
 	"policy write":  "grove policy write ci ci.hcl",
 
+	"token budget":       "grove token budget -requests=20000 -accessor fSFDDbwrfN8BL0mbLMd8Evxl",
 	"token capabilities": "grove token capabilities auth/token/create",
 	"token create":       "grove token create -policy=ci -ttl=1h -use-limit=3 -metadata=owner=team-a",
 	"token list":         `grove token list -filter='meta.owner=="team-a"' -sort=expires`,

@@ -92,6 +92,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 			newTokenRenew(env),
 			withOwnFlag(newTokenRevoke(env)),
 			newTokenCapabilities(env),
+			newTokenBudget(env),
 			withOwnFlag(newTokenTree(env))),
 		group("policy", "Read and write policies",
 			newPolicyList(env),

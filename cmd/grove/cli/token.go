@@ -170,6 +170,7 @@ type createFlags struct {
 	orphan, noDefault  bool
 	renewable          bool
 	uses               int
+	budget             *budgetFlags
 	changed            func(flag string) bool
 }
 
@@ -195,6 +196,7 @@ func newTokenCreate(env *process.Env) *cobra.Command {
 	fl.BoolVar(&f.noDefault, "no-default-policy", false, "do not attach the default policy")
 	fl.BoolVar(&f.renewable, "renewable", true, "allow renewal of the token")
 	fl.IntVar(&f.uses, "use-limit", 0, "number of uses; 0: unlimited")
+	f.budget = addBudgetFlags(fl, "budget-")
 	f.changed = fl.Changed
 	return c
 }
@@ -212,11 +214,15 @@ func (f *createFlags) run(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
+	if err := refuseIgnoredBudget(a); err != nil {
+		return err
+	}
 	return s.print.Response(a)
 }
 
 func (f *createFlags) body() (map[string]any, error) {
 	body := map[string]any{}
+	f.budget.addTo(body)
 	for field, v := range f.texts {
 		if *v != "" {
 			body[field] = *v

@@ -30,6 +30,10 @@ func responseRows(a *client.Response) []Row {
 			}
 			continue
 		}
+		if budget, _ := v.(map[string]any); k == "budget" && data["creation_ttl"] != nil && budget != nil {
+			rows = append(rows, BudgetRows(budget)...) // of a token's lookup
+			continue
+		}
 		if isDuration(k) {
 			v = formatSeconds(v)
 		}

@@ -230,6 +230,8 @@ objects:
       ends_with_ancestor: (boolean; optional) Whether an ancestor expires first. `expire_time` and
         `ttl` then show the end of that ancestor.
       own_expire_time: (time; optional) The token's own deadline in that case.
+      budget_id: (string; optional) The ID of its nearest [budget](budgets.md). Only a lookup has the
+        figures of the budget.
   - name: token_page
     summary: One page of a list of tokens.
     fields:

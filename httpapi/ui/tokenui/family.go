@@ -71,6 +71,8 @@ func routes() []page.Route {
 		{Pattern: "GET /ui/trees", Handle: withFilterForm(showTrees)},
 		{Pattern: "POST /ui/trees", Handle: withFilterForm(showTrees)},
 		{Pattern: "GET /ui/trees/{accessor}", Handle: showTree},
+		{Pattern: "GET " + budgetsURL + "{id}", Handle: showBudget},
+		{Pattern: "POST " + budgetsURL + "{id}", Handle: changeBudget},
 		{Pattern: "GET /ui/locks", Handle: showLocks},
 		{Pattern: "GET /ui/locks/{name}", Handle: showLock},
 		{Pattern: "POST /ui/locks/{name}/remove", Handle: removeLock},

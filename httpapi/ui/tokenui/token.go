@@ -19,6 +19,7 @@ type token struct {
 	Accessor string `json:"accessor"`
 	Parent   string `json:"parent"`
 	Children int    `json:"children"`
+	BudgetID string `json:"budget_id"`
 	// If an ancestor ends first, lists and lineages show that end as ExpireTime.
 	EndsWithAncestor bool       `json:"ends_with_ancestor"`
 	OwnExpireTime    *time.Time `json:"own_expire_time"`

@@ -19,6 +19,7 @@ type tokenPage struct {
 	Subtree subtree
 	Leases  leaseList
 	Locks   []lock
+	Budgets []budgetView
 	Offers  offers
 	Own     bool // the user has signed in with the token
 	// These errors explain the parts that the user may not read.
@@ -42,6 +43,9 @@ func showToken(c *page.Context) (err error) {
 	p := &tokenPage{Own: accessor == c.Session.Accessor}
 	if p.Lineage, err = readLineage(c, accessor); err == nil && accessor != "" {
 		err = p.readRelations(c)
+	}
+	if err == nil {
+		p.Budgets, err = readBudgets(c, p.Lineage.Token)
 	}
 	if err != nil {
 		return explainEnded(c, err)

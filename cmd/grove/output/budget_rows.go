@@ -1,0 +1,20 @@
+package output
+
+import "fmt"
+
+// BudgetRows describes a token budget and the enclosing ones, each with a row for every limit.
+func BudgetRows(budget map[string]any) (rows []Row) {
+	for key := "budget"; budget != nil; key = "outer_budget" {
+		rows = append(rows, Row{key, budget["id"]})
+		for _, limit := range []string{"requests", "tokens"} {
+			if budget[limit] != nil {
+				rows = append(rows, Row{key + "_" + limit, fmt.Sprintf("%v of %v left", budget[limit+"_left"], budget[limit])})
+			}
+		}
+		if budget["refill"] != nil {
+			rows = append(rows, Row{key + "_refill", fmt.Sprintf("every %v, next at %v", budget["refill"], budget["refill_time"])})
+		}
+		budget, _ = budget["parent"].(map[string]any)
+	}
+	return rows
+}

@@ -1,0 +1,92 @@
+package tokenui
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+const (
+	budgetsPath = "sys/grove/budgets"
+	budgetsURL  = "/ui/budgets/"
+)
+
+// budgetView is one budget of a token, for the template "budget".
+type budgetView struct {
+	*wire.Budget
+	Meters    []budgetMeter
+	CanChange bool
+}
+
+// budgetMeter is one limit of a budget.
+type budgetMeter struct {
+	Label       string
+	Limit, Left uint64
+}
+
+// Used returns the part of the limit that is not left.
+func (m budgetMeter) Used() uint64 { return m.Limit - m.Left }
+
+// describeBudgets returns a budget, which may be nil, and the enclosing ones.
+func describeBudgets(c *page.Context, b *wire.Budget) (views []budgetView) {
+	for ; b != nil; b = b.Parent {
+		v := budgetView{Budget: b, CanChange: c.Can(page.Need(budgetsPath+"/"+b.ID, "update", "sudo"))}
+		if b.RequestsLeft != nil {
+			v.Meters = append(v.Meters, budgetMeter{"Requests", b.Requests, *b.RequestsLeft})
+		}
+		if b.TokensLeft != nil {
+			v.Meters = append(v.Meters, budgetMeter{"Living tokens", b.Tokens, *b.TokensLeft})
+		}
+		views = append(views, v)
+	}
+	return views
+}
+
+// readBudgets returns the budgets of a token. A lookup has them, and a lineage has only their ID.
+func readBudgets(c *page.Context, t token) ([]budgetView, error) {
+	if t.Budget == nil && t.BudgetID != "" {
+		looked, err := lookUp(c, t.Accessor)
+		if t.Budget = looked.Budget; page.Status(err) == http.StatusForbidden {
+			err = c.Read(page.Path(budgetsPath, t.BudgetID).Sudo(), nil, &t.Budget)
+		}
+		if err != nil && page.Status(err) != http.StatusForbidden {
+			return nil, err
+		}
+	}
+	return describeBudgets(c, t.Budget), nil
+}
+
+// budgetPage is the form that changes a budget.
+type budgetPage struct {
+	Budget  *wire.Budget
+	Views   []budgetView
+	Refills []string
+}
+
+func showBudget(c *page.Context) error {
+	p := budgetPage{Refills: budget.RefillNames()}
+	if err := c.Read(page.Path(budgetsPath, c.Request.PathValue("id")).Sudo(), nil, &p.Budget); err != nil {
+		return err
+	}
+	p.Views = describeBudgets(c, p.Budget)
+	p.Views[0].CanChange = false // this is that page
+	return c.Render(page.View{Template: "budget-form", Title: "Token budget", Data: p, Assets: []string{"tokens.css"}})
+}
+
+func changeBudget(c *page.Context) error {
+	id := c.Request.PathValue("id")
+	body := map[string]any{
+		"requests": strings.TrimSpace(c.Form("requests")), "tokens": strings.TrimSpace(c.Form("tokens")),
+		"refill": c.Form("refill"), "reset": c.Form("reset") != "",
+	}
+	if body["requests"] == "0" {
+		delete(body, "refill") // it ends with the limit
+	}
+	if err := c.Write(page.Path(budgetsPath, id).Sudo(), body, nil); err != nil {
+		return err
+	}
+	return c.RedirectWithFlash(budgetsURL+id, "The budget was changed.")
+}
