@@ -110,6 +110,9 @@ var bugs = []bug{
 	{"first-logins-race", "apply accepts a first login although another one has made the entity meanwhile", []string{"entity"}, []edit{
 		{"fsm/entity_login.go", "case !a.store.Expects(c, &outcome):", "case false:"},
 	}},
+	{"budget-checked-early", "only the node that receives a request checks whether its budget is empty", []string{"P12"}, []edit{
+		{"fsm/token_budget_spending.go", "short := chain.Short(cost); short != nil {", "short := chain.Short(cost); false {"},
+	}},
 	{"repeat-charged", "a gateway's repeat of a check consumes another use", []string{"P2", "lin", "lost"}, []edit{
 		{"fsm/token_charge.go", "case ts.receipts.Has(c.Key, x.at):", "case false:"},
 	}},

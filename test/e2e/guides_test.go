@@ -12,6 +12,7 @@ func TestGuides(t *testing.T) {
 	for name, programs := range map[string][]string{
 		"docs/tokens.md":          nil,
 		"docs/quotas.md":          nil,
+		"docs/budgets.md":         nil,
 		"docs/policies.md":        nil,
 		"docs/authentication.md":  nil,
 		"docs/identity.md":        {"openssl"},

@@ -14,6 +14,7 @@
 //	P8   the nodes hold different tokens after all faults are healed
 //	P9   a token was served after its deadline plus the clock tolerance
 //	P10  a healthy node answered with an error
+//	P12  a token budget admitted more than its limit, or refused a request that it could pay for
 //
 // Further promises have names:
 //

@@ -21,6 +21,9 @@ const (
 	caseRepeatAfterFailure Case = "gateway:   of them, after a check with an unknown outcome"
 	caseRepeatOfLastUse    Case = "gateway:   of them, when the token had no use left"
 	caseRepeatRevoked      Case = "gateway: repeats after a revocation"
+	caseBudgetLeft         Case = "budget: requests that their budget could certainly pay for"
+	caseBudgetEmpty        Case = "budget: requests that it could certainly not pay for"
+	caseBudgetRace         Case = "budget: requests that raced for its last units"
 	caseRestore            Case = "restore: backups restored"
 	caseRestoreInFault     Case = "restore:   of them, during a fault"
 	caseGone               Case = "restore: requests about a token that was created after the backup"
@@ -44,6 +47,7 @@ var cases = []Case{
 	caseSimultaneousLogin, caseDisabled, caseEnabled,
 	caseStaleOverdue, caseStaleAfterFault, caseStaleUnderLock, caseStaleAllowed,
 	caseCharged, caseFreeRepeat, caseRepeatAfterFailure, caseRepeatOfLastUse, caseRepeatRevoked,
+	caseBudgetLeft, caseBudgetEmpty, caseBudgetRace,
 	caseRestore, caseRestoreInFault, caseGone, caseReturned, caseStillDead, caseLockSurvived, caseLockReturned,
 	caseSecret, caseMove, caseSecretRestored, caseMoveUnknown,
 	caseIdle, caseFaultInIdle, caseFaultAfterIdle, caseRequestAfterIdle,

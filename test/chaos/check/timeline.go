@@ -86,8 +86,8 @@ func newWorld(run *index, h *branch) *World {
 }
 
 func (w *World) add(o *history.Operation) {
-	if o.Request.Secret.Group != 0 || o.Kind.IsOfPerson() {
-		return // linearizeSecrets or entityViolations checks it
+	if o.Request.Secret.Group != 0 || o.Kind.IsOfPerson() || o.Kind.IsOfBudget() {
+		return // it has a checker of its own
 	}
 	if o.Answer.Locked && o.Outcome == history.Refused {
 		o = withOutcome(o, history.Not) // a locked token keeps its uses, and is not seen dead

@@ -72,16 +72,27 @@ const (
 	EnableEntity Kind = 25
 	// ManagePerson creates the user before all other operations, or cleans up after them.
 	ManagePerson Kind = 26
+
+	// The following kinds concern the token budget Request.ID, whose limit is Request.Uses.
+
+	// SpendBudget is a request that costs Request.Cost. The status is 429 if the budget lacks it.
+	SpendBudget Kind = 27
+	// ManageBudget creates the first token of the budget, or cleans up after all other operations.
+	ManageBudget Kind = 28
 )
 
 // IsOfPerson reports whether operations of kind k concern a person.
 func (k Kind) IsOfPerson() bool { return Login <= k && k <= ManagePerson }
+
+// IsOfBudget reports whether operations of kind k concern a token budget.
+func (k Kind) IsOfBudget() bool { return k == SpendBudget || k == ManageBudget }
 
 var kinds = []string{
 	"", "create", "use", "lookup", "renew", "revoke", "revoke-prefix", "replay", "attempt", "stale-use", "authorize",
 	"lock", "unlock", "save", "restore",
 	"write-secret", "read-secret", "list-secrets", "move-folder", "copy-folder", "delete-folder",
 	"login", "entity-use", "stale-entity-use", "disable-entity", "enable-entity", "manage-person",
+	"spend-budget", "manage-budget",
 }
 
 // Scope selects the tokens that a lock covers, relative to one token.
@@ -185,6 +196,7 @@ type Request struct {
 	// ID numbers a lock, a backup, a person, or a request that a gateway checks, from 1.
 	ID    uint64 `json:"id,omitempty"`
 	Scope Scope  `json:"scope,omitempty"` // of a lock
+	Cost  int32  `json:"cost,omitempty"`  // of a SpendBudget
 
 	Secret SecretRequest `json:"secret,omitzero"`
 }

@@ -102,14 +102,14 @@ func (l *Load) list(ctx context.Context, node int) ([]string, error) {
 }
 
 // row looks up one live token. known reports whether the run created it. The row of an unknown
-// token has only its accessor, and those of the root token and of persons' tokens are empty.
+// token has only its accessor, and those of the root token, of persons and of budgets are empty.
 func (l *Load) row(ctx context.Context, node int, accessor string) (row history.Row, known bool, err error) {
 	r, err := l.sendUntilAnswered(ctx, node, request{method: "POST", path: "auth/token/lookup-accessor", token: l.cfg.Root, body: map[string]any{"accessor": accessor}})
 	if err != nil || r.outcome == history.Refused { // expired since it was listed
 		return row, false, err
 	}
 	d := r.body.Data
-	if d.Path == "auth/token/root" || d.Entity != "" {
+	if d.Path == "auth/token/root" || d.Entity != "" || d.Budget != nil {
 		return row, false, nil
 	}
 	row = history.Row{Node: node, Accessor: accessor, Left: d.NumUses, Orphan: d.Orphan}

@@ -82,6 +82,7 @@ type body struct {
 		Path     string            `json:"path"`
 		Entity   string            `json:"entity_id"`
 		Keys     []string          `json:"keys"`
+		Budget   *struct{}         `json:"budget"`
 
 		// Fields of the KV engine.
 		Version, Secrets int32

@@ -135,6 +135,7 @@ func (l *Load) Run(ctx context.Context) {
 		running.Go(func() { l.readCanaries(ctx, node, &revoked) })
 	}
 	start((*client).holdLocks)
+	start((*client).spendBudgets)
 	for range secretClients {
 		start((*client).changeSecrets)
 	}

@@ -1,0 +1,83 @@
+package load
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/test/chaos/history"
+)
+
+// tokenBudget is the state of one budget, whose number is Request.ID in the history.
+type tokenBudget struct {
+	id      uint64
+	limit   int32
+	tokens  []string // the first one has opened the budget
+	service []string // those of them that can be revoked
+}
+
+// spendBudgets opens one small budget after the other, and spends it on all nodes at once, until ctx
+// ends.
+func (c *client) spendBudgets(ctx context.Context) {
+	const pause, maxRounds = 50 * time.Millisecond, 40
+	for ; ctx.Err() == nil; task.Sleep(ctx, pause) {
+		b := &tokenBudget{id: c.lastID.Add(1), limit: 5 + c.rand.Int32N(30)}
+		if !c.openBudget(b) {
+			continue
+		}
+		for round, refusals := 0, 0; refusals < 3 && round < maxRounds && ctx.Err() == nil; round++ {
+			responses := c.onAllNodes(func() (history.Operation, request) { return c.spendingRequest(b) })
+			if slices.ContainsFunc(responses, func(r response) bool { return r.outcome == history.Refused }) {
+				refusals++
+			}
+			task.Sleep(ctx, pause)
+		}
+		for _, id := range b.service {
+			a := request{method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": id}}
+			c.moveOnFailure(c.home, c.record(c.budgetOp(history.ManageBudget, b, 0), a, c.home))
+		}
+	}
+}
+
+func (c *client) budgetOp(k history.Kind, b *tokenBudget, cost int32) history.Operation {
+	return history.Operation{Client: c.index, Kind: k, Request: history.Request{ID: b.id, Uses: b.limit, Cost: cost}}
+}
+
+// openBudget creates the first token, and from it a child, an orphan with a larger budget of its own,
+// and a batch token. It reports whether the first one exists.
+func (c *client) openBudget(b *tokenBudget) bool {
+	create := func(o history.Operation, path, creator string, body map[string]any) {
+		body["policies"], body["ttl"] = []string{"chaos"}, "2h"
+		r := c.moveOnFailure(c.home, c.record(o, request{method: http.MethodPost, path: path, token: creator, body: body}, c.home))
+		if auth := r.body.Auth; auth != nil {
+			if b.tokens = append(b.tokens, auth.ClientToken); auth.Accessor != "" {
+				b.service = append(b.service, auth.ClientToken)
+			}
+		}
+	}
+	create(c.budgetOp(history.ManageBudget, b, 0), "auth/token/create-orphan", c.cfg.Root, map[string]any{"budget_requests": b.limit})
+	if len(b.tokens) == 0 {
+		return false
+	}
+	spend := c.budgetOp(history.SpendBudget, b, 1)
+	create(spend, "auth/token/create", b.tokens[0], map[string]any{})
+	create(spend, "auth/token/create-orphan", b.tokens[0], map[string]any{"budget_requests": 1000})
+	create(spend, "auth/token/create", b.tokens[0], map[string]any{"type": "batch"})
+	return true
+}
+
+// spendingRequest returns a read, a read that accepts a stale answer, or a check with a cost.
+func (c *client) spendingRequest(b *tokenBudget) (history.Operation, request) {
+	id := b.tokens[c.rand.IntN(len(b.tokens))]
+	switch c.rand.IntN(4) {
+	case 0:
+		cost := 1 + c.rand.Int32N(3)
+		body := map[string]any{"path": "app/chaos/orders", "capability": "read", "cost": cost}
+		return c.budgetOp(history.SpendBudget, b, cost), request{method: "POST", path: "sys/grove/authorize", token: id, body: body}
+	case 1:
+		return c.budgetOp(history.SpendBudget, b, 1), staleUse(&poolToken{id: id})
+	}
+	return c.budgetOp(history.SpendBudget, b, 1), request{method: "GET", path: "auth/token/lookup-self", token: id}
+}
