@@ -55,6 +55,13 @@ func (ts *Tokens) LimitsRequestsOf(h token.Hash) bool {
 	return ref != 0 && ts.budgets.table.AppendChain(buffer[:0], ts.forest.Token(ref).Budget(), 0).LimitsRequests()
 }
 
+// HasDead reports whether tokens that are dead at now still count in their budgets, because they are
+// not reclaimed yet.
+func (ts *Tokens) HasDead(now token.Instant) bool {
+	f := ts.forest
+	return f.Pending() || f.PrefixRevocationPending() || f.SetRevocations().Pending() || f.NextDue(now) != 0
+}
+
 // create calls insert to add the token rec inside the budget of its creator, which may be 0. Before,
 // it opens a budget for each of the limits that is not zero, the outermost first, and sets
 // rec.Budget.

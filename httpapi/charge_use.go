@@ -96,6 +96,9 @@ func chargeIfUncharged(rq *request.Context, err error) error {
 	if err != nil && apierror.From(err).Status >= http.StatusInternalServerError {
 		return err
 	}
+	if err != nil && rq.State.BarrierPassed && rq.Auth.Status.Budgets.Short(1) != nil {
+		return err // an empty budget cannot pay for the refusal
+	}
 	if rq.Idempotency != nil && err != nil {
 		f := apierror.From(err)
 		rq.Idempotency.Memo = idempotency.Memo{Refused: true, Status: f.Status, Messages: f.Messages}

@@ -98,9 +98,8 @@ func (rq *Context) tokenBudgetGainsRoom(r *fsm.Result) (room bool) {
 	defer cancel()
 	for index, pending := r.Index, true; pending && !room && ctx.Err() == nil && rq.Node.Store.WaitIndex(ctx, index) == nil; {
 		rq.Node.Store.View(func(m *fsm.Machine) {
-			deadline := m.Tokens().NextDeadline()
-			pending = m.FreesMemorySoon() || deadline != 0 && deadline <= r.At
-			room, index = m.TokenBudgets().Chain(rq.Caller.Budget, 0).Full() == nil, m.Index()+1
+			room = m.TokenBudgets().Chain(rq.Caller.Budget, 0).Full() == nil
+			pending, index = m.Tokens().HasDead(r.At), m.Index()+1
 		})
 	}
 	return room
