@@ -1,10 +1,14 @@
 package settings
 
 import (
+	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -71,14 +75,26 @@ func runAction(c *page.Context, col *collection) error {
 // result is the data of result.html.
 type result struct {
 	Data     map[string]any
-	Once     bool // the data cannot be read again
 	Warnings []string
 	Next     string
 }
 
+// asSecret gives each text a button that copies it. Numbers and accessors only describe the secret.
+func (r result) asSecret(title string) page.Secret {
+	s := page.Secret{Title: title, Warnings: r.Warnings, Next: r.Next}
+	for _, name := range slices.Sorted(maps.Keys(r.Data)) {
+		if text, ok := r.Data[name].(string); ok && !strings.HasSuffix(name, "accessor") {
+			s.Values = append(s.Values, page.SecretValue{Label: form.Label(name), Value: text})
+		} else {
+			s.Facts = append(s.Facts, page.Fact{Label: form.Label(name), Text: fmt.Sprint(r.Data[name])})
+		}
+	}
+	return s
+}
+
 // showResult shows the data and warnings of a response. Without any, it continues to the next page.
 func (col *collection) showResult(c *page.Context, rs *page.Response, message, next string) error {
-	r := result{Warnings: rs.Warnings, Next: next, Once: c.Request.Method == http.MethodPost}
+	r := result{Warnings: rs.Warnings, Next: next}
 	if err := rs.Decode(&r.Data); err != nil {
 		return err
 	}
@@ -86,5 +102,8 @@ func (col *collection) showResult(c *page.Context, rs *page.Response, message, n
 		return c.RedirectWithFlash(next, message+".", rs.Advice()...)
 	}
 	r.Warnings = append(r.Warnings, rs.Advice()...)
+	if len(r.Data) > 0 && c.Request.Method == http.MethodPost { // the data cannot be read again
+		return c.RenderSecret(r.asSecret(message))
+	}
 	return col.render(c, page.View{Template: "result", Title: message, Data: r})
 }

@@ -1,6 +1,7 @@
 // Shows and copies the values of a secret. A page has no value until the user asks for it, and
 // drops it again when the user leaves.
 
+import { writeClipboard } from "../page/clipboard.js";
 import { fetchJSON } from "../page/session.js";
 
 const COPIED_NOTICE = 2000;
@@ -37,19 +38,6 @@ function copy(value, button) {
     button.textContent = "Copied";
     setTimeout(() => (button.textContent = "Copy"), COPIED_NOTICE);
   });
-}
-
-// Browsers offer navigator.clipboard only over HTTPS and on localhost.
-async function writeClipboard(text) {
-  if (navigator.clipboard) return navigator.clipboard.writeText(text);
-  const fill = (event) => {
-    event.clipboardData.setData("text/plain", text);
-    event.preventDefault();
-  };
-  document.addEventListener("copy", fill);
-  const copied = document.execCommand("copy");
-  document.removeEventListener("copy", fill);
-  if (!copied) throw new Error("The browser does not allow copying. Show the value and select it.");
 }
 
 for (const value of all) {
