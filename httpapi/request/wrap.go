@@ -133,6 +133,11 @@ func (rq *Context) WrapIfRequested(rs *wire.Response, err error) (*wire.Response
 	}
 	p := rq.Outcome.pendingWrap
 	rq.Outcome.pendingWrap = nil
+	if !rq.Outcome.Decided { // the request pays afterwards, and an empty budget must store nothing
+		if err := rq.CheckTokenBudget(1); err != nil {
+			return nil, err
+		}
+	}
 	r, err := rq.proposeAsIs(&p.command)
 	if err == nil {
 		err = r.Err()

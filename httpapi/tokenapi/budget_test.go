@@ -40,6 +40,9 @@ func TestEmptyBudgetRefusesAndKillsNothing(t *testing.T) {
 		wantRequestsLeft(s, caller, 0)
 	}
 	s.Post(id, "auth/token/create", obj{"type": "batch"}).Refused(429, exhausted)
+	s.Call("POST", id, "auth/token/create", obj{"type": "batch"}, "X-Vault-Wrap-TTL", "1m").Refused(429, exhausted)
+	s.Call("POST", id, "sys/wrapping/wrap", obj{"a": "b"}, "X-Vault-Wrap-TTL", "1m").Refused(429, exhausted)
+	s.Post(id, "auth/token/create", obj{"ttl": "soon"}).Want(400)
 	if len(s.Store.Log) != entries {
 		t.Errorf("the refusals have proposed %T", s.Store.Log[entries])
 	}
