@@ -103,6 +103,10 @@ func (rq *Context) withBatchToken(c fsm.Command) (fsm.Command, error) {
 	if rq.Caller.Type != token.Batch {
 		return c, nil
 	}
+	// An authorization check has not kept the content of its token.
+	if err := rq.openCallerBatchToken(); rq.Auth.batch == nil {
+		return nil, cmp.Or(err, apierror.ErrStale)
+	}
 	return fsm.NewByBatch(rq.Auth.batch, c)
 }
 

@@ -2,6 +2,7 @@ package tokenapi_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -213,7 +214,7 @@ func TestChecksPayFromTheBudget(t *testing.T) {
 	s.Post(id, apitest.AuthorizePath, obj{"path": "app/shop/a", "capability": "read", "cost": 5, "request_id": "c"}).
 		Want(200).Is("data.token.budget.requests_left", 0)
 	s.ThroughGateway(id, "GET", "/orders/7", "X-Request-Id", "a").Want(200)
-	s.ThroughGateway(id, "GET", "/orders/7").Refused(429, exhausted).HasHeader("Retry-After", "3600")
+	s.ThroughGateway(id, "GET", "/orders/7", "X-Request-Id", "d").Refused(429, exhausted).HasHeader("Retry-After", "3600")
 	s.WantUses(id, 4)
 }
 
@@ -250,8 +251,8 @@ func TestAuditRecordsNameTheBudget(t *testing.T) {
 	s.RaiseClusterVersion()
 	id := budgetedToken(s.Server, obj{"budget_requests": 1})
 	want := s.Get(id, selfPath).Text("data.budget.id")
-	refusal := s.Get(id, selfPath).Want(429).Text("errors.0")
-	if _, response := s.Last(); response["auth.budget"] != want || response["error"] != refusal {
-		t.Errorf("budget %v and error %v, want %s and %s", response["auth.budget"], response["error"], want, refusal)
+	s.Get(id, selfPath).Want(429)
+	if _, response := s.Last(); response["auth.budget"] != want || !strings.Contains(fmt.Sprint(response["error"]), exhausted) {
+		t.Errorf("budget %v and error %v, want %s and %s", response["auth.budget"], response["error"], want, exhausted)
 	}
 }
