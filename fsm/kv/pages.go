@@ -32,7 +32,7 @@ type change struct {
 //	len(key) | len(header) | len(payload) | key | header | payload, unless it exceeds maxInline
 type pages struct {
 	// index holds the pages by a lower bound of their keys. No page is empty.
-	index ordered.Map[string]
+	index pageIndex
 	large ordered.Map[string] // the payloads above maxInline, by key
 	usage Usage
 }
@@ -73,7 +73,7 @@ func appendRow(page []byte, r *Row) []byte {
 
 // get returns the row with a key. The row shares the memory of its page.
 func (p *pages) get(key []byte) (Row, bool) {
-	_, page, _ := p.index.Floor(string(key))
+	_, page, _ := p.index.floor(string(key))
 	for page != "" {
 		r, isLarge, rest := cutRow(page)
 		if r.Key == string(key) {
@@ -89,8 +89,8 @@ func (p *pages) get(key []byte) (Row, bool) {
 
 // from yields the rows whose keys are ≥ key, in order.
 func (p *pages) from(key string, yield func(Row) bool) {
-	bound, _, _ := p.index.Floor(key)
-	p.index.From(bound, func(_, page string) bool {
+	bound, _, _ := p.index.floor(key)
+	p.index.from(bound, func(_, page string) bool {
 		for page != "" {
 			r, isLarge, rest := cutRow(page)
 			if page = rest; r.Key < key {
@@ -117,15 +117,16 @@ func (p *pages) update(changes []change) {
 // updateWith is update with a buffer for the pages. It returns the buffer, which may have grown.
 func (p *pages) updateWith(merged []byte, changes []change) []byte {
 	for len(changes) > 0 {
-		bound, page, next := p.index.Floor(changes[0].Key)
+		bound, page, next := p.index.floor(changes[0].Key)
 		n := 1
 		for n < len(changes) && (next == "" || changes[n].Key < next) {
 			n++
 		}
 		merged = p.merge(merged[:0], page, changes[:n])
 		if len(merged) < min(minPage, len(page)) && next != "" {
-			merged = append(merged, p.index.At(next)...)
-			p.index = p.index.Delete(next)
+			_, successor, _ := p.index.floor(next)
+			merged = append(merged, successor...)
+			p.index = p.index.delete(next, next)
 		}
 		p.store(bound, merged)
 		changes = changes[n:]
@@ -141,10 +142,10 @@ func (p *pages) removeRange(from, to string) {
 		}
 		return r.Key < to
 	})
-	firstBound, first, _ := p.index.Floor(from)
-	lastBound, last, _ := p.index.Floor(to)
+	firstBound, first, _ := p.index.floor(from)
+	lastBound, last, _ := p.index.floor(to)
 	kept := append([]byte(first[:offsetOf(first, from)]), last[offsetOf(last, to):]...)
-	p.index, p.large = p.index.DeleteRange(firstBound, lastBound+"\x00"), p.large.DeleteRange(from, to)
+	p.index, p.large = p.index.delete(firstBound, lastBound), p.large.DeleteRange(from, to)
 	p.store(firstBound, kept)
 }
 
@@ -200,7 +201,7 @@ func (p *pages) release(r Row, isLarge bool) {
 // store replaces the page at bound with the rows, which become several pages if they are too long.
 func (p *pages) store(bound string, rows []byte) {
 	if len(rows) == 0 {
-		p.index = p.index.Delete(bound)
+		p.index = p.index.delete(bound, bound)
 	}
 	for size := len(rows) / (len(rows)/maxPage + 1); len(rows) > 0; {
 		end := len(rows)
@@ -210,7 +211,7 @@ func (p *pages) store(bound string, rows []byte) {
 				end += n
 			}
 		}
-		p.index = p.index.Put(bound, string(rows[:end]), 0)
+		p.index = p.index.put(bound, string(rows[:end]))
 		if rows = rows[end:]; len(rows) > 0 {
 			key, _ := firstRow(rows)
 			bound = string(key)

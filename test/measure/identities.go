@@ -29,8 +29,14 @@ func measureIdentities(ctx context.Context, l *lab) (*table, error) {
 	if err := errors.Join(without.logIn(ctx), with.logIn(ctx)); err != nil {
 		return nil, err
 	}
-	rate := func(w userWorkload) func(*userCluster) (float64, error) {
-		return func(c *userCluster) (float64, error) { return c.rate(ctx, w, l.duration) }
+	rate := func(name string, w userWorkload) func(*userCluster) (float64, error) {
+		return func(c *userCluster) (rate float64, err error) {
+			err = l.profiled(ctx, targetOf(c.Cluster), fmt.Sprintf("%s-identities-%t", name, c == with), func() error {
+				rate, err = c.rate(ctx, w, l.duration)
+				return err
+			})
+			return rate, err
+		}
 	}
 	failover := func(c *userCluster) (float64, error) {
 		r, err := l.killLeaderOf(ctx, c.Cluster)
@@ -43,9 +49,9 @@ func measureIdentities(ctx context.Context, l *lab) (*table, error) {
 		name    string
 		measure func(*userCluster) (float64, error)
 	}{
-		{"lookups per second", rate(lookUpSelf)},
-		{"checks of the own folder per second", rate(checkFolder)},
-		{"AppRole logins per second", rate(logInWithSecretID)},
+		{"lookups per second", rate("lookup", lookUpSelf)},
+		{"checks of the own folder per second", rate("check", checkFolder)},
+		{"AppRole logins per second", rate("login", logInWithSecretID)},
 		{"write gap of a failover in ms", failover},
 	} {
 		var results [2]samples

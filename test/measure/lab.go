@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ type lab struct {
 	size     int
 
 	grove, peer, previous string // binaries
+	profiles              string // the folder for CPU profiles; "": none
 
 	dir   string
 	stops []func()
@@ -32,6 +34,7 @@ type target struct {
 	addresses []string
 	token     string
 	baseline  bool
+	flags     []string // of grove bench, for this target only
 }
 
 func targetOf(c *grovetest.Cluster) target {
@@ -161,7 +164,11 @@ func (l *lab) alternate(ctx context.Context, ld load, targets []target, flags ..
 			if workload == "gateway" && targets[i].baseline { // which has no gateways
 				workload = "lookup"
 			}
-			r, err := l.bench(ctx, targets[i], workload, flags...)
+			var r result
+			err := l.profiled(ctx, targets[i], fmt.Sprintf("%s-%d-target%d", workload, ld.clients, i), func() (err error) {
+				r, err = l.bench(ctx, targets[i], workload, slices.Concat(flags, targets[i].flags)...)
+				return err
+			})
 			if err != nil {
 				return nil, err
 			}

@@ -1,0 +1,46 @@
+package kv
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/tokengrove/grove/fsm/ordered"
+)
+
+func TestPageIndexEqualsASortedMap(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	key := func() string { return fmt.Sprintf("%03d", random.IntN(600)) }
+	var got pageIndex
+	var want ordered.Map[string]
+	for step := range 5000 {
+		before, pagesBefore := got, want.Values()
+		switch a, b := key(), key(); {
+		case step%400 == 399:
+			got, want = got.delete(min(a, b), max(a, b)), want.DeleteRange(min(a, b), max(a, b)+"\x00")
+		case step%4 == 0:
+			got, want = got.delete(a, a), want.Delete(a)
+		default:
+			got, want = got.put(a, fmt.Sprint(step)), want.Put(a, fmt.Sprint(step), 0)
+		}
+		probe := key()
+		if g, w := fmt.Sprintln(got.floor(probe)), fmt.Sprintln(want.Floor(probe)); g != w {
+			t.Fatalf("step %d: floor(%s) = %s, want %s", step, probe, g, w)
+		}
+		if g, w := pagesFrom(got.from, probe), pagesFrom(want.From, probe); !slices.Equal(g, w) {
+			t.Fatalf("step %d: from(%s) = %v, want %v", step, probe, g, w)
+		}
+		if !slices.Equal(pagesFrom(before.from, ""), pagesBefore) {
+			t.Fatalf("step %d has changed the index before it", step)
+		}
+	}
+}
+
+func pagesFrom(from func(string, func(bound, page string) bool), bound string) (pages []string) {
+	from(bound, func(_, page string) bool {
+		pages = append(pages, page)
+		return true
+	})
+	return pages
+}
