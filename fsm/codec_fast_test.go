@@ -12,7 +12,7 @@ import (
 )
 
 // fastKinds are the commands that are written and read without reflection.
-var fastKinds = []Kind{KindCreateToken, KindUseToken, KindRenewToken, KindRevokeToken, KindWriteSecret}
+var fastKinds = []Kind{KindCreateToken, KindUseToken, KindRenewToken, KindRevokeToken, KindWriteSecret, KindEntityLogin}
 
 // randomize sets every field reachable from v to a random value, zero and extreme ones included.
 func randomize(v reflect.Value, r *rand.Rand) {
@@ -85,6 +85,9 @@ func TestFastCodec(t *testing.T) {
 		for _, k := range fastKinds {
 			c := commandTypes[k]()
 			randomize(reflect.ValueOf(c).Elem(), r)
+			if login, ok := c.(*EntityLogin); ok { // no login has these
+				login.Transact.Listed, login.Transact.Renew = nil, nil
+			}
 			want, err := encMode.Marshal(c)
 			if err != nil {
 				t.Fatal(err)
@@ -133,6 +136,9 @@ func TestFastCodecGivesUp(t *testing.T) {
 		if readFast(new(UseToken), string(body)) {
 			t.Errorf("%s was read without the library", name)
 		}
+	}
+	if _, ok := (&EntityLogin{Transact: Transact{Listed: []Listing{{}}}}).appendFields(nil); ok {
+		t.Error("a login with a listing was written without the library")
 	}
 	long := &CreateToken{Token: token.Record{Policies: make([]string, cbor.MaxElements+1)}}
 	if _, ok := long.appendFields(nil); ok {

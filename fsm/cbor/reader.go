@@ -75,9 +75,12 @@ func (r *Reader) Text() string { return r.bytes(majorText) }
 func (r *Reader) Bytes() []byte { return []byte(r.bytes(majorBytes)) }
 
 // Hash reads a token hash.
-func (r *Reader) Hash(h *token.Hash) {
-	if s := r.bytes(majorBytes); len(s) == len(h) {
-		copy(h[:], s)
+func (r *Reader) Hash(h *token.Hash) { r.Array(h[:]) }
+
+// Array reads a byte string of exactly the length of dst.
+func (r *Reader) Array(dst []byte) {
+	if s := r.bytes(majorBytes); len(s) == len(dst) {
+		copy(dst, s)
 	} else {
 		r.ok = false
 	}
@@ -142,6 +145,15 @@ func (r *Reader) Texts() []string {
 
 // MapsHead reads the length of a list that Writer.Maps has written.
 func (r *Reader) MapsHead() int { return r.count(majorList) }
+
+// ReadList reads a list whose elements read decodes.
+func ReadList[T any](r *Reader, read func(*Reader, *T)) []T {
+	list := make([]T, r.count(majorList))
+	for i := 0; i < len(list) && r.ok; i++ {
+		read(r, &list[i])
+	}
+	return list
+}
 
 // Pairs reads a map of texts.
 func (r *Reader) Pairs() map[string]string {

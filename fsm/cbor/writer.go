@@ -45,6 +45,9 @@ func NewWriter(b []byte) Writer {
 // Finish returns the extended buffer, and false if the CBOR library must encode the value instead.
 func (w *Writer) Finish() ([]byte, bool) { return w.b, w.ok }
 
+// Fail marks the value as unsupported.
+func (w *Writer) Fail() { w.ok = false }
+
 // BeginMap starts a nested map, which receives all fields until EndMap is called with the result.
 func (w *Writer) BeginMap(k byte) (outer int) {
 	w.key(k)
@@ -107,9 +110,14 @@ func (w *Writer) Bool(k byte, v bool) {
 // Text appends a text.
 func (w *Writer) Text(k byte, s string) {
 	if s != "" {
-		w.key(k)
-		w.b = appendText(w.b, s)
+		w.RequiredText(k, s)
 	}
+}
+
+// RequiredText appends a text, even if it is empty.
+func (w *Writer) RequiredText(k byte, s string) {
+	w.key(k)
+	w.b = appendText(w.b, s)
 }
 
 // Bytes appends a byte string.

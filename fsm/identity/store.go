@@ -142,7 +142,7 @@ func (s *Store) put(e *Entity) {
 	}
 	s.groups.moveMember(at, old.groups, e.groups)
 	s.scratch = e.encode(s.scratch[:0])
-	*s.records.edit(at) = record{string(s.scratch), e.LastLogin}
+	s.records.set(at, record{string(s.scratch), e.LastLogin})
 	s.entityBytes += entityFootprint(s.records.at(at), len(after), e)
 }
 
