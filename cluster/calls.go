@@ -20,6 +20,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallRotate:     n.raft.RequireMember(n.ca.serveRotate),
 		rpc.CallTrust:      n.raft.RequireMember(n.ca.serveTrust),
 		rpc.CallAuthority:  n.ca.serveAuthority,
+		rpc.CallLeaderDied: n.leaderDeath.serveReport,
 		rpc.CallTerm:       n.reads.serveTerm,
 		rpc.CallHash:       n.checker.ServeHash,
 		rpc.CallCheck:      n.checker.ServeCheck,

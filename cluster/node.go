@@ -33,12 +33,13 @@ type Node struct {
 	reporter *infoReporter
 
 	// Raft and leadership.
-	raft       *localraft.Handle
-	runner     *raftRunner
-	leader     *leadership.Tracker
-	leaderLoop *leaderLoop
-	transfer   *leaderTransfer
-	clocks     *clockskew.Monitor
+	raft        *localraft.Handle
+	runner      *raftRunner
+	leader      *leadership.Tracker
+	leaderLoop  *leaderLoop
+	leaderDeath *leaderDeathWatch
+	transfer    *leaderTransfer
+	clocks      *clockskew.Monitor
 
 	// Writes.
 	forwarder *propose.Forwarder

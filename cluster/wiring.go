@@ -70,6 +70,8 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(func() { n.runner.stopWhenBroken(r) })
 	n.tasks.Go(func() { n.runner.limitLogSize(r, n.raft.Store()) })
 	n.tasks.Go(func() { n.clocks.Run(n.transfer.transferLeadership) })
+	campaign := n.runner.transport.Campaign
+	n.tasks.Go(func() { n.leaderDeath.run(n.tasks.Context(), campaign) })
 	n.tasks.Go(n.keepFresh)
 	n.tasks.Go(n.runner.verifyClusterID)
 	n.tasks.Go(n.ca.followRotation)
@@ -223,6 +225,7 @@ func (n *Node) wireLifecycle() {
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, leader: n.leader, clocks: n.clocks,
 		proposer: n.proposer, onReady: n.startLeaderLoops,
 	}
+	n.leaderDeath = &leaderDeathWatch{log: n.cfg.Logger, peers: n.peers, raft: n.raft, votes: votes}
 	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: n.identity, votes: votes}
 	n.runner = &raftRunner{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,

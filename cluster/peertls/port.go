@@ -43,6 +43,7 @@ type Port struct {
 	listener   net.Listener
 	cfg        PortConfig
 	raft       chan net.Conn
+	raftClosed chan struct{} // see RaftConnectionClosed
 	closed     chan struct{}
 	handshakes handshakeLimit
 
@@ -69,7 +70,10 @@ func (c *link) Close() error {
 
 // NewPort returns a Port that owns l.
 func NewPort(cfg PortConfig, l net.Listener) *Port {
-	return &Port{listener: l, cfg: cfg, raft: make(chan net.Conn, 16), closed: make(chan struct{}), open: map[*link]bool{}, addresses: map[string]string{}}
+	return &Port{
+		listener: l, cfg: cfg, raft: make(chan net.Conn, 16), raftClosed: make(chan struct{}, 1),
+		closed: make(chan struct{}), open: map[*link]bool{}, addresses: map[string]string{},
+	}
 }
 
 // track registers a connection, or closes it if the port is closed.

@@ -17,10 +17,29 @@ type streamLayer struct{ *Port }
 func (s streamLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.raft:
-		return c, nil
+		return acceptedConn{c, s.raftClosed}, nil
 	case <-s.closed:
 		return nil, net.ErrClosed
 	}
+}
+
+// RaftConnectionClosed signals that a connection on which another node sent Raft requests has ended.
+// Signals that nobody has received yet are merged.
+func (p *Port) RaftConnectionClosed() <-chan struct{} { return p.raftClosed }
+
+// acceptedConn reports its end. Raft closes a connection when it cannot read from it.
+type acceptedConn struct {
+	net.Conn
+	closed chan<- struct{}
+}
+
+// Close implements net.Conn.
+func (c acceptedConn) Close() error {
+	select {
+	case c.closed <- struct{}{}:
+	default:
+	}
+	return c.Conn.Close()
 }
 
 // Close implements net.Listener. It leaves the shared port open.

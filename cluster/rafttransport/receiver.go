@@ -40,6 +40,7 @@ type Replica interface {
 type raftReceiver struct {
 	transport   *raft.NetworkTransport
 	toRaft      chan raft.RPC
+	campaigns   chan uint64 // see Transport.Campaign
 	replica     Replica
 	dataDir     string
 	firstIndex  func() (uint64, error) // of the log
@@ -78,6 +79,10 @@ func (r *raftReceiver) forwardRequests(ctx context.Context) {
 		case rpc := <-r.transport.Consumer():
 			r.replica.CommitRestoreUpTo(r.commitIndex())
 			r.handle(ctx, rpc)
+		case term := <-r.campaigns:
+			if term == r.currentTerm() {
+				r.handle(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: rpcHeader()}, RespChan: make(chan raft.RPCResponse, 1)})
+			}
 		case <-ctx.Done():
 			return
 		}

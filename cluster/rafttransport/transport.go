@@ -75,7 +75,7 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 	})
 	t.TimeoutScale = snapshotTimeoutScale
 	in := &raftReceiver{
-		transport: t, toRaft: make(chan raft.RPC), replica: cfg.Replica, dataDir: cfg.DataDir,
+		transport: t, toRaft: make(chan raft.RPC), campaigns: make(chan uint64), replica: cfg.Replica, dataDir: cfg.DataDir,
 		firstIndex: cfg.FirstIndex, currentTerm: cfg.Raft.CurrentTerm, lastIndex: cfg.Raft.LastIndex,
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared, log: cfg.Logger,
 		checkCandidate: cfg.CheckCandidate, acks: cfg.Acknowledgements, getLog: cfg.GetLog, onConflict: cfg.OnConflict,
@@ -94,6 +94,14 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 
 // Run passes incoming requests to Raft until ctx ends.
 func (t Transport) Run(ctx context.Context) { t.receiver.forwardRequests(ctx) }
+
+// Campaign starts an election at once, as a transfer of leadership does, unless term has passed.
+func (t Transport) Campaign(ctx context.Context, term uint64) {
+	select {
+	case t.receiver.campaigns <- term:
+	case <-ctx.Done():
+	}
+}
 
 // BeforeAppend sends entries to the followers before they are written locally. It never blocks.
 func (t Transport) BeforeAppend(logs []*raft.Log) {

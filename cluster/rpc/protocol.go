@@ -34,6 +34,8 @@ const (
 	CallGatherUses byte = 26
 	CallRateCounts byte = 27
 
+	CallLeaderDied byte = 50
+
 	CallRotateSealKey byte = 40
 	CallStoreSealKey  byte = 41
 	CallFetchSealKey  byte = 42

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 
 // network tracks the connections between nodes and the links that are cut.
 type network struct {
+	rejecting   atomic.Bool // see RejectAtCutLinks
 	mu          sync.Mutex
 	cut         map[[2]string]bool // from a node's name to an address
 	failedDials map[[2]string]int  // dials over cut links
@@ -65,6 +68,9 @@ func (c *Cluster) Drop(n *Node) {
 	}
 }
 
+// RejectAtCutLinks makes cut links refuse connections, as some firewalls do.
+func (c *Cluster) RejectAtCutLinks() { c.net.rejecting.Store(true) }
+
 // Heal restores all links.
 func (c *Cluster) Heal() {
 	c.net.mu.Lock()
@@ -80,6 +86,9 @@ func (n *Node) dial(addr string, timeout time.Duration) (net.Conn, error) {
 	link := [2]string{n.Name, addr}
 	nw := &n.c.net
 	if nw.isCut(link) {
+		if nw.rejecting.Load() {
+			return nil, syscall.ECONNREFUSED
+		}
 		return nil, errCut
 	}
 	conn, err := net.DialTimeout("tcp", addr, timeout)

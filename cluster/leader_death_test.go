@@ -1,0 +1,56 @@
+package cluster_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/tokengrove/grove/test/harness"
+)
+
+// startCountingCampaigns starts three nodes, and counts the elections that skip the timeout.
+func startCountingCampaigns(t *testing.T) (*harness.Cluster, *atomic.Int32) {
+	campaigns := new(atomic.Int32)
+	return startWith(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
+		if strings.Contains(message, "the leader's process has ended") {
+			campaigns.Add(1)
+		}
+	}}), campaigns
+}
+
+func TestEndOfTheLeaderStartsAnElection(t *testing.T) {
+	t.Parallel()
+	c, campaigns := startCountingCampaigns(t)
+	leader, followers := c.Lineup()
+	h := create(c, leader, 0)
+	awaitEqualStates(t, c.Nodes)
+	leader.Kill()
+	awaitTokens(t, awaitLeaderAmong(t, followers), h)
+	if got := campaigns.Load(); got != 1 {
+		t.Errorf("got %d elections without a timeout, want 1", got)
+	}
+}
+
+func TestOneRejectedFollowerDoesNotDeposeTheLeader(t *testing.T) {
+	t.Parallel()
+	c, campaigns := startCountingCampaigns(t)
+	leader, followers := c.Lineup()
+	c.RejectAtCutLinks()
+	c.Partition([]*harness.Node{leader}, followers[:1])
+	harness.Await(t, "the follower has probed the leader", func() bool { return followers[0].FailedDials(leader) >= 4 })
+	create(c, leader, 0)
+	if got := campaigns.Load(); got != 0 || c.Leader() != leader {
+		t.Errorf("got %d elections and the leader %s, want none and %s", got, c.Leader().Name, leader.Name)
+	}
+}
+
+func TestSilentLeaderIsReplacedAfterTheTimeout(t *testing.T) {
+	t.Parallel()
+	c, campaigns := startCountingCampaigns(t)
+	leader, followers := c.Lineup()
+	c.Isolate(leader)
+	awaitLeaderAmong(t, followers)
+	if got := campaigns.Load(); got != 0 {
+		t.Errorf("got %d elections without a timeout, want none", got)
+	}
+}
