@@ -1,10 +1,8 @@
 package httpapi
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/json"
 	"net"
 	"net/http"
 	"slices"
@@ -101,6 +99,9 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	}
 	r := t.responseRecord(err)
 	r.Response = auditResponse(rq, rs, err, &r.Request.Mount)
+	if rs != nil && err == nil && rs.Wrap == nil {
+		r.ResponseJSON = rs.EncodeData()
+	}
 	// For a login, the record shows the new token as the caller.
 	if in := r.Response.Auth; in != nil && rq.Caller.Hash.IsZero() {
 		known := *in
@@ -241,17 +242,18 @@ func auditedMount(n *request.Node, mt *mount.Mount) audit.Mount {
 	return audit.Mount{Accessor: mt.Accessor, Class: class, Point: mt.Path, RunningVersion: n.Engines.Version, Type: mt.Type}
 }
 
+var operationNames = map[acl.Operation]string{
+	acl.Create: "create", acl.Read: "read", acl.Update: "update", acl.Delete: "delete", acl.List: "list", acl.Patch: "patch", acl.Help: "help",
+}
+
 func auditOperation(op acl.Operation) string {
-	names := map[acl.Operation]string{
-		acl.Create: "create", acl.Read: "read", acl.Update: "update", acl.Delete: "delete", acl.List: "list", acl.Patch: "patch", acl.Help: "help",
-	}
-	if n, ok := names[op]; ok {
+	if n, ok := operationNames[op]; ok {
 		return n
 	}
 	return "header"
 }
 
-// auditResponse describes the response.
+// auditResponse describes the response, except for the data of a successful one.
 func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.Mount) *audit.Response {
 	out := &audit.Response{Served: audit.Served(*mt), MFA: rq.Outcome.MFA}
 	if rs == nil || err != nil {
@@ -267,7 +269,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 		}
 		return out
 	}
-	out.Data, out.Warnings = auditData(rs), rq.AllWarnings(rs)
+	out.Warnings = rq.AllWarnings(rs)
 	if rs.Lease.ID != "" {
 		out.Secret = &audit.Secret{LeaseID: rs.Lease.ID}
 	}
@@ -288,28 +290,6 @@ func auditIssuedToken(au *wire.Auth) *audit.Auth {
 	out.TokenTTL, out.TokenType = au.LeaseDuration, au.TokenType
 	if au.Created != 0 {
 		out.TokenIssueTime = au.Created.Time().Format(time.RFC3339)
-	}
-	return out
-}
-
-// auditData converts the data of a response to plain maps and lists.
-func auditData(rs *wire.Response) map[string]any {
-	data := rs.Data
-	if rs.PlainBody != nil {
-		data = rs.PlainBody
-	}
-	if data == nil {
-		return nil
-	}
-	b, err := json.Marshal(data)
-	if err != nil {
-		return nil // encoding the response will fail too
-	}
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.UseNumber()
-	var out map[string]any
-	if d.Decode(&out) != nil {
-		return nil
 	}
 	return out
 }

@@ -1,7 +1,9 @@
 package audit
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 
@@ -51,7 +53,7 @@ func (f *format) line(r *Record, hs []table.Header) ([]byte, error) {
 	h, err := f.head(r, hs)
 	var response, reason []byte
 	if r.Response != nil && err == nil {
-		response, err = json.Marshal(f.response(r))
+		response, err = f.encodeResponse(r)
 	}
 	if r.Error != "" && err == nil {
 		reason, err = json.Marshal(shortenText(r.Error, maxText))
@@ -82,10 +84,57 @@ func (f *format) request(r *Record, hs []table.Header) *Request {
 	return &q
 }
 
-func (f *format) response(r *Record) *Response {
+// encodeResponse returns the "response" object. It decodes r.ResponseJSON only if the data needs more
+// than hashing.
+func (f *format) encodeResponse(r *Record) ([]byte, error) {
+	data := r.Response.Data
+	if bytes.HasPrefix(r.ResponseJSON, []byte(`{"`)) {
+		if !f.raw && !f.elides(r) && len(r.PlainResponse) == 0 {
+			if out, err := f.encodeHashedResponse(r); !errors.Is(err, errTooLong) {
+				return out, err
+			}
+		}
+		d := json.NewDecoder(bytes.NewReader(r.ResponseJSON))
+		d.UseNumber()
+		if err := d.Decode(&data); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(f.response(r, data))
+}
+
+// encodeHashedResponse inserts the hashed r.ResponseJSON at its place between the other fields.
+func (f *format) encodeHashedResponse(r *Record) (out []byte, err error) {
+	p := f.response(r, nil)
+	out = append(make([]byte, 0, 2048), '{')
+	if p.Auth != nil {
+		auth, err := json.Marshal(p.Auth)
+		if err != nil {
+			return nil, err
+		}
+		out, p.Auth = append(append(append(out, `"auth":`...), auth...), ','), nil
+	}
+	// shortenMap overestimates sizes, so it decides about data that comes near the bound.
+	if out, err = f.appendHashedJSON(append(out, `"data":`...), r.ResponseJSON, r.dataLimit()/4); err != nil {
+		return nil, err
+	}
+	rest, err := json.Marshal(p)
+	if err != nil {
+		return nil, err
+	}
+	if len(rest) > len("{}") {
+		out = append(out, ',')
+	}
+	return append(out, rest[1:]...), nil
+}
+
+func (f *format) elides(r *Record) bool {
+	return f.elide && r.Request != nil && r.Request.Operation == "list"
+}
+
+func (f *format) response(r *Record, data map[string]any) *Response {
 	p := *r.Response
-	data := p.Data
-	if f.elide && r.Request != nil && r.Request.Operation == "list" {
+	if f.elides(r) {
 		data = elideList(data)
 	}
 	p.Auth, p.Data, p.WrapInfo = f.auth(p.Auth), f.data(data, r.PlainResponse), f.wrapInfo(p.WrapInfo)

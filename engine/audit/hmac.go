@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"hash"
-	"io"
 	"net/textproto"
 	"slices"
 	"sync"
@@ -15,19 +14,31 @@ import (
 )
 
 // Hash returns the HMAC of text as it appears in the log of a device with the given salt.
-func Hash(salt table.Salt, text string) string {
-	return formatHMAC(hmac.New(sha256.New, salt[:]), text)
+func Hash(salt table.Salt, text string) string { return newKeyedHash(salt).text(text) }
+
+// keyedHash computes the HMACs of one salt, and reuses its buffers.
+type keyedHash struct {
+	hmac  hash.Hash
+	input []byte
+	sum   [sha256.Size]byte
 }
 
-// formatHMAC hashes text with keyed, which must be new or reset, and formats the result.
-func formatHMAC(keyed hash.Hash, text string) string {
-	const head = "hmac-sha256:"
-	var sum [sha256.Size]byte
-	var out [len(head) + 2*sha256.Size]byte
-	io.WriteString(keyed, text)
-	copy(out[:], head)
-	hex.Encode(out[len(head):], keyed.Sum(sum[:0]))
-	return string(out[:])
+const hashPrefix = "hmac-sha256:"
+
+func newKeyedHash(salt table.Salt) *keyedHash { return &keyedHash{hmac: hmac.New(sha256.New, salt[:])} }
+
+// append appends the formatted HMAC of value.
+func (k *keyedHash) append(out, value []byte) []byte {
+	k.hmac.Reset()
+	k.hmac.Write(value)
+	return hex.AppendEncode(append(out, hashPrefix...), k.hmac.Sum(k.sum[:0]))
+}
+
+func (k *keyedHash) text(s string) string {
+	var out [len(hashPrefix) + 2*sha256.Size]byte
+	k.input = append(k.input[:0], s...)
+	defer clear(k.input) // it may be a secret
+	return string(k.append(out[:0], k.input))
 }
 
 // hasher replaces secrets with their HMACs.
@@ -35,11 +46,11 @@ type hasher struct {
 	salt      table.Salt
 	raw       bool       // log_raw: disables hashing
 	accessors bool       // hmac_accessor: also hash accessors
-	keyed     *sync.Pool // HMAC states for salt; resetting one is cheaper than creating one
+	keyed     *sync.Pool // of *keyedHash; resetting one is cheaper than creating one
 }
 
 func newHasher(salt table.Salt) hasher {
-	return hasher{salt: salt, accessors: true, keyed: &sync.Pool{New: func() any { return hmac.New(sha256.New, salt[:]) }}}
+	return hasher{salt: salt, accessors: true, keyed: &sync.Pool{New: func() any { return newKeyedHash(salt) }}}
 }
 
 // text hashes s unless it is empty.
@@ -47,10 +58,9 @@ func (h *hasher) text(s string) string {
 	if h.raw || s == "" {
 		return s
 	}
-	keyed := h.keyed.Get().(hash.Hash)
+	keyed := h.keyed.Get().(*keyedHash)
 	defer h.keyed.Put(keyed)
-	keyed.Reset()
-	return formatHMAC(keyed, s)
+	return keyed.text(s)
 }
 
 func (h *hasher) accessor(s string) string {

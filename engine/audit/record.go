@@ -154,6 +154,8 @@ type Record struct {
 	Entry
 	// Headers holds all request headers. Only those listed in the audit table are logged.
 	Headers map[string][]string
+	// ResponseJSON, if not nil, stands for Response.Data. It is JSON as encoding/json writes it.
+	ResponseJSON []byte
 	// PlainRequest and PlainResponse list the data keys that are not hashed.
 	PlainRequest, PlainResponse []string
 	// KnownField, if set, reports whether the operation uses a field of the request's data. Data

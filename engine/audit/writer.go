@@ -2,6 +2,7 @@ package audit
 
 import (
 	"errors"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -52,6 +53,7 @@ type writer struct {
 	// Only the writer's goroutine uses these fields.
 	isOpen  bool
 	failing bool
+	joined  []byte
 }
 
 // startWriter starts the goroutine, which opens the sink in the background.
@@ -100,6 +102,7 @@ func (w *writer) run() {
 			w.reportHealth(w.openSink())
 			w.busySince.Store(0)
 		case first := <-w.lines:
+			runtime.Gosched() // let runnable requests add their lines to this write
 			w.markBusy()
 			w.flush(w.collectLines(first))
 			w.busySince.Store(0)
@@ -145,7 +148,7 @@ func (w *writer) flush(ls []line) {
 			break
 		}
 		var n int
-		n, err = w.sink.write(joinLines(ls))
+		n, err = w.sink.write(w.joinLines(ls))
 		if l := &ls[0]; l.short != nil && errors.Is(err, syscall.EMSGSIZE) {
 			l.b, l.short = l.short, nil
 			n, err = w.sink.write(l.b)
@@ -162,13 +165,17 @@ func (w *writer) flush(ls []line) {
 	}
 }
 
-func joinLines(ls []line) []byte {
+// joinLines returns the bytes of all lines, which are valid until the next call.
+func (w *writer) joinLines(ls []line) []byte {
 	if len(ls) == 1 {
 		return ls[0].b
 	}
-	var b []byte
+	b := w.joined[:0]
 	for _, l := range ls {
 		b = append(b, l.b...)
+	}
+	if cap(b) <= 2*writeBytes {
+		w.joined = b
 	}
 	return b
 }

@@ -140,6 +140,44 @@ func (l keyList[T]) write(w *jsonWriter) {
 	w.end('}')
 }
 
+// data writes the data of a response.
+func (w *jsonWriter) data(data any) {
+	switch d := data.(type) {
+	case nil:
+		w.null()
+	case Encoded:
+		w.b = append(w.b, d...)
+	case *TokenData:
+		w.token(d)
+	case interface{ write(*jsonWriter) }:
+		d.write(w)
+	default:
+		w.any(d)
+	}
+}
+
+// EncodeData returns the data or the plain body of rs as JSON without spaces, and nil if rs has neither
+// or cannot be encoded.
+func (rs *Response) EncodeData() []byte {
+	data := rs.Data
+	if rs.PlainBody != nil {
+		data = rs.PlainBody
+	}
+	if data == nil {
+		return nil
+	}
+	w := jsonWriter{b: make([]byte, 0, 512)}
+	if _, encoded := data.(Encoded); encoded {
+		w.any(data) // validates it, and removes spaces
+	} else {
+		w.data(data)
+	}
+	if w.err != nil {
+		return nil
+	}
+	return w.b
+}
+
 // envelope writes a complete response.
 func (w *jsonWriter) envelope(e *envelope) {
 	w.begin('{')
@@ -152,18 +190,7 @@ func (w *jsonWriter) envelope(e *envelope) {
 	w.name("lease_duration")
 	w.int(e.LeaseDuration)
 	w.name("data")
-	switch d := e.Data.(type) {
-	case nil:
-		w.null()
-	case Encoded:
-		w.b = append(w.b, d...)
-	case *TokenData:
-		w.token(d)
-	case interface{ write(*jsonWriter) }:
-		d.write(w)
-	default:
-		w.any(d)
-	}
+	w.data(e.Data)
 	w.name("wrap_info")
 	if e.WrapInfo == nil {
 		w.null()
