@@ -27,8 +27,9 @@ type Limits struct {
 	BodyBytes int64
 	// Memory is the memory of the node, which sizes BodyBytes and the caches. Default: 1 GiB.
 	Memory int64
-	// LoginRate is the sustained number of logins per second for one address and mount. Default:
-	// 100. A negative value means unlimited.
+	// LoginRate is the sustained number of logins per second for one address and mount. A negative
+	// value means unlimited. By default, the rate is 100, and only logins that fail or hash a password
+	// count.
 	LoginRate int
 	// StaleAge is the maximum age of the state for a stale read. Default: 10 s. A negative value
 	// disables stale reads.
@@ -70,7 +71,6 @@ func (l *Limits) validate() error {
 	l.Wait = cmp.Or(l.Wait, defaultWait)
 	l.Memory = cmp.Or(l.Memory, defaultMemory)
 	l.BodyBytes = cmp.Or(l.BodyBytes, min(max(l.Memory/4, field.MaxBody), defaultBodyBytes))
-	l.LoginRate = cmp.Or(l.LoginRate, defaultLoginRate)
 	l.StaleAge = cmp.Or(l.StaleAge, defaultStaleAge)
 	return nil
 }
@@ -89,6 +89,7 @@ type limits struct {
 	costlySlots     *limit.Concurrency
 	bodyMemory      *limit.BodyMemory
 	loginRates      *limit.Rate
+	countAllLogins  bool // against loginRates, also the correct and cheap ones
 }
 
 func newLimits(l Limits) limits {
@@ -104,7 +105,8 @@ func newLimits(l Limits) limits {
 		publicPageSlots: limit.NewConcurrency(min(l.Requests, maxConcurrentPages), l.Waiting, l.Wait),
 		costlySlots:     newCostlySlots(),
 		bodyMemory:      limit.NewBodyMemory(l.BodyBytes),
-		loginRates:      limit.NewRate(l.LoginRate),
+		loginRates:      limit.NewRate(cmp.Or(l.LoginRate, defaultLoginRate)),
+		countAllLogins:  l.LoginRate != 0,
 	}
 }
 

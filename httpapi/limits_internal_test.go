@@ -12,7 +12,7 @@ func TestLimitsValidate(t *testing.T) {
 		}
 	}
 	var l Limits
-	if err := l.validate(); err != nil || l != (Limits{defaultRequests, defaultWaiting, defaultWait, defaultBodyBytes, defaultMemory, defaultLoginRate, defaultStaleAge}) {
+	if err := l.validate(); err != nil || l != (Limits{defaultRequests, defaultWaiting, defaultWait, defaultBodyBytes, defaultMemory, 0, defaultStaleAge}) {
 		t.Errorf("zero values: %+v, %v", l, err)
 	}
 }

@@ -20,8 +20,7 @@ func (p *pipeline) authenticateOAuthClient() (*wire.Response, error) {
 	return oauthapi.Authenticate(p.rq, p.loginOAuthClient)
 }
 
-// loginOAuthClient implements oauthapi.Login with a pipeline of its own. A service introspects once
-// for each of its requests, so only failed ephemeral logins count against the rate limit.
+// loginOAuthClient implements oauthapi.Login with a pipeline of its own.
 func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wire.Auth, error) {
 	rq := *p.rq
 	rq.Input.Path, rq.Input.Data = loginPath, data
@@ -32,9 +31,6 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 	}
 	if rs.Auth.MFARequirement != nil {
 		return nil, passcode.Denied("the login needs an MFA passcode, and OAuth2 has no second step: send it in the header X-Vault-MFA")
-	}
-	if rq.Input.EphemeralLogin {
-		p.router.limits.loginRates.Refund(inner.loginRateKey, rq.Input.HTTP.RemoteAddr)
 	}
 	p.rq.Outcome.Index = rq.Outcome.Index
 	return rs.Auth, nil

@@ -15,10 +15,7 @@ import (
 // maxAttempts limits how often a request is evaluated while the state that it depends on changes.
 const maxAttempts = 20
 
-var (
-	errTooManyAttempts = apierror.New(http.StatusServiceUnavailable, "policies, roles or mounts change faster than this request can be authorized")
-	errTooManyLogins   = apierror.New(http.StatusTooManyRequests, "too many logins from this address: try again later")
-)
+var errTooManyAttempts = apierror.New(http.StatusServiceUnavailable, "policies, roles or mounts change faster than this request can be authorized")
 
 // pipeline takes one request from decoding to its response. It holds the state that handlers do not
 // see.
@@ -207,7 +204,13 @@ func isLoginRequest(rq *request.Context) bool {
 	return rt != nil && rt.Login
 }
 
-func (p *pipeline) login() (*wire.Response, error) { return mounts.Login(p.rq, p.attemptLogin) }
+func (p *pipeline) login() (*wire.Response, error) {
+	rs, err := mounts.Login(p.rq, p.attemptLogin)
+	if err == nil {
+		p.refundLogin(rs)
+	}
+	return rs, err
+}
 
 // attemptLogin makes one attempt at a login.
 func (p *pipeline) attemptLogin() (*wire.Response, error) {
@@ -232,21 +235,4 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 		return nil, err
 	}
 	return rq.WrapIfRequested(op.Run(rq))
-}
-
-// countLogin counts a login once against its rate limit.
-func (p *pipeline) countLogin() error {
-	if p.loginRateKey != "" {
-		return nil
-	}
-	rq := p.rq
-	key, recognized := mounts.RateKey(rq)
-	switch {
-	case p.router.limits.loginRates.Allow(key, rq.Input.HTTP.RemoteAddr, rq.Node.Now()):
-		p.loginRateKey = key
-		return nil
-	case !recognized && !rq.State.BarrierPassed && mounts.MayRecognize(rq):
-		return apierror.ErrStale // the replica may lack a new secret
-	}
-	return errTooManyLogins
 }

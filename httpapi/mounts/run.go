@@ -166,6 +166,7 @@ type callbacks struct{ rq *request.Context }
 
 // waitForCPU waits for a slot for CPU-intensive work.
 func (c callbacks) waitForCPU(ctx context.Context) (release func(), err error) {
+	c.rq.Outcome.UsedCPUSlot = true
 	slots := c.rq.Node.Engines.CPUSlots
 	return slots.Release, slots.Acquire(ctx, c.rq.Input.HTTP.RemoteAddr)
 }

@@ -101,6 +101,7 @@ type Outcome struct {
 	Advice           []string   // warnings for a header; see Context.Advise
 	IgnoredFields    []string   // unknown to the operation
 	OverriddenFields []string   // replaced by path variables
+	UsedCPUSlot      bool       // an engine has done expensive work, such as hashing a password
 	MFA              *audit.MFA // nil unless the request belongs to a login with a second factor
 
 	// RateLimited reports that a rate limit quota has refused the request, which is not charged.

@@ -49,9 +49,10 @@ sections:
         decoded form. One client gets at most half. Beyond that, the large response to a write must
         be read within a second. By default, it is a quarter of the node's memory, from 32 to 256
         MiB.
-      login_rate: (default 100) The logins per second from one address at one login method, with a
-        burst of ten seconds. Further ones get a 429. Logins with a correct generated secret ID are
-        counted separately for each role. A negative value means no limit.
+      login_rate: The logins per second from one address at one login method, with a burst of ten
+        seconds. Further ones get a 429. Logins with a correct generated secret ID are counted
+        separately for each role. A negative value means no limit. Without the option, the rate is 100,
+        and only logins that fail or need a password hash count.
       audit_directory: The folder below which audit devices that are enabled through the API may
         write files. `"/"` allows every place except the data directory, and `""` allows none.
       allow_audit_log_raw: Permits audit devices with `log_raw`, which record secrets in clear.

@@ -1,0 +1,47 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var errTooManyLogins = apierror.New(http.StatusTooManyRequests, "too many logins from this address: try again later")
+
+// countLogin counts a login once against its rate limit.
+func (p *pipeline) countLogin() error {
+	rq := p.rq
+	// A login that will be refunded needs no bucket of its own while the common one has room.
+	if p.loginRateKey != "" || !p.router.limits.countAllLogins && p.takeLoginAttempt(rq.Mount.Entry.Path) {
+		return nil
+	}
+	key, recognized := mounts.RateKey(rq)
+	switch {
+	case p.takeLoginAttempt(key):
+		return nil
+	case !recognized && !rq.State.BarrierPassed && mounts.MayRecognize(rq):
+		return apierror.ErrStale // the replica may lack a new secret
+	}
+	return errTooManyLogins
+}
+
+func (p *pipeline) takeLoginAttempt(key string) bool {
+	allowed := p.router.limits.loginRates.Allow(key, p.rq.Input.HTTP.RemoteAddr, p.rq.Node.Now())
+	if allowed {
+		p.loginRateKey = key
+	}
+	return allowed
+}
+
+// refundLogin returns the attempt of a request that did not fail, if it does not count. By default,
+// correct credentials are free unless they need a password hash. A service introspects once for each
+// of its requests, so its ephemeral logins are free with any setting.
+func (p *pipeline) refundLogin(rs *wire.Response) {
+	rq := p.rq
+	accepted := rs != nil && (rs.Wrap != nil || rs.Auth != nil && rs.Auth.MFARequirement == nil)
+	if accepted && (rq.Input.EphemeralLogin || !p.router.limits.countAllLogins && !rq.Outcome.UsedCPUSlot) {
+		p.router.limits.loginRates.Refund(p.loginRateKey, rq.Input.HTTP.RemoteAddr)
+	}
+}
