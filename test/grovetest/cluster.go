@@ -38,6 +38,8 @@ func Build(dir string, args ...string) (string, error) {
 type Options struct {
 	Storage []string // lines of the storage block
 	Server  []string
+	// CertificateFile and KeyFile add a listener with TLS; see Node.TLSURL.
+	CertificateFile, KeyFile string
 }
 
 // Cluster is a cluster of processes.
@@ -76,12 +78,15 @@ func (c *Cluster) newNode() (*Node, error) {
 	return n, errors.Join(n.takePorts(), os.MkdirAll(n.Data(), 0o700))
 }
 
-// takePorts gives a node ports for its API, for the cluster and for gossip.
+// takePorts gives a node ports for its API, for the cluster, for gossip and for its API with TLS.
 func (n *Node) takePorts() (err error) {
-	n.port, err = freeport.Get(3)
+	n.port, err = freeport.Get(4)
 	n.URL = fmt.Sprintf("http://127.0.0.1:%d", n.port)
 	return err
 }
+
+// TLSURL returns the address of the listener that Options.CertificateFile adds.
+func (n *Node) TLSURL() string { return fmt.Sprintf("https://127.0.0.1:%d", n.port+3) }
 
 // Configure writes the configuration file for a node's next start. storage replaces
 // Options.Storage.
@@ -109,6 +114,9 @@ cluster_key  = "the cluster key of these processes"
 log_level    = "info"
 %[7]s
 `, n.port, n.port+1, n.Data(), n.Name, strings.Join(storage, "\n"), join.String(), strings.Join(c.options.Server, "\n"))
+	if o := &c.options; o.CertificateFile != "" {
+		text += fmt.Sprintf("listener \"tcp\" {\n  address = \"127.0.0.1:%d\"\n  tls_cert_file = %q\n  tls_key_file = %q\n}\n", n.port+3, o.CertificateFile, o.KeyFile)
+	}
 	return os.WriteFile(n.Config(), []byte(text), 0o600)
 }
 

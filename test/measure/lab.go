@@ -21,6 +21,7 @@ type lab struct {
 	rounds   int
 	duration time.Duration
 	size     int
+	only     []string // loads, as WORKLOAD-CLIENTS; empty: all
 
 	grove, peer, previous string // binaries
 	profiles              string // the folder for CPU profiles; "": none
@@ -31,10 +32,12 @@ type lab struct {
 
 // target is a server or cluster that takes load.
 type target struct {
-	addresses []string
-	token     string
-	baseline  bool
-	flags     []string // of grove bench, for this target only
+	addresses  []string
+	token      string
+	baseline   bool
+	flags      []string // of grove bench, for this target only
+	unprofiled bool
+	auditFile  string // emptied after each round, or it would fill the disk
 }
 
 func targetOf(c *grovetest.Cluster) target {
@@ -55,11 +58,15 @@ func (l *lab) stopServers() {
 
 // startCluster starts a cluster of processes with default settings.
 func (l *lab) startCluster(ctx context.Context, binary string, nodes int) (*grovetest.Cluster, error) {
+	return l.startClusterWith(ctx, binary, nodes, grovetest.Options{})
+}
+
+func (l *lab) startClusterWith(ctx context.Context, binary string, nodes int, o grovetest.Options) (*grovetest.Cluster, error) {
 	dir, err := os.MkdirTemp(l.dir, "cluster")
 	if err != nil {
 		return nil, err
 	}
-	c, err := grovetest.New(binary, dir, nodes, grovetest.Options{})
+	c, err := grovetest.New(binary, dir, nodes, o)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +98,7 @@ func (l *lab) startBaseline(ctx context.Context) (target, error) {
 		return target{}, err
 	}
 	n := grovetest.Node{URL: "http://" + address}
-	return target{addresses: []string{n.URL}, token: "none", baseline: true}, awaitAnswer(ctx, &n)
+	return target{addresses: []string{n.URL}, token: "none", baseline: true, unprofiled: true}, awaitAnswer(ctx, &n)
 }
 
 func awaitAnswer(ctx context.Context, n *grovetest.Node) error {
@@ -149,6 +156,9 @@ type load struct {
 	clients  int
 }
 
+// baselineWorkloads replaces the workloads whose routes the baseline server lacks.
+var baselineWorkloads = map[string]string{"gateway": "lookup", "login": "create"}
+
 // throughput holds the results of one load on one target.
 type throughput struct{ rate, p99 samples }
 
@@ -161,14 +171,17 @@ func (l *lab) alternate(ctx context.Context, ld load, targets []target, flags ..
 		for turn := range targets {
 			i := (round + turn) % len(targets) // no target is always the first
 			workload := ld.workload
-			if workload == "gateway" && targets[i].baseline { // which has no gateways
-				workload = "lookup"
+			if similar := baselineWorkloads[workload]; similar != "" && targets[i].baseline {
+				workload = similar
 			}
 			var r result
 			err := l.profiled(ctx, targets[i], fmt.Sprintf("%s-%d-target%d", workload, ld.clients, i), func() (err error) {
 				r, err = l.bench(ctx, targets[i], workload, slices.Concat(flags, targets[i].flags)...)
 				return err
 			})
+			if file := targets[i].auditFile; err == nil && file != "" {
+				err = os.Truncate(file, 0)
+			}
 			if err != nil {
 				return nil, err
 			}

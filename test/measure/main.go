@@ -68,6 +68,10 @@ func run(ctx context.Context, args []string) (err error) {
 	flags.StringVar(&l.peer, "peer", "", "binary of Vault or OpenBao, for the table in README.md")
 	flags.StringVar(&l.previous, "previous", "", "binary of another build of Grove to compare with")
 	flags.StringVar(&l.profiles, "profile", "", "existing folder for CPU profiles of the nodes during each round of a load")
+	flags.Func("only", "a `load` of the experiment requests, such as create-32; may be repeated", func(name string) error {
+		l.only = append(l.only, name)
+		return nil
+	})
 	write := flags.Bool("write", false, "replace the tables in the manual")
 	flags.Parse(args)
 	if l.rounds < 1 || l.duration <= 0 || l.size < 1000 {

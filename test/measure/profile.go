@@ -14,7 +14,7 @@ import (
 // profiled runs one round of a load. With -profile, it also saves a CPU profile of every node, in a
 // file whose name starts with the name of the round.
 func (l *lab) profiled(ctx context.Context, t target, name string, round func() error) error {
-	if l.profiles == "" || t.baseline {
+	if l.profiles == "" || t.unprofiled {
 		return round()
 	}
 	errs := make([]error, len(t.addresses))

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -107,15 +108,20 @@ const (
 
 // create creates a child of parent. The returned ID is valid until the next request.
 func (c *client) create(ctx context.Context, parent string, body []byte) ([]byte, error) {
-	got, err := c.send(ctx, &request{method: "POST", path: pathCreate, token: parent, body: body})
+	return c.sendForField(ctx, &request{method: "POST", path: pathCreate, token: parent, body: body}, `"client_token"`)
+}
+
+// sendForField returns a text field of the response, which is valid until the next request.
+func (c *client) sendForField(ctx context.Context, rq *request, quotedName string) ([]byte, error) {
+	got, err := c.send(ctx, rq)
 	if err != nil {
 		return nil, err
 	}
-	id, ok := findStringField(got, []byte(`"client_token"`))
+	value, ok := findStringField(got, []byte(quotedName))
 	if !ok {
-		return nil, &failure{class: classMalformed, text: "no client_token in the response"}
+		return nil, &failure{class: classMalformed, text: "no " + strings.Trim(quotedName, `"`) + " in the response"}
 	}
-	return id, nil
+	return value, nil
 }
 
 func (c *client) lookupSelf(ctx context.Context, id string) error {

@@ -20,6 +20,7 @@ var workloads = []workload{
 	{"renew", "call renew-self with random tokens", true, steady("renew", renewPlan)},
 	{"revoke", "revoke tokens created in advance, until none is left", true, steady("revoke", revokePlan)},
 	{"mixed", "90 % lookup, 5 % use, 3 % create, 1 % renew, 1 % revoke", true, steady("mixed", mixedPlan)},
+	{"login", "log in with one secret ID at a temporary AppRole mount", false, runLogin},
 	{"tree", "revoke a large tree during lookups, and check that none of its tokens survives", false, runTree},
 	{"search", "create tokens of many owners, then list and revoke by filter during lookups (Grove only)", false, runSearch},
 	{"fill", "create tokens that remain after the run", true, runFill},
