@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"context"
+	"sync"
+
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/fsm"
@@ -36,6 +39,27 @@ func (n *Node) Status() fsm.ClusterStatus {
 		st.Servers = append(st.Servers, sv)
 	}
 	return st
+}
+
+// SilentServers asks all other members at once, and returns those that do not answer before ctx
+// ends, in the order of the Raft configuration. It needs no quorum.
+func (n *Node) SilentServers(ctx context.Context) (silent []fsm.Server) {
+	servers := n.Status().Servers
+	answered := make([]bool, len(servers))
+	var probes sync.WaitGroup
+	for i, s := range servers {
+		probes.Go(func() {
+			in, err := n.peers.info.Fetch(ctx, s.ID, s.Address)
+			answered[i] = err == nil && in.Member.ID == s.ID
+		})
+	}
+	probes.Wait()
+	for i, s := range servers {
+		if !answered[i] {
+			silent = append(silent, s)
+		}
+	}
+	return silent
 }
 
 // leaderMember describes the leader that Raft reports. It returns zero if id is empty.

@@ -37,6 +37,8 @@ type (
 	Admission = clusterapi.Admission
 	// Autopilot reports the health of the members.
 	Autopilot = clusterapi.Autopilot
+	// Prober finds out which members answer.
+	Prober = clusterapi.Prober
 	// Snapshots saves, restores and verifies the replicated state.
 	Snapshots = clusterapi.Snapshots
 	// Peers exchanges the counts of rate limits with the other nodes.
@@ -54,6 +56,7 @@ type Operations struct {
 	Trust     Trust
 	Autopilot Autopilot
 	Snapshots Snapshots
+	Prober    Prober
 	Keys      Keys
 	Audit     *audit.Broker // nil disables auditing
 	Events    *event.Buffer // must be the event sink of the Store

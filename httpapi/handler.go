@@ -38,3 +38,7 @@ func (h Handler) PageSlots(signedIn bool) *limit.Concurrency {
 	}
 	return h.router.limits.publicPageSlots
 }
+
+// SampleActivity adds a sample to the history that sys/grove/stats returns. The owner of the handler
+// calls it once in each history.Interval.
+func (h Handler) SampleActivity() { h.router.clusterAPI.SampleActivity(h.router.node) }

@@ -48,6 +48,7 @@ type router struct {
 	mounted       http.Handler // serves the paths of mounts
 	kv            *kvapi.API
 	rates         *quotaapi.Limiter
+	clusterAPI    *clusterapi.API
 	checks        http.Handler // sys/grove/authorize and the paths below it
 }
 
@@ -73,10 +74,12 @@ func New(cfg Config) (http.Handler, error) {
 		Genesis: cfg.Genesis, Version: cfg.Version, LoginRates: ro.limits.loginRates,
 		CertificateEnds: cfg.CertificateEnds,
 		Seals:           cfg.Seals,
+		Prober:          cfg.Prober,
 		Admission:       cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
 		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
 	}
 	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
+	ro.clusterAPI = cluster
 	migration := migrationapi.New()
 	node.Adopter = migration
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) {
@@ -227,7 +230,11 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		if rt == nil && rq.Mount != nil && rq.Mount.Engine != nil {
 			timer = rq.Mount.Engine.Timer
 		}
-		timer.Observe(status, time.Since(begin))
+		if rq.Outcome.Waited || rs != nil && rs.Stream != nil {
+			timer.ObserveWait(status, time.Since(begin))
+		} else {
+			timer.Observe(status, time.Since(begin))
+		}
 	})
 }
 

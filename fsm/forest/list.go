@@ -46,6 +46,8 @@ type Position struct {
 // Query selects one page of a sorted list.
 type Query struct {
 	Filter *filter.Filter
+	Text   *TextSearch // may be nil
+	Single bool        // only tokens without a parent and without children
 	// Sort is Created, Expires, LastUsed, DisplayName, Path or Accessor.
 	Sort       filter.Field
 	Descending bool
@@ -79,7 +81,7 @@ func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, 
 		add, p.texts = p.addByText, make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
 	}
 	m := newMatcher(c, q.Filter, env)
-	err = m.scan(sampleFirst, m.compileReordered(q.Filter, env), func(b block, matches uint64) {
+	err = m.scan(sampleFirst, m.compileQuery(&q, env), func(b block, matches uint64) {
 		count += bits.OnesCount64(matches)
 		if q.Sort == filter.DisplayName {
 			p.prefetchNames(b, matches)
@@ -90,6 +92,26 @@ func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, 
 		}
 	})
 	return p.best.sorted(), count, err
+}
+
+// compileQuery returns the test for all conditions of a query.
+func (m *matcher) compileQuery(q *Query, env Environment) blockTest {
+	test := m.compileReordered(q.Filter, env)
+	if q.Single {
+		m.view.ensureScanned()
+		test = test.and(func(b block, open uint64) uint64 {
+			return b.where(open, func(r Ref, _ *node) bool { return m.view.isSingle(r) })
+		})
+	}
+	if q.Text != nil {
+		test = test.and(q.Text.compile(m.view))
+	}
+	return test
+}
+
+// and returns a test that passes the matches of first to second.
+func (first blockTest) and(second blockTest) blockTest {
+	return func(b block, open uint64) uint64 { return second(b, first(b, open)) }
 }
 
 // pageBuilder collects the tokens of a page. It rejects most tokens without reading a text.

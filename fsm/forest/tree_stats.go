@@ -32,23 +32,8 @@ func (c *LiveView) TreeStats(tops []Ref, limit int) TreeStats {
 
 // TreeStatsToDepth is TreeStats for the branches that are at most depth levels below their top.
 func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
-	c.ensureScanned()
-	m := &treeCounter{view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.alive.known))}
-	for _, r := range tops {
-		if m.tokens[r] == 0 {
-			m.tree(r)
-		} else {
-			m.inner.add(r)
-		}
-	}
-	var s TreeStats
-	for _, r := range tops {
-		if !m.inner.has(r) {
-			s.Tokens += uint64(m.tokens[r])
-			s.Trees++
-			m.open = append(m.open, r)
-		}
-	}
+	m := c.countTrees(tops)
+	s := TreeStats{Tokens: m.total(), Trees: uint64(len(m.open))}
 	heap.Init(m)
 	levels := map[Ref]int{} // of the described branches; 1 for a top
 	for len(s.Branches) < limit && len(m.open) > 0 {
@@ -60,6 +45,30 @@ func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
 		s.Branches = append(s.Branches, m.branch(r, children))
 	}
 	return s
+}
+
+// countTrees measures the subtrees of tops. The open branches of the result are the tops that are
+// below no other one.
+func (c *LiveView) countTrees(tops []Ref) *treeCounter {
+	c.ensureScanned()
+	m := &treeCounter{view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.alive.known))}
+	for _, r := range tops {
+		if m.tokens[r] == 0 {
+			m.tree(r)
+		} else {
+			m.inner.add(r)
+		}
+	}
+	m.open = slices.DeleteFunc(slices.Clone(tops), m.inner.has)
+	return m
+}
+
+// total returns the number of tokens in the open branches.
+func (m *treeCounter) total() (tokens uint64) {
+	for _, r := range m.open {
+		tokens += uint64(m.tokens[r])
+	}
+	return tokens
 }
 
 // treeCounter counts the tokens of trees. It is also a max-heap of the branches to describe next.

@@ -21,6 +21,7 @@ type API struct {
 	Admission       Admission // nil for a node without unseal keys
 	Autopilot       Autopilot
 	Snapshots       Snapshots
+	Prober          Prober // may be nil
 	Genesis         Genesis
 	Version         string
 	Metrics         *metric.Registry
@@ -31,6 +32,8 @@ type API struct {
 	WrongKeys       *limit.Rate                 // limits wrong unseal keys
 
 	tokenMetrics tokenMetrics
+	activity     activity
+	probe        quorumProbe
 }
 
 // Cluster reports the status of the node and changes the cluster's membership.

@@ -54,7 +54,7 @@ func (a *API) nodeRoutes() []request.Route {
 		{Path: "sys/grove/seal", Sudo: true, Ops: request.Ops{acl.Read: request.Read(a.readSeals)}},
 		{Path: "sys/grove/rotate-seal-key", Sudo: true, Ops: request.Ops{acl.Update: request.Query(rotateSealKeyFields, a.rotateSealKey)}},
 		{Path: "sys/metrics", WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Query(metricsFields, a.readMetrics)}},
-		{Path: "sys/grove/stats", Sudo: true, WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Read(a.readStats)}},
+		{Path: "sys/grove/stats", Sudo: true, WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Query(statsFields, a.readStats)}},
 		{Path: "sys/grove/memory", Sudo: true, Ops: request.Ops{
 			acl.Read:   request.Read(readMemory),
 			acl.Update: request.Write(memoryFields, writeMemory),

@@ -109,6 +109,10 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 		"requests": requests, "refused": refused, "failed": failed,
 		"created": f.Created, "ended": f.Created - tokens, "uses": f.Charges,
 	}
+	if err := a.addHistory(rq, data); err != nil {
+		return nil, err
+	}
+	a.addQuorum(data)
 	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 

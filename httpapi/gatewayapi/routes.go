@@ -14,13 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var gatewayFields = engine.Fields{
-	"preset": engine.Text, "path_prefix": engine.Text, "charge": engine.Boolean,
-	"method_header": engine.Text, "host_header": engine.Text, "uri_header": engine.Text,
-	"request_id_header": engine.Text, "client_address_header": engine.Text,
-	"trusted_addresses": engine.Strings, "token_from": engine.Strings, "response_headers": engine.Strings,
-	"allow_preflight": engine.Boolean, "allow_encoded_slash": engine.Boolean, "extra_methods": engine.Strings,
-}
+var gatewayFields = Schema.Kinds()
 
 // gatewayData is a configuration as a read shows it, with the keys that the stored form omits.
 type gatewayData struct {

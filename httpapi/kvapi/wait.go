@@ -125,6 +125,7 @@ func (a *API) Await(rq *request.Context) error {
 		return err
 	}
 	defer a.waits.leave(caller)
+	rq.Outcome.Waited = true
 	extendDeadlines(rq.Input.Writer, time.Now().Add(timeout+answerTime))
 	ctx, cancel := context.WithTimeout(rq.Input.HTTP.Context(), timeout)
 	defer cancel()

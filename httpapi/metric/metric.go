@@ -16,6 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
+
+	"github.com/tokengrove/grove/httpapi/history"
 )
 
 // Metric is the value of a gauge or counter, which is read at each scrape.
@@ -27,6 +29,9 @@ type Metric struct {
 
 // Registry holds the metrics of a node. It is safe for concurrent use.
 type Registry struct {
+	// Requests counts the requests of all RouteTimers for the charts.
+	Requests history.Meter
+
 	prometheus *prometheus.Registry
 	requests   *prometheus.HistogramVec
 }
@@ -85,6 +90,18 @@ func (r *Registry) RouteTimer(name string) *RouteTimer { return &RouteTimer{regi
 
 // Observe records an answered request.
 func (f *RouteTimer) Observe(status int, took time.Duration) {
+	f.registry.Requests.Observe(status, took)
+	f.observe(status, took)
+}
+
+// ObserveWait records a request that lasts as long as its client wants, such as a stream. Its
+// duration says nothing about the node, so the charts of latency omit it.
+func (f *RouteTimer) ObserveWait(status int, took time.Duration) {
+	f.registry.Requests.ObserveUntimed(status)
+	f.observe(status, took)
+}
+
+func (f *RouteTimer) observe(status int, took time.Duration) {
 	i := slices.Index(countedCodes[:], status)
 	if i < 0 {
 		i = len(countedCodes)

@@ -108,6 +108,8 @@ type Outcome struct {
 	RateLimited     bool
 	Free            bool // the operation costs neither a use nor a unit of a budget
 	OverTokenBudget bool // a token budget has refused the request
+	// Waited is set if the client has asked the request to wait for a change.
+	Waited bool
 
 	requestID   string           // generated on first use
 	pendingWrap *wrappedResponse // waits to be stored by the next command

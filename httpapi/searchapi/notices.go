@@ -3,7 +3,6 @@ package searchapi
 import (
 	"maps"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/webhook"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
@@ -14,7 +13,7 @@ import (
 )
 
 func noticeRoutes() []request.Route {
-	fields := webhook.ReceiverFields().With(engine.Fields{"filter": engine.Text, "before": engine.Text})
+	fields := webhook.ReceiverFields().With(NoticeSchema.Kinds())
 	return []request.Route{
 		{Path: "sys/grove/notices/", Sudo: true, Ops: request.Ops{acl.List: request.Read(listNotices)}},
 		{Path: "sys/grove/notices/{name}", Sudo: true, Ops: request.Ops{

@@ -45,6 +45,9 @@ func listOwnTokens(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if matches, err = withText(rq, matches); err != nil {
+		return nil, err
+	}
 	page, next := ownPage(matches, q)
 	return &wire.Response{MountType: "system", Data: map[string]any{
 		"tokens": tokenRows(s.describe(page), rq.State.Now), "keys": accessorsOf(page), "count": len(matches),

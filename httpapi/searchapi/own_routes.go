@@ -12,6 +12,7 @@ import (
 
 var (
 	ownListFields = engine.Fields{
+		"search": engine.Text,
 		"filter": engine.Text, "below": engine.Text, "sort": engine.Text, "limit": engine.Integer, "after": engine.Text,
 	}
 	ownForestFields = engine.Fields{"accessor": engine.Text, "filter": engine.Text, "limit": engine.Integer}

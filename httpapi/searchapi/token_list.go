@@ -36,7 +36,7 @@ var listFields = engine.Fields{
 
 func tokenRoutes() []request.Route {
 	const one = "sys/grove/tokens/{accessor:[^/]+}"
-	list := strict(request.Query(listFields, listTokens))
+	list := strict(request.Query(listFields.With(textFields, treeFields), listTokensOrTrees))
 	read := func(fields engine.Fields, h request.Handler) request.Ops {
 		return request.Ops{acl.Read: strict(request.Query(fields, h))}
 	}
@@ -93,6 +93,8 @@ type tokenRow struct {
 	OwnExpireTime    *time.Time `json:"own_expire_time,omitempty"`
 	EndsWithAncestor bool       `json:"ends_with_ancestor,omitempty"`
 	BudgetID         string     `json:"budget_id,omitempty"` // a lookup has its figures
+	Owner            string     `json:"owner,omitempty"`     // only in lists
+	TreeSize         uint64     `json:"tree_size,omitempty"` // only in lists of trees
 }
 
 func tokenRows(tokens []fsm.ListedToken, now token.Instant) []tokenRow {
@@ -119,7 +121,7 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := rq.Search()
+	s, err := startSearch(rq, &q)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +139,7 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 		keys[i] = page.Tokens[i].Record.Accessor
 	}
 	return &wire.Response{MountType: "system", Data: map[string]any{
-		"tokens": tokenRows(page.Tokens, rq.State.Now), "keys": keys, "count": page.Count, "index": s.Index(),
+		"tokens": withOwners(rq, tokenRows(page.Tokens, rq.State.Now)), "keys": keys, "count": page.Count, "index": s.Index(),
 		"previous": encodeCursor(order, previous), "next": encodeCursor(order, next),
 	}}, nil
 }
@@ -169,7 +171,7 @@ func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err er
 	if !ok {
 		return q, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path or accessor; a leading - reverses the order", order)
 	}
-	q.Sort, q.Descending = field, descending
+	q.Sort, q.Descending, q.Single = field, descending, rq.Fields.Boolean("single")
 	if q.Filter, err = rq.Filter(); err != nil {
 		return q, err
 	}

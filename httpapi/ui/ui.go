@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/ui/backups"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
+	"github.com/tokengrove/grove/httpapi/ui/leaseui"
 	"github.com/tokengrove/grove/httpapi/ui/mfaui"
 	"github.com/tokengrove/grove/httpapi/ui/migration"
 	"github.com/tokengrove/grove/httpapi/ui/overview"
@@ -32,6 +33,7 @@ func families() []page.Family {
 	return []page.Family{
 		overview.Family(),
 		tokenui.Family(),
+		leaseui.Family(),
 		secrets.Family(),
 		identityui.Family(),
 		policies.Family(),

@@ -14,6 +14,9 @@ func TestBackups(t *testing.T) {
 	store, s := s3test.Start(t), startServer(t)
 	u := s.signIn(s.Root)
 	u.get("/ui/backups").want(200, "No scheduled backups")
+	if r := u.post("/ui/backups/download", nil).want(200); !strings.HasSuffix(r.Header.Get("Content-Disposition"), `.snap"`) || r.Body == "" {
+		t.Errorf("got %d bytes with the headers %v, want a snapshot", len(r.Body), r.Header)
+	}
 	u.get("/ui/backups/new").want(200, "Secret access key")
 	form := url.Values{
 		"name": {"<hourly>"}, "interval": {"1h"}, "storage_type": {"aws-s3"}, "aws_s3_endpoint": {store.URL},

@@ -83,7 +83,7 @@ func TestFirstVisit(t *testing.T) {
 	s.api("PUT", "sys/grove/locks/odd", obj{"filter": "meta.x == `" + hostileText[:500] + "`", "reason": "odd"})
 	b.click("#live-state")
 	b.waitText("[U+202E]")
-	b.waitFor(`parseFloat(document.querySelector("[data-counter=created] figcaption").textContent.split("peak")[1]) > 0`)
+	b.waitFor(`document.querySelector("#chart-requests .layer").getAttribute("d")`)
 	b.audit("cluster")
 
 	b.do(chromedp.EmulateViewport(390, 800))
@@ -93,6 +93,23 @@ func TestFirstVisit(t *testing.T) {
 	b.waitText(`Your token is locked by "audit": under review`)
 	b.waitFor(`document.documentElement.dataset.theme === "dark"`)
 	b.audit("sign-in")
+}
+
+func TestChartShowsSimultaneousRevocationsAsOneBar(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	u := s.signIn(s.Root)
+	poll.Until(t, "the node samples the cluster", func() bool {
+		s.issueToken(obj{})
+		return regexp.MustCompile(`class="layer created" d="M`).MatchString(u.get("/ui/").Body)
+	})
+	parent := s.createChild(s.Root, obj{})
+	s.createChildren(parent.id, 171, func(int) obj { return obj{} })
+	s.api("POST", "auth/token/revoke", obj{"token": parent.id})
+	oneBar := regexp.MustCompile(`class="layer ended" d="M\d+ 100V14H\d+V100Z"`)
+	poll.Until(t, "the chart has one bar", func() bool { return oneBar.MatchString(u.get("/ui/").Body) })
+	u.get("/ui/").want(200, "Peak 172 per second")
+	u.get("/ui/?period=24h").want(200, "Peak 172 per 5 minutes")
 }
 
 func TestClusterPageShowsOnlyWhatTheTokenMayRead(t *testing.T) {
@@ -118,7 +135,7 @@ func TestPagesWithoutQuorum(t *testing.T) {
 
 	leader.stop()
 	poll.Until(t, "the follower misses its leader", func() bool { return u.get("/v1/sys/health").Status == 474 })
-	u.get("/ui/").want(200, "has no leader", "grove1", "token-count")
+	u.get("/ui/").want(200, "has no leader", "No answer from", "grove1", "reaches 0 of 1 voter", "token-count")
 	u.get("/ui/tokens").want(503, "no quorum", "Start the missing nodes")
 	u.post("/ui/sign-out", nil).want(503, "no quorum", "signed out")
 	u.get("/ui/").want(503).wantNo("token-count")

@@ -78,7 +78,7 @@ func TestDrawingIsBoundedAndWorksWithoutScripts(t *testing.T) {
 	u := s.signIn(s.Root)
 	wide := u.get("/ui/trees/"+chain[13].accessor).want(200, "30 descendants", "Earlier ones", "level-4").wantNo("level-3")
 	for path, want := range map[string]int{
-		"/ui/trees": 4, wide.Path: 1 + 6, wide.linkTo("24 more"): 1 + 20, withFilter("/ui/trees", `display_name contains "level"`): 14,
+		"/ui/trees": 4, wide.Path: 1 + 6, wide.linkTo("24 more"): 1 + 20, withFilter("/ui/trees", `display_name contains "level"`): 4,
 	} {
 		if got := strings.Count(u.get(path).want(200).Body, `class="node"`); got != want {
 			t.Errorf("%s draws %d tokens, want %d", path, got, want)

@@ -162,7 +162,7 @@ func newEvents(env *process.Env) *cobra.Command {
 			},
 		})
 	})
-	c.Long = "Print events as they happen; JSON has one event per line. After a lost connection, the command resumes where it stopped. It fails if the server no longer has the missed events."
+	c.Long = "Print events as they happen; JSON has one event per line. After a lost connection, the command resumes where it stopped. It fails if the server no longer has the missed events. On a terminal, long lines are cut; a pipe gets them whole."
 	c.Flags().StringVar(&filter, "filter", "", filterUsage)
 	c.Flags().StringVar(&types, "types", "", "event types, separated by commas (default: all)")
 	c.Flags().StringVar(&after, "after", "", "start after this event ID or log index (default: now)")
@@ -173,7 +173,7 @@ func (s *session) printEvent(e client.Event) error {
 	if !s.print.ForHumans() {
 		return s.print.Record(e.Data)
 	}
-	line, err := view.Event(e.Data)
+	line, err := view.Event(e.Data, s.print.Width)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ type listFlags struct {
 
 func newTokenList(env *process.Env) *cobra.Command {
 	f := &listFlags{}
-	c := clientCommand(env, "list", "List and count the tokens that match a filter", cobra.NoArgs, f.run)
+	c := clientCommand(env, "list [TEXT...]", "List and count the tokens that match a text or a filter", cobra.ArbitraryArgs, f.run)
 	c.Long = filterHelp()
 	fl := c.Flags()
 	fl.StringVar(&f.filter, "filter", "", "select tokens (default: all)")
@@ -60,7 +60,8 @@ func newTokenList(env *process.Env) *cobra.Command {
 
 func filterHelp() string {
 	var b strings.Builder
-	b.WriteString(`List and count the tokens that match a filter, such as
+	b.WriteString(`List and count tokens. Each word of TEXT must be in a token's name, role, owner or metadata, or at
+the start of its accessor. -filter takes conditions, such as
 
   "ci" in policies and meta.owner == "team-a" and not expires < "24h"
 
@@ -74,8 +75,8 @@ Operators: == != < <= > >= in, contains, matches, is empty; and, or, not. Fields
 	return b.String()
 }
 
-func (f *listFlags) run(s *session, _ []string) error {
-	a, err := f.readPages(s)
+func (f *listFlags) run(s *session, args []string) error {
+	a, err := f.readPages(s, args)
 	if err != nil {
 		return err
 	}
@@ -103,12 +104,12 @@ func (f *listFlags) run(s *session, _ []string) error {
 }
 
 // readPages returns one page or, with -all, the last page with the tokens of all pages.
-func (f *listFlags) readPages(s *session) (*client.Response, error) {
-	text, err := s.withoutTokens(f.filter)
+func (f *listFlags) readPages(s *session, args []string) (*client.Response, error) {
+	conditions, text, err := s.searchTerms(f.filter, args)
 	if err != nil {
 		return nil, err
 	}
-	query := queryOf(map[string]string{"filter": text, "sort": f.sort, "after": f.after, "limit": strconv.Itoa(f.limit)})
+	query := queryOf(map[string]string{"filter": conditions, "search": text, "sort": f.sort, "after": f.after, "limit": strconv.Itoa(f.limit)})
 	if f.all {
 		query.Set("limit", strconv.Itoa(maxPageSize))
 	}

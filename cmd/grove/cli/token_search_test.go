@@ -26,6 +26,7 @@ func TestSearchCommandsRefuseBadInput(t *testing.T) {
 		"token revoke -expect=1 x":                     "needs -filter",
 		"token tree -filter=f -path=p":                 "cannot be combined",
 		"token list -all -limit=1":                     "[all limit]",
+		"token list meta.team=a":                       "looks like a filter",
 		"token lock l":                                 "-filter is needed",
 		"token lock l -filter=f -until=soon":           "want a weekday",
 		"token lock l -filter=f -until=monday -ttl=1h": "[ttl until]",
@@ -151,6 +152,9 @@ func TestSearchCommandsOnAServer(t *testing.T) {
 		{"token tree" + team, "20 tokens in 20 trees"},
 		{"token list -format=yaml" + team, "count: 20"},
 		{"token list -limit=0 -filter=locked==false", "41 tokens"},
+		{"token list -limit=0 TEAM-0", "20 tokens"},
+		{"token list -limit=0 team-0 -filter=orphan==true", "0 tokens"},
+		{"token list -limit=0 " + s.root, "1 token"},
 	} {
 		if got := run(c.args); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got\n%s\nwant %q in it", c.args, got, c.want)

@@ -103,6 +103,9 @@ func (f *treeFlags) run(s *session, args []string) error {
 	if !s.print.ForHumans() {
 		return s.print.Response(a)
 	}
+	if s.print.Width > 0 {
+		return s.print.Lines(v.table(s.print.Width, time.Now())...)
+	}
 	_, err = fmt.Fprint(s.env.Stdout, v.text())
 	return err
 }

@@ -74,6 +74,11 @@ const (
 // FitTable returns a heading and one line per row. If width is not 0, it shortens wide columns and
 // omits the last columns until the lines fit. The first column identifies a row and stays complete.
 func FitTable(width int, heads []string, rows [][]string) []Line {
+	return FitColumns(width, 1, heads, rows)
+}
+
+// FitColumns is FitTable for a table whose first columns all stay complete.
+func FitColumns(width, complete int, heads []string, rows [][]string) []Line {
 	all := append([][]string{heads}, rows...)
 	widths := make([]int, len(heads))
 	for _, row := range all {
@@ -82,7 +87,7 @@ func FitTable(width int, heads []string, rows [][]string) []Line {
 		}
 	}
 	if width > 0 {
-		widths = fitColumns(widths, width)
+		widths = fitWidths(widths, width, complete)
 	}
 	lines := make([]Line, len(all))
 	for n, row := range all {
@@ -97,13 +102,15 @@ func FitTable(width int, heads []string, rows [][]string) []Line {
 	return lines
 }
 
-// fitColumns returns the widths of as many columns as fit.
-func fitColumns(wanted []int, width int) []int {
-	for ; len(wanted) > 1; wanted = wanted[:len(wanted)-1] {
+// fitWidths returns the widths of as many columns as fit.
+func fitWidths(wanted []int, width, complete int) []int {
+	for ; len(wanted) > complete; wanted = wanted[:len(wanted)-1] {
 		for limit := width; limit >= minColumnWidth; limit-- {
 			widths, total := slices.Clone(wanted), wanted[0]
 			for i := 1; i < len(widths); i++ {
-				widths[i] = min(widths[i], limit)
+				if i >= complete {
+					widths[i] = min(widths[i], limit)
+				}
 				total += columnGap + widths[i]
 			}
 			if total <= width {
@@ -112,6 +119,14 @@ func fitColumns(wanted []int, width int) []int {
 		}
 	}
 	return wanted
+}
+
+// Truncate returns text as a SingleLine of at most width cells. A width of 0 leaves it unchanged.
+func Truncate(text string, width int) string {
+	if width == 0 {
+		return text
+	}
+	return truncate(SingleLine(text), width)
 }
 
 // truncate shortens text to width cells of a terminal, and marks the cut.

@@ -90,16 +90,18 @@ func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEng
 	c.api.CertificateEnds = in.certificateEnds
 	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
 	c.api.Seals, c.api.Admission, c.api.Peers = in.node, in.node, in.node
+	c.api.Prober = in.node
 	if keeper := c.cluster.Seal; keeper != nil {
 		c.api.SealRootKey = func(key []byte) ([]byte, error) { return keeper.SealFile(RootKeyPurpose, key) }
 	}
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
 	c.api.Engines.Methods, c.api.Engines.Secrets = registry.Methods(), secrets
 	api, err := httpapi.New(c.api)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case c.disableUI:
+	}
+	in.running.Go(func() { in.sampleActivity(api.(httpapi.Handler)) })
+	if c.disableUI {
 		return ui.Disabled(api), nil
 	}
 	return ui.New(api.(httpapi.Handler), in.log), nil

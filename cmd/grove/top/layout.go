@@ -19,7 +19,11 @@ import (
 // lines lays out the dashboard. Events come last, newest first, so a short screen loses old events.
 func (d *dashboard) lines(width int) []output.Line {
 	gap := []output.Line{{}}
-	return slices.Concat(d.statsLines(width), gap, d.nodeLines(width), gap, d.eventLines())
+	lines := slices.Concat(d.statsLines(width), gap, d.nodeLines(width), gap, d.eventLines(width))
+	for i := range lines {
+		lines[i].Text = output.Truncate(lines[i].Text, width)
+	}
+	return lines
 }
 
 var counterLabels = []struct{ name, label string }{
@@ -67,7 +71,19 @@ func sparkline(values []float64, width int) string {
 	return b.String()
 }
 
+// lines takes the place of the table of nodes, which only a leader can supply.
+func (q *quorum) lines() []output.Line {
+	lines := []output.Line{{Text: fmt.Sprintf("No leader: this node reaches %d of %d voters, and a quorum needs %d", q.Answering, q.Voters, q.Needed), Style: output.Red}}
+	for _, n := range q.Silent {
+		lines = append(lines, output.Line{Text: fmt.Sprintf("No answer from %s (%s)", n.ID, n.Address), Style: output.Red})
+	}
+	return lines
+}
+
 func (d *dashboard) nodeLines(width int) []output.Line {
+	if q := d.last.stats.value.Quorum; q != nil && d.last.health.err != nil {
+		return q.lines()
+	}
 	if err := d.last.health.err; err != nil {
 		return errorLines("nodes", err)
 	}
@@ -89,13 +105,13 @@ func (d *dashboard) nodeLines(width int) []output.Line {
 	return lines
 }
 
-func (d *dashboard) eventLines() []output.Line {
+func (d *dashboard) eventLines(width int) []output.Line {
 	if err := d.last.recent.err; err != nil {
 		return errorLines("events", err)
 	}
 	lines := []output.Line{{Text: "Recent events", Style: output.Bold}}
 	for _, data := range slices.Backward(d.last.recent.value.Events) {
-		line, err := view.Event(data)
+		line, err := view.Event(data, width)
 		if err != nil {
 			return errorLines("events", err)
 		}

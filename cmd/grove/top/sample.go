@@ -25,6 +25,18 @@ type stats struct {
 	Index, Tokens, Leases, Locks uint64
 	Revocations                  struct{ Pending, Retrying, Parked uint64 }
 	Counters                     map[string]uint64
+	Quorum                       *quorum // nil while the node has a leader
+}
+
+// quorum describes the members that a node without a leader reaches.
+type quorum struct {
+	Voters, Needed, Answering int
+	Silent                    []silentNode
+}
+
+type silentNode struct {
+	ID      string `json:"node_id"`
+	Address string
 }
 
 // health is the autopilot's state.

@@ -58,3 +58,23 @@ func TestScreen(t *testing.T) {
 	screen.SetSize(1, 1)
 	d.draw(screen, false) // must not panic
 }
+
+func TestSilentNodesAreNamedWithinTheWidth(t *testing.T) {
+	s := sampleAt(strings.Repeat("n", 100), 0, 0)
+	s.health.err = context.DeadlineExceeded
+	s.stats.value.Quorum = &quorum{Voters: 3, Needed: 2, Answering: 1, Silent: []silentNode{{"b", "b:8201"}, {"c", "c:8201"}}}
+	s.recent.value.Events = []json.RawMessage{[]byte(`{"token":{"display_name":"` + strings.Repeat("x", 100) + `"}}`)}
+	d := newDashboard()
+	d.add(s)
+	var got []string
+	for _, line := range d.lines(80) {
+		if got = append(got, line.Text); len([]rune(line.Text)) > 80 {
+			t.Errorf("%q is wider than 80", line.Text)
+		}
+	}
+	for _, want := range []string{"No leader: this node reaches 1 of 3 voters, and a quorum needs 2", "No answer from b (b:8201)", "No answer from c (c:8201)"} {
+		if !slices.Contains(got, want) {
+			t.Errorf("got %q, want the line %q", got, want)
+		}
+	}
+}

@@ -13,9 +13,12 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/output"
 )
 
+// minWidthForIDs is the width of a terminal from which an event shows its ID.
+const minWidthForIDs = 100
+
 // Event formats the JSON of an event. Fields that it does not know appear as key=value, so it also
-// shows the events of newer servers.
-func Event(data []byte) (output.Line, error) {
+// shows the events of newer servers. A narrow terminal gets no ID, and the details are cut at its end.
+func Event(data []byte, width int) (output.Line, error) {
 	var e struct {
 		ID    string
 		Time  time.Time
@@ -31,12 +34,16 @@ func Event(data []byte) (output.Line, error) {
 	for _, shown := range []string{"id", "index", "time", "type", "token"} {
 		delete(details, shown)
 	}
+	id := fmt.Sprintf("%-8s ", e.ID)
+	if width > 0 && width < minWidthForIDs {
+		id = ""
+	}
 	parts := []string{
-		fmt.Sprintf("%s  %-8s %-14s", e.Time.Local().Format(time.TimeOnly), e.ID, e.Type),
+		fmt.Sprintf("%s  %s%-14s", e.Time.Local().Format(time.TimeOnly), id, e.Type),
 		e.Token.Accessor, e.Token.DisplayName, output.Pairs(flatten("", details)), output.Pairs(flatten("meta.", e.Token.Meta)),
 	}
 	parts = slices.DeleteFunc(parts, func(p string) bool { return p == "" })
-	return output.Line{Text: strings.Join(parts, "  "), Style: eventStyle(e.Type)}, nil
+	return output.Line{Text: output.Truncate(strings.Join(parts, "  "), width), Style: eventStyle(e.Type)}, nil
 }
 
 // flatten replaces nested objects with keys such as "lease.id".

@@ -46,6 +46,9 @@ func Tokens(tokens []Token, now time.Time, width int) []output.Line {
 	return lines
 }
 
+// Expiry formats the end of a token like "in 3h". The zero time means that it has none.
+func Expiry(end, now time.Time) string { return relativeTime(end, now, "never") }
+
 // relativeTime formats t like "in 3h" or "40d ago". It returns zero for the zero time.
 func relativeTime(t, now time.Time, zero string) string {
 	if t.IsZero() {

@@ -16,6 +16,7 @@ routes:
     summary: Lists one page of your tokens that match a filter.
     parameters:
       filter: Selects the tokens. By default, all are listed.
+      search: A [plain text](../search.md#plain-text) that the tokens must have.
       sort: (default created) One of `created`, `expires`, `last_used`, `display_name`, `path` and
         `accessor`. A leading `-` reverses the order.
       limit: (default 100) The size of the page, at most 1,000. With 0, the tokens are only counted.

@@ -21,6 +21,16 @@ routes:
       limit: (default 100) The size of the page, at most 1,000. With 0, the tokens are only counted.
       after: The `next` of the previous page, which must have the same `sort`.
       before: The `previous` of the following page, to go back.
+      search: Up to eight words, or one phrase in double quotes. A token must have each word in its
+        display name, its role, a value of its metadata or the name of its owner, in any letter case,
+        or at the start of its accessor. A text that is or looks like a token is refused.
+      single: Selects only the tokens that have neither a parent nor children.
+      trees: Lists the trees of the matches, largest first. Each match that is below no other match
+        is the top of a tree. `limit` counts trees. `sort`, `after` and `before` are refused.
+      offset: With `trees`, the number of larger trees to skip.
+      depth: (default 0) With `trees`, adds the largest branches of up to three levels below the
+        tops, as long as the page has at most 100 tokens.
+      group_by: (default path) With `trees`, groups the single tokens by `path` or by `owner`.
     data:
       +: token_page
     example: {filter: 'meta.team == "a"', limit: 1}
@@ -232,6 +242,9 @@ objects:
       own_expire_time: (time; optional) The token's own deadline in that case.
       budget_id: (string; optional) The ID of its nearest [budget](budgets.md). Only a lookup has the
         figures of the budget.
+      owner: (string; optional) In a list, the name of the token's entity.
+      tree_size: (integer; optional) In a list of trees, the number of tokens in the branch,
+        including this one.
   - name: token_page
     summary: One page of a list of tokens.
     fields:
@@ -241,6 +254,22 @@ objects:
       next: (string) The value of `after` for the next page, or an empty text on the last one.
       previous: (string) The value of `before` for the previous page, or an empty text.
       index: (integer) The log index of the state that was searched.
+      trees: (tree_summary; optional) With `trees`, the totals of all pages.
+  - name: tree_summary
+    summary: The trees of the matching tokens.
+    fields:
+      count: (integer) The number of trees, including single tokens.
+      tokens: (integer) The number of tokens in them.
+      singles: (integer) The number of tokens without a parent and without children, which are
+        grouped instead of listed. It is 0 if all trees fit on one page.
+      groups: (list of token_group) The 20 largest groups of these tokens.
+  - name: token_group
+    summary: The single tokens of one path or owner.
+    fields:
+      name: (string) The path without the name of a user, or the name of the owner. It is empty for
+        tokens without an owner.
+      entity_id: (string; optional) The ID of the owner.
+      tokens: (integer) The number of tokens.
   - name: trees
     summary: The size of some token trees.
     fields:

@@ -105,6 +105,8 @@ routes:
 
   - route: GET sys/grove/stats
     summary: Returns the figures that `grove top` shows. They are cheap enough to read every second.
+    parameters:
+      history: Adds the activity of the last `5m`, `1h` or `24h`.
     data:
       node_id: (string) The ID of this node.
       time: (time) Its time.
@@ -117,6 +119,8 @@ routes:
       counters: (map of integer) The `requests` of this node, with those that were `refused` or have
         `failed`, and the cluster's totals of tokens that were `created` or have `ended`, and of
         consumed `uses`.
+      history: (activity; optional) The activity that the parameter asks for.
+      quorum: (quorum; optional) The members that do not answer, while this node has no leader.
 
   - route: GET sys/internal/counters/tokens
     summary: Counts the live service tokens.
@@ -142,6 +146,28 @@ routes:
     errors:
       503: A CPU profile or a trace is already running on this node.
 objects:
+  - name: activity
+    summary: The activity that one node has sampled since its start. Each list has one element for
+      each step, oldest first, which is null if the node has no sample of that step.
+    fields:
+      start: (time) The start of the first step.
+      step: (seconds) The length of a step, which is 1, 10 or 300 seconds.
+      requests: (list of any) The number of requests that this node has answered.
+      refused: (list of any) Those with a status from 400 to 499.
+      failed: (list of any) Those with a status of 500 or more.
+      latency_p50_us: (list of any) The microseconds that half of them took at most, rounded up.
+        Streams and reads that wait for a change do not count.
+      latency_p99_us: (list of any) The same for 99 % of them.
+      created: (list of any) The number of service tokens that were created in the cluster.
+      ended: (list of any) The number of those that have ended, by any cause.
+      uses: (list of any) The number of consumed uses of limited tokens.
+  - name: quorum
+    summary: The members that a node without a leader can reach.
+    fields:
+      voters: (integer) The number of voters.
+      needed: (integer) The number of voters that form a quorum.
+      answering: (integer) The number of voters that answer, including this node.
+      silent: (list of object) The other members, each with `node_id`, `address` and `voter`.
   - name: node_identity
     summary: The version of a node, and the cluster that it belongs to.
     fields:

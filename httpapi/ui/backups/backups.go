@@ -1,4 +1,5 @@
 // Package backups has the pages of scheduled snapshots: their results, and a form for each schedule.
+// It also downloads a snapshot.
 //
 // Contract: the API validates all values. No page shows a secret, not even one that was just typed.
 package backups
@@ -34,6 +35,7 @@ func Family() page.Family {
 		Links: []page.Link{{Group: "Operations", Label: "Backups", URL: listURL, Icon: "refresh", Needs: page.Need(configPath+"/", "list", "sudo")}},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showList},
+			{Pattern: "POST " + listURL + "/download", Handle: download},
 			{Pattern: "GET " + listURL + "/new", Handle: showNew},
 			{Pattern: "POST " + listURL + "/new", Handle: create},
 			{Pattern: "GET " + listURL + "/edit", Handle: showSchedule},
@@ -74,7 +76,8 @@ func showList(c *page.Context) error {
 			return err
 		}
 	}
-	data := map[string]any{"Schedules": all, "CanCreate": c.Can(page.Need(configPath+"/new", "update", "sudo"))}
+	can := c.CanEach(page.Need(configPath+"/new", "update", "sudo"), needSnapshot)
+	data := map[string]any{"Schedules": all, "CanCreate": can[0], "CanDownload": can[1]}
 	return c.Render(page.View{Template: "list", Title: "Backups", Data: data})
 }
 

@@ -32,6 +32,18 @@ type serverHealth struct {
 	MaxClusterVersion *uint32 `json:"max_cluster_version"`
 }
 
+// quorum describes the members that a node without a leader reaches.
+type quorum struct {
+	Voters, Needed, Answering int
+	Silent                    []silentNode
+}
+
+type silentNode struct {
+	ID      string `json:"node_id"`
+	Address string
+	Voter   bool
+}
+
 // nodeRow is a row of the table of nodes. Member or Health is nil if its call has failed.
 type nodeRow struct {
 	ID, Version  string
@@ -40,6 +52,8 @@ type nodeRow struct {
 	Lag          uint64 // log entries behind the leader
 	LastContact  time.Duration
 	NeedsUpgrade bool
+	// Without a leader, a node is either silent or answers.
+	Silent, Answers bool
 }
 
 // needsUpgrade reports whether a node supports an older cluster version than another node does.
@@ -60,7 +74,12 @@ func (h health) needsUpgrade(id string) bool {
 func (d *cluster) Nodes() []nodeRow {
 	rows := map[string]nodeRow{}
 	for _, m := range d.Members.Data.Nodes {
-		rows[m.ID] = nodeRow{ID: m.ID, Version: m.Version, Member: &m}
+		row := nodeRow{ID: m.ID, Version: m.Version, Member: &m}
+		if q := d.Stats.Data.Quorum; q != nil {
+			row.Silent = slices.ContainsFunc(q.Silent, func(n silentNode) bool { return n.ID == m.ID })
+			row.Answers = !row.Silent
+		}
+		rows[m.ID] = row
 	}
 	servers := d.Health.Data.Servers
 	for id, h := range servers {

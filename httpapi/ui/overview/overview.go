@@ -1,4 +1,4 @@
-// Package overview serves the start page: the nodes of the cluster, its rates and recent events.
+// Package overview serves the start page: the nodes of the cluster, its activity and recent events.
 //
 // Contract: the parts of the page fail separately. Each explains a missing permission, and those
 // that need no quorum remain when the cluster has lost it.
@@ -13,6 +13,7 @@ import (
 
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/history"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -43,7 +44,7 @@ func (p *part[T]) read(c *page.Context, path page.APIPath, query url.Values) {
 // cluster is the data of the page.
 type cluster struct {
 	Node    page.Node
-	Rates   []rate
+	Period  period
 	Stats   part[stats]
 	Members part[struct{ Nodes []member }]
 	Health  part[health]
@@ -52,8 +53,8 @@ type cluster struct {
 }
 
 func showCluster(c *page.Context) error {
-	d := &cluster{Node: c.Node, Rates: rates}
-	d.Stats.read(c, page.Path("sys/grove/stats").Sudo(), nil)
+	d := &cluster{Node: c.Node, Period: findPeriod(c.Query("period"))}
+	d.Stats.read(c, page.Path("sys/grove/stats").Sudo(), url.Values{"history": {d.Period.Name}})
 	d.Members.read(c, page.Path("sys/ha-status"), nil)
 	d.Health.Err, d.Recent.Err = errNoQuorum, errNoQuorum
 	if c.Node.Serving() && c.Node.Leader != "" { // otherwise these calls would wait for a leader
@@ -66,15 +67,15 @@ func showCluster(c *page.Context) error {
 			return err
 		}
 	}
-	return c.Render(page.View{Template: "cluster", Title: "Cluster", Data: d, Assets: []string{"cluster.css", "rates.js"}})
+	return c.Render(page.View{Template: "cluster", Title: "Cluster", Data: d, Assets: []string{"cluster.css", "charts.js"}})
 }
 
 // stats is the response of sys/grove/stats.
 type stats struct {
-	Time                  time.Time
 	Tokens, Leases, Locks uint64
 	Revocations           struct{ Pending, Retrying, Parked uint64 }
-	Counters              map[string]uint64
+	History               *history.Series
+	Quorum                *quorum // nil while the node has a leader
 	Memory                memory
 }
 
@@ -90,16 +91,6 @@ type memory struct {
 // Sizes describes the usage in words.
 func (m memory) Sizes() string {
 	return fsm.FormatBytes(m.Used) + " of its memory budget of " + fsm.FormatBytes(m.Budget)
-}
-
-// rate describes the chart of a counter in stats.
-type rate struct{ Counter, Title, Scope string }
-
-var rates = []rate{
-	{"requests", "Requests", "on this node"},
-	{"uses", "Uses", "of limited tokens"},
-	{"created", "Creations", "of service tokens"},
-	{"ended", "Revocations", "including expiries"},
 }
 
 // recentEvent is an element of the response of sys/grove/events.

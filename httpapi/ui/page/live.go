@@ -9,12 +9,7 @@ import (
 // when the token loses its permission.
 func streamChanges(c *Context) error {
 	query := url.Values{"summary": {"true"}, "after": {c.Query("after")}}
-	r, err := c.apiRequest(Call{Method: http.MethodGet, Path: Path("sys/grove/events"), Query: query})
-	if err == nil {
-		c.releaseSlot() // the API limits streams
-		c.site.api.ServeHTTP(c.writer, r)
-	}
-	return err
+	return c.Stream(Call{Method: http.MethodGet, Path: Path("sys/grove/events"), Query: query})
 }
 
 // showSession lets an open page without a stream notice the end of its session.

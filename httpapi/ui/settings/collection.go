@@ -14,11 +14,11 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
-// collection is a set of objects with one schema. It is either a table of mounts or audit devices,
-// or one tab of a mount's page, such as its roles.
+// collection is a set of objects with one schema. It is a table of mounts or audit devices, the
+// gateways, the notices, or one tab of a mount's page, such as its roles.
 type collection struct {
 	Area   *area
-	Mount  *mount // nil for a table
+	Mount  *mount // nil unless the collection is a tab
 	Tab    string
 	Schema *engine.Schema
 	Single bool // the collection is one object without a name, such as a configuration
@@ -28,12 +28,12 @@ type collection struct {
 }
 
 // IsTable reports whether the objects are mounts or audit devices.
-func (col *collection) IsTable() bool { return col.Mount == nil }
+func (col *collection) IsTable() bool { return col.Mount == nil && col.Area.schema == nil }
 
 func (col *collection) holdsMounts() bool { return col.IsTable() && col.Area != auditDevices }
 
 // HasTabs reports whether the collection appears on the page of its mount.
-func (col *collection) HasTabs() bool { return !col.IsTable() && col.Area != tokenRoles }
+func (col *collection) HasTabs() bool { return col.Mount != nil && col.Area != tokenRoles }
 
 // Title returns the heading of the collection, such as "Static roles".
 func (col *collection) Title() string {
@@ -119,7 +119,7 @@ func (col *collection) checkName(name string) error {
 
 // need returns the permission for an operation on an object.
 func (col *collection) need(name, capability string) page.Permission {
-	if col.IsTable() || col.Tab == tuneTab {
+	if col.Mount == nil || col.Tab == tuneTab {
 		return col.Area.tableNeed(col.ObjectPath(name), capability)
 	}
 	return page.Need(col.ObjectPath(name).String(), capability)
@@ -161,7 +161,8 @@ type listView struct {
 	Collection *collection
 	Listing    catalog.Listing
 	Entries    table
-	Incomplete string // the permission that a complete table needs
+	Summaries  map[string]*summary // of gateways or notices
+	Incomplete string              // the permission that a complete table needs
 	CanCreate  bool
 	Err        error
 }
@@ -182,5 +183,8 @@ func showCollection(c *page.Context, col *collection) error {
 		names, v.Err = c.List(col.path)
 	}
 	v.Listing = catalog.NewListing(c, names)
+	if col.Area.schema != nil {
+		v.Summaries = col.readSummaries(c, v.Listing.Names)
+	}
 	return col.render(c, page.View{Template: "list", Data: v, Status: page.Status(v.Err)})
 }

@@ -19,6 +19,7 @@ type editor struct {
 	Name, Variant string
 	Form          *form.Form
 	Exists        bool
+	stored        map[string]any
 
 	ReadOnly             string // the reason why the object cannot be changed
 	CanCreate, CanDelete bool
@@ -97,7 +98,7 @@ func openEditor(c *page.Context, col *collection) (*editor, error) {
 		return nil, err
 	}
 	e.Variant, _ = stored[col.Schema.Selector].(string)
-	e.Form, e.Exists = form.New(col.Schema, e.Variant, stored), stored != nil
+	e.Form, e.Exists, e.stored = form.New(col.Schema, e.Variant, stored), stored != nil, stored
 	if e.Exists {
 		e.readPermissions(c)
 	}
@@ -155,6 +156,9 @@ func update(c *page.Context, col *collection) error {
 
 // save writes the body if the form is valid. After an error it shows the form again.
 func (e *editor) save(c *page.Context, body map[string]any, done string) error {
+	if err := refusePastedToken(body); err != nil {
+		return err
+	}
 	if e.Failed() {
 		return e.render(c)
 	}

@@ -49,6 +49,9 @@ func (a *area) readTable(c *page.Context) (entries table, complete bool, err err
 
 // findCollection returns the collection that the URL selects.
 func (a *area) findCollection(c *page.Context) (*collection, error) {
+	if a.schema != nil {
+		return &collection{Area: a, Schema: a.schema, path: a.tablePath()}, nil
+	}
 	if a == auditDevices || a != tokenRoles && c.Query("mount") == "" {
 		col := &collection{Area: a, path: a.tablePath(), nestedNames: true}
 		return col, c.Read(page.Path(schemaPath, a.table), nil, &col.Schema)

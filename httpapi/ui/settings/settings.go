@@ -1,5 +1,5 @@
-// Package settings has the pages that manage token roles, login methods, lease engines and audit
-// devices.
+// Package settings has the pages that manage token roles, login methods, lease engines, audit
+// devices, gateways and notices.
 //
 // Contract: the pages know no engine. Tabs, forms, help texts and the consequences of a deletion
 // come from sys/grove/schema, so a new engine or field needs no change here.
@@ -12,6 +12,7 @@ import (
 	"embed"
 	"html/template"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
@@ -22,8 +23,10 @@ var files embed.FS
 // area is an entry of the navigation.
 type area struct {
 	Link   page.Link
-	table  string // the path below sys/ that lists the mounts or devices
+	table  string // the path below sys/ that lists the mounts, devices or other objects
 	prefix string // starts the API paths of the mounts
+	// schema describes the objects below table if these are neither mounts nor devices.
+	schema *engine.Schema
 }
 
 var (
@@ -45,7 +48,7 @@ var (
 // Family returns the pages of this package.
 func Family() page.Family {
 	f := page.Family{Name: "settings", Files: files, Funcs: template.FuncMap{"label": form.Label}}
-	for _, a := range []*area{tokenRoles, loginMethods, secretsEngines, auditDevices} {
+	for _, a := range []*area{tokenRoles, loginMethods, secretsEngines, auditDevices, gateways, notices} {
 		f.Links = append(f.Links, a.Link)
 		f.Routes = append(f.Routes,
 			a.route("GET", "", showCollection),
@@ -73,7 +76,7 @@ func (a *area) tablePath() page.APIPath {
 	if a == secretsEngines {
 		return page.Path("sys", a.table)
 	}
-	return page.Path("sys", a.table).Sudo()
+	return page.Path("sys/" + a.table).Sudo()
 }
 
 // tableNeed returns the permission for an operation on a path below tablePath.

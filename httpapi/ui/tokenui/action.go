@@ -25,15 +25,16 @@ type action interface {
 type target struct {
 	Token  *token    // nil if the user has given a filter
 	Filter filterBox // selects the tokens in both cases
+	back   string    // the page on which the user has selected them, if any
 }
 
 func readTarget(c *page.Context) (target, error) {
 	accessor := c.Query("accessor")
 	if accessor == "" {
-		return target{Filter: newFilterBox(c.Query("filter"))}, nil
+		return target{Filter: newFilterBox(c.Query("filter")), back: c.Query("back")}, nil
 	}
 	l, err := readLineage(c, accessor)
-	return target{&l.Token, filterBox{Text: condition("accessor", "==", accessor)}}, err
+	return target{Token: &l.Token, Filter: filterBox{Text: condition("accessor", "==", accessor)}}, err
 }
 
 // URL returns the address of the page that shows the tokens.
@@ -44,12 +45,20 @@ func (t target) URL() string {
 	return link(tokensURL, "filter", t.Filter.Text)
 }
 
+// BackURL returns the address at which the user continues after an action.
+func (t target) BackURL() string {
+	if t.back != "" {
+		return page.LocalURL(t.back)
+	}
+	return t.URL()
+}
+
 // ActionURL returns the address of an action on the tokens.
 func (t target) ActionURL(name string) string {
 	if t.Token != nil {
 		return link(tokensURL+"/"+name, "accessor", t.Token.Accessor)
 	}
-	return link(tokensURL+"/"+name, "filter", t.Filter.Text)
+	return link(tokensURL+"/"+name, "filter", t.Filter.Text, "back", t.back)
 }
 
 // tokenRoute returns the path and body of the call that revokes or renews a single token.

@@ -2,7 +2,7 @@
 //
 // Contract: showing a page scans the forest at most once, and the size of a page does not grow with
 // the number of tokens. An action starts with a dry run, and changes nothing if the number of
-// tokens differs from the one that the user has confirmed.
+// tokens differs from the one that the user has confirmed. No action takes a plain text.
 package tokenui
 
 import (
@@ -59,8 +59,10 @@ func Family() page.Family {
 
 func routes() []page.Route {
 	return []page.Route{
-		{Pattern: "GET /ui/tokens", Handle: withFilterForm(showTable)},
-		{Pattern: "POST /ui/tokens", Handle: withFilterForm(showTable)},
+		{Pattern: "GET /ui/tokens", Handle: withSearchForm(showTable)},
+		{Pattern: "POST /ui/tokens", Handle: withSearchForm(showTable)},
+		{Pattern: "GET /ui/tokens/export", Handle: withSearchForm(exportTokens)},
+		{Pattern: "POST /ui/tokens/selection", Handle: actOnSelection},
 		{Pattern: "GET /ui/tokens/{accessor}", Handle: showToken},
 		{Pattern: "GET /ui/tokens/revoke", Handle: withFilterForm(serveAction(revocation{}))},
 		{Pattern: "POST /ui/tokens/revoke", Handle: withFilterForm(serveAction(revocation{}))},
@@ -68,8 +70,8 @@ func routes() []page.Route {
 		{Pattern: "POST /ui/tokens/lock", Handle: withFilterForm(serveAction(lockCreation{}))},
 		{Pattern: "GET /ui/tokens/renew", Handle: withFilterForm(serveAction(renewal{}))},
 		{Pattern: "POST /ui/tokens/renew", Handle: withFilterForm(serveAction(renewal{}))},
-		{Pattern: "GET /ui/trees", Handle: withFilterForm(showTrees)},
-		{Pattern: "POST /ui/trees", Handle: withFilterForm(showTrees)},
+		{Pattern: "GET /ui/trees", Handle: withSearchForm(showTrees)},
+		{Pattern: "POST /ui/trees", Handle: withSearchForm(showTrees)},
 		{Pattern: "GET /ui/trees/{accessor}", Handle: showTree},
 		{Pattern: "GET " + budgetsURL + "{id}", Handle: showBudget},
 		{Pattern: "POST " + budgetsURL + "{id}", Handle: changeBudget},

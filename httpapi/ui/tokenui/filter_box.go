@@ -16,6 +16,8 @@ import (
 type filterBox struct {
 	Text  string
 	Error *filterError // nil if the text is valid
+	// TakesText is set on the pages that only read, which also search for a plain text.
+	TakesText bool
 }
 
 // filterError is the parser's message with the filter cut around the wrong part. All three parts
@@ -38,6 +40,14 @@ func (b *filterBox) refuse(err error) {
 
 func isInvalidFilter(err error) bool {
 	return page.Status(err) == http.StatusBadRequest && strings.HasPrefix(err.Error(), "invalid filter: ")
+}
+
+// Placeholder returns the text of the empty field.
+func (b filterBox) Placeholder() string {
+	if b.TakesText {
+		return `A name, an owner, a token, or a filter such as meta.team == "ci"`
+	}
+	return `A token, or a filter such as meta.team == "ci"`
 }
 
 // status returns the HTTP status of a page with the box.

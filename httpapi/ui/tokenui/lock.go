@@ -117,7 +117,7 @@ func (lockCreation) apply(c *page.Context, t target, expect *int) error {
 	if err != nil {
 		return err
 	}
-	return c.RedirectWithFlash(t.URL(), fmt.Sprintf("Locked %s.", page.Count(e.Tokens, "token", "tokens")))
+	return c.RedirectWithFlash(t.BackURL(), fmt.Sprintf("Locked %s.", page.Count(e.Tokens, "token", "tokens")))
 }
 
 var errLockUnverified = page.Errorf(http.StatusBadRequest, "Your token can neither read nor list locks, so the name may be taken. Replacing a lock releases its tokens.")

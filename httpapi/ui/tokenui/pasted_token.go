@@ -34,6 +34,40 @@ func withFilterForm(show func(*page.Context) error) func(*page.Context) error {
 	}
 }
 
+// withSearchForm is withFilterForm for a page that only reads, and therefore also takes a plain text.
+func withSearchForm(show func(*page.Context) error) func(*page.Context) error {
+	return func(c *page.Context) error {
+		text := c.Query("search")
+		if c.Request.PostForm.Has("filter") && filter.IsPlainText(c.Form("filter")) {
+			text = strings.TrimSpace(c.Form("filter"))
+		} else if !filter.LooksSecret(text) {
+			return withFilterForm(show)(c)
+		}
+		wanted, err := checkText(c, text)
+		if err != nil {
+			return err
+		}
+		return c.Redirect(wanted.URL(c.Request.URL.Path, "sort", c.Form("sort")))
+	}
+}
+
+// checkText returns criteria that are safe in an address. The API recognizes every live token, also
+// one with a short ID of its creator's choice.
+func checkText(c *page.Context, text string) (criteria, error) {
+	refusal := filter.ErrSecretText
+	if !filter.LooksSecret(text) {
+		_, refusal = listTokens(c, listQuery{criteria: criteria{Text: text}})
+	}
+	if refusal == nil || !strings.HasSuffix(refusal.Error(), filter.ErrSecretText.Error()) {
+		return criteria{Text: text}, refusal
+	}
+	found, err := filter.FindPastedToken(text, func(id tokentype.ID) (tokentype.Accessor, error) { return findPasted(c, id) })
+	if err == nil && found == "" {
+		err = page.Errorf(http.StatusForbidden, "This text is a token. %s", needLookup.Explain())
+	}
+	return criteria{Filter: found}, err
+}
+
 // findPasted returns the accessor of a token, which may also be given by its accessor. Its errors
 // do not repeat the text.
 func findPasted(c *page.Context, id tokentype.ID) (tokentype.Accessor, error) {
@@ -52,5 +86,5 @@ func findPasted(c *page.Context, id tokentype.ID) (tokentype.Accessor, error) {
 	case !c.Can(needLookup):
 		return "", page.Errorf(http.StatusForbidden, "%s", needLookup.Explain())
 	}
-	return "", page.Errorf(http.StatusNotFound, `No live token has this ID or accessor. To search by other properties, write a condition, such as display_name contains "ci".`)
+	return "", page.Errorf(http.StatusNotFound, `No live token has this ID or accessor. Actions take no plain text, and searches none that looks like a secret. Write a filter, such as meta.team == "ci".`)
 }

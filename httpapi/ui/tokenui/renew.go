@@ -33,7 +33,7 @@ func listRenewable(c *page.Context, t target, q listQuery) (tokenList, error) {
 	if _, err := filter.Parse(t.Filter.Text); err != nil {
 		return tokenList{}, page.Errorf(http.StatusBadRequest, "%v", err)
 	}
-	q.filter = "(" + t.Filter.Text + ") and renewable == true and expires is not empty"
+	q.Filter = "(" + t.Filter.Text + ") and renewable == true and expires is not empty"
 	return listTokens(c, q)
 }
 
@@ -68,7 +68,7 @@ func (renewal) apply(c *page.Context, t target, expect *int) (err error) {
 	if err != nil {
 		return err
 	}
-	return c.RedirectWithFlash(t.URL(), "Renewed the token.", e.Warnings...)
+	return c.RedirectWithFlash(t.BackURL(), "Renewed the token.", e.Warnings...)
 }
 
 func renewToken(c *page.Context, t *token, increment time.Duration) (*effect, error) {
@@ -103,7 +103,7 @@ func renewBatch(c *page.Context, t target, increment time.Duration, expect *int)
 	}
 	p.renewAll(c, p.limitToTotal(list.Tokens), increment)
 	if p.Next == "" && !p.Stopped && p.Failed+p.Capped == 0 {
-		return c.RedirectWithFlash(t.URL(), fmt.Sprintf("Renewed %s.", page.Count(p.Renewed, "token", "tokens")))
+		return c.RedirectWithFlash(t.BackURL(), fmt.Sprintf("Renewed %s.", page.Count(p.Renewed, "token", "tokens")))
 	}
 	return c.Render(page.View{Template: "progress", Title: "Renew tokens", Data: p, Assets: []string{"tokens.css", "progress.js"}})
 }

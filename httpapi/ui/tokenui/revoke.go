@@ -33,7 +33,7 @@ func (r revocation) apply(c *page.Context, t target, expect *int) error {
 	if err != nil {
 		return err
 	}
-	next := t.URL()
+	next := t.BackURL()
 	if !c.Can(needSearch) {
 		next = selfURL
 	} else if t.Token != nil {

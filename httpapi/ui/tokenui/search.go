@@ -3,9 +3,12 @@ package tokenui
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -18,46 +21,69 @@ const (
 	maxSuggestedLength = 100
 )
 
-var searchAssets = []string{"tokens.css", "filter.css", "filter.js"}
+var searchAssets = []string{"tokens.css", "table.css", "filter.css", "filter.js"}
 
-// search is the content of the pages that show the matches of a filter.
+// search is the content of the pages that show the matches of a filter or a text.
 type search struct {
-	Filter filterBox
-	Sort   string
-	List   tokenList
-	Offers offers
-	URL    string // of the page, without parameters
-
-	// Only the drawing has these fields.
-	Trees     []*branch
-	MoreTrees bool // other trees may exist
+	Criteria criteria
+	Filter   filterBox // shows the filter, or else the text
+	Sort     string
+	List     tokenList
+	Offers   offers
+	URL      string // of the page, without parameters
 }
 
 // newSearch lists the tokens that the address selects. A refused filter is part of the result.
-func newSearch(c *page.Context, sort string, limit int) (s *search, err error) {
-	s = &search{Filter: newFilterBox(c.Query("filter")), Sort: sort, URL: c.Request.URL.Path}
-	s.List, err = listTokens(c, listQuery{filter: s.Filter.Text, sort: sort, limit: limit, after: c.Query("after"), before: c.Query("before")})
+func newSearch(c *page.Context, q listQuery) (s *search, err error) {
+	q.criteria = readCriteria(c)
+	s = &search{Criteria: q.criteria, Filter: filterBox{Text: cmp.Or(q.Filter, q.Text), TakesText: true}, Sort: q.sort, URL: c.Request.URL.Path}
+	s.List, err = listTokens(c, q)
 	if page.Status(err) == http.StatusBadRequest {
 		s.Filter.refuse(err)
 		return s, nil
 	}
-	if s.Filter.Text != "" && s.List.Count > 0 {
-		s.Offers = offersFor(c, target{Filter: s.Filter})
+	if s.List.Count > 0 {
+		s.Offers = offersFor(c, target{Filter: newFilterBox(q.Filter)})
 	}
 	return s, err
 }
 
 func showTable(c *page.Context) error {
-	s, err := newSearch(c, cmp.Or(c.Query("sort"), "-created"), tableRows)
+	s, err := newSearch(c, listQuery{sort: cmp.Or(c.Query("sort"), "-created"), limit: tableRows, after: c.Query("after"), before: c.Query("before")})
 	if err != nil {
 		return err
 	}
-	return c.Render(page.View{Template: "table", Title: "Tokens", Data: s, Status: s.Filter.status(), Assets: searchAssets})
+	return c.Render(page.View{
+		Template: "table", Title: "Tokens", Data: s, Status: s.Filter.status(), Assets: slices.Concat(searchAssets, []string{"selection.js"}),
+	})
 }
 
 // PageURL returns the address of the page "before" or "after" a cursor.
 func (s *search) PageURL(direction, cursor string) string {
-	return link(s.URL, "filter", s.Filter.Text, "sort", s.Sort, direction, cursor)
+	return s.Criteria.URL(s.URL, "sort", s.Sort, direction, cursor)
+}
+
+// ExactFilters returns filters that can take the place of the text.
+func (s *search) ExactFilters() []string { return exactFilters(s.Criteria.Text, s.List.Tokens) }
+
+// row is a token in the table.
+type row struct {
+	token
+	PolicyLine, MetaLine string
+}
+
+// Row puts the metadata in which the text was found first, because a cell shows only its start.
+func (s *search) Row(t token) row {
+	text, _ := filter.ParseText(s.Criteria.Text) // the API has accepted it
+	var found, others []string
+	for _, key := range slices.Sorted(maps.Keys(t.Meta)) {
+		if pair := key + "=" + t.Meta[key]; text != nil && text.In(t.Meta[key]) != 0 {
+			found = append(found, pair)
+		} else {
+			others = append(others, pair)
+		}
+	}
+	return row{t, strings.Join(t.ownPolicies(), ", "), strings.Join(append(found, others...), ", ")}
 }
 
 // column is the heading of a column by which the table can be sorted.
@@ -75,7 +101,7 @@ func (s *search) Column(label, field, class string) column {
 	case "-" + field:
 		col.Order = "descending"
 	}
-	col.URL = link(s.URL, "filter", s.Filter.Text, "sort", field)
+	col.URL = s.Criteria.URL(s.URL, "sort", field)
 	return col
 }
 
@@ -86,6 +112,7 @@ func (s *search) Values() (string, error) {
 		values.add("display_name", t.DisplayName)
 		values.add("path", t.Path)
 		values.add("role", t.Role)
+		values.add("owner", t.Owner)
 		values.add("policies", t.Policies...)
 		for key, value := range t.Meta {
 			values.add(metaField(key), value)

@@ -2,7 +2,6 @@ package tokenui
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -20,6 +19,8 @@ type token struct {
 	Parent   string `json:"parent"`
 	Children int    `json:"children"`
 	BudgetID string `json:"budget_id"`
+	Owner    string `json:"owner"`
+	TreeSize int    `json:"tree_size"` // only in a list of trees
 	// If an ancestor ends first, lists and lineages show that end as ExpireTime.
 	EndsWithAncestor bool       `json:"ends_with_ancestor"`
 	OwnExpireTime    *time.Time `json:"own_expire_time"`
@@ -64,19 +65,20 @@ func newExcerpt(items []string) excerpt {
 // SomePolicies returns the first policies.
 func (t token) SomePolicies() excerpt { return newExcerpt(t.Policies) }
 
-// SomeMeta returns the first entries of the metadata.
-func (t token) SomeMeta() excerpt {
-	e := newExcerpt(slices.Sorted(maps.Keys(t.Meta)))
-	for i, key := range e.Items {
-		e.Items[i] += "=" + t.Meta[key]
-	}
-	return e
-}
+// Descendants returns the number of tokens below the token. Without the size of its tree, that is
+// the number of its children.
+func (t token) Descendants() int { return max(t.Children, t.TreeSize-1) }
 
 // listQuery selects a page of tokens. The default order is oldest first.
 type listQuery struct {
-	filter, sort, after, before string
-	limit                       int
+	criteria
+	sort, after, before string
+	limit               int
+
+	// With trees, the list has the largest trees and ignores the order and the cursors.
+	trees         bool
+	offset, depth int
+	groupBy       string
 }
 
 // tokenList is a page of tokens.
@@ -84,11 +86,16 @@ type tokenList struct {
 	Tokens         []token
 	Count          int    // on all pages
 	Previous, Next string // cursors
+	Trees          treeSummary
 }
 
 // listTokens scans the forest.
 func listTokens(c *page.Context, q listQuery) (list tokenList, err error) {
-	query := parameters("filter", q.filter, "sort", q.sort, "after", q.after, "before", q.before, "limit", strconv.Itoa(q.limit))
+	pairs := []string{"sort", q.sort, "after", q.after, "before", q.before}
+	if q.trees {
+		pairs = []string{"trees", "true", "offset", strconv.Itoa(q.offset), "depth", strconv.Itoa(q.depth), "group_by", q.groupBy}
+	}
+	query := parameters(q.pairs(append(pairs, "limit", strconv.Itoa(q.limit))...)...)
 	err = c.Read(page.Path(tokensPath).Sudo(), query, &list)
 	return list, err
 }

@@ -1,22 +1,17 @@
 package tokenui
 
 import (
-	"slices"
-	"strings"
+	"strconv"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
 const (
-	// outlineTokens is the number of tokens, oldest first, that are loaded to draw the top levels.
-	// A parent is older than its children, so the oldest tokens of a tree are connected.
-	outlineTokens = 200
-	// siblingsPerPage is the number of trees, or of children of one token, that are drawn at once.
+	// outlineDepth is the number of levels that are drawn below a token at first.
+	outlineDepth = 3
+	// siblingsPerPage is the number of trees, or of children of one token, that are shown at once.
 	siblingsPerPage = 20
 )
-
-// outlineWidths holds the number of children that a token shows at first, for each level.
-var outlineWidths = []int{6, 3, 3}
 
 var treeAssets = []string{"tree.css", "tree.js"}
 
@@ -26,10 +21,10 @@ type branch struct {
 	Children []*branch
 	// EarlierURL and MoreURL lead to the other children, if there are any.
 	EarlierURL, MoreURL string
-	Omitted             int // children behind MoreURL, 0 if unknown
+	Omitted             int // children behind MoreURL
 }
 
-// connect arranges tokens, oldest first, into trees. A token whose parent is missing becomes a top.
+// connect arranges tokens into trees. A token whose parent does not precede it becomes a top.
 func connect(tokens []token) (tops []*branch) {
 	branches := map[string]*branch{}
 	for _, t := range tokens {
@@ -44,70 +39,49 @@ func connect(tokens []token) (tops []*branch) {
 	return tops
 }
 
-// prune limits the numbers of children by level, and links to the omitted ones.
-func prune(branches []*branch, widths []int) []*branch {
+// linkOmitted links each open branch to the children that it lacks.
+func linkOmitted(branches []*branch) []*branch {
 	for _, b := range branches {
-		if len(widths) == 0 || len(b.Children) == 0 {
-			b.Children = nil
+		if len(b.Children) == 0 {
 			continue
 		}
-		b.Children = prune(b.Children[:min(len(b.Children), widths[0])], widths[1:])
-		if b.Omitted = b.Token.Children - len(b.Children); b.Omitted > 0 {
-			b.MoreURL = b.childrenURL("after", "")
+		if b.Omitted = b.Token.Children - len(linkOmitted(b.Children)); b.Omitted > 0 {
+			b.MoreURL = b.childrenURL(0)
 		}
 	}
 	return branches
 }
 
-func (b *branch) childrenURL(direction, cursor string) string {
-	return link(treesURL+"/"+b.Token.Accessor, "show", "children", direction, cursor)
-}
-
-// showTrees draws the oldest trees, or each match of a filter as the top of its tree.
-func showTrees(c *page.Context) error {
-	limit, widths := outlineTokens, outlineWidths
-	if strings.TrimSpace(c.Query("filter")) != "" {
-		// Each level is as wide as the page of matches, so prune removes nothing.
-		limit, widths = siblingsPerPage, slices.Repeat([]int{siblingsPerPage}, siblingsPerPage)
-	}
-	s, err := newSearch(c, "", limit)
-	if err != nil {
-		return err
-	}
-	tops := connect(s.List.Tokens)
-	s.Trees = prune(tops[:min(len(tops), siblingsPerPage)], widths)
-	s.MoreTrees = len(tops) > siblingsPerPage || s.List.Next != ""
-	return c.Render(page.View{Template: "trees", Title: "Trees", Data: s, Status: s.Filter.status(), Assets: slices.Concat(searchAssets, treeAssets)})
+func (b *branch) childrenURL(offset int) string {
+	return link(treesURL+"/"+b.Token.Accessor, "show", "children", "offset", strconv.Itoa(offset))
 }
 
 // subtree is the drawing of the descendants of one token.
 type subtree struct {
 	Tops        []*branch // the token itself, unless it has just ended
-	Descendants int       // 0 on a page of children
+	Descendants int
 }
 
-// readOutline loads the first levels below a token.
+// readOutline loads the largest branches of the first levels below a token.
 func readOutline(c *page.Context, t token) (subtree, error) {
-	list, err := listTokens(c, listQuery{filter: subtreeFilter(t.Accessor), limit: outlineTokens})
-	return subtree{prune(connect(list.Tokens), outlineWidths), max(0, list.Count-1)}, err
+	top := criteria{Filter: condition("accessor", "==", t.Accessor)}
+	list, err := listTokens(c, listQuery{criteria: top, trees: true, limit: 1, depth: outlineDepth})
+	return subtree{linkOmitted(connect(list.Tokens)), max(0, list.Trees.Tokens-1)}, err
 }
 
-// readChildren loads the page of a token's children that the address selects.
+// readChildren loads the page of a token's children that the address selects, largest first.
 func readChildren(c *page.Context, t token) (subtree, error) {
-	list, err := listTokens(c, listQuery{
-		filter: condition("parent", "==", t.Accessor), limit: siblingsPerPage, after: c.Query("after"), before: c.Query("before"),
-	})
-	t.Children = list.Count
-	b := &branch{Token: t, Children: connect(list.Tokens)}
-	if list.Previous != "" {
-		b.EarlierURL = b.childrenURL("before", list.Previous)
-	} else {
-		b.Omitted = list.Count - len(list.Tokens)
+	offset, children := readOffset(c), criteria{Filter: condition("parent", "==", t.Accessor)}
+	list, err := listTokens(c, listQuery{criteria: children, trees: true, limit: siblingsPerPage, offset: offset})
+	t.Children, t.TreeSize = list.Count, list.Trees.Tokens+1
+	b := &branch{Token: t, Children: connect(list.Tokens), Omitted: list.Count - offset - len(list.Tokens)}
+	if offset > 0 {
+		b.EarlierURL = b.childrenURL(max(0, offset-siblingsPerPage))
 	}
-	if list.Next != "" {
-		b.MoreURL = b.childrenURL("after", list.Next)
+	if b.Omitted > 0 {
+		b.MoreURL = b.childrenURL(offset + len(list.Tokens))
 	}
-	return subtree{Tops: []*branch{b}}, err
+	return subtree{[]*branch{b}, list.Trees.Tokens}, err
 }
 
 // showTree draws the tree of one token. tree.js also fetches this page to open a branch.

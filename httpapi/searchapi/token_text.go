@@ -1,0 +1,83 @@
+package searchapi
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// textFields narrow a list in ways that no action can.
+var textFields = engine.Fields{"search": engine.Text, "single": engine.Boolean}
+
+// startSearch freezes the tokens, and adds the field "search" to q.
+func startSearch(rq *request.Context, q *forest.Query) (*fsm.Search, error) {
+	text, err := decodeText(rq)
+	if err != nil {
+		return nil, err
+	}
+	s, err := rq.Search()
+	if err == nil {
+		q.Text = s.TextSearch(text)
+	}
+	return s, err
+}
+
+// decodeText returns the field "search", nil if it is blank. It refuses the value of a token, also
+// one that its creator has chosen, so that no client comes to rely on tokens in URLs.
+func decodeText(rq *request.Context) (*filter.Text, error) {
+	text, err := filter.ParseText(rq.Fields.Text("search"))
+	if text != nil && slices.ContainsFunc(text.Words(), func(word string) bool {
+		_, found := rq.FindToken(fsm.Target{Token: rq.Hash(token.ID(word))})
+		return found
+	}) {
+		err = filter.ErrSecretText
+	}
+	if err != nil {
+		return nil, apierror.BadRequest("invalid search: %v", err)
+	}
+	return text, nil
+}
+
+// withText keeps those of a holder's tokens that have the words of the field "search", in the places
+// of a forest.TextSearch. Unlike decodeText, it does not reveal whether a word is a foreign token.
+func withText(rq *request.Context, tokens []*ownToken) ([]*ownToken, error) {
+	text, err := filter.ParseText(rq.Fields.Text("search"))
+	if err != nil {
+		return nil, apierror.BadRequest("invalid search: %v", err)
+	} else if text == nil {
+		return tokens, nil
+	}
+	return slices.DeleteFunc(tokens, func(t *ownToken) bool {
+		rec := &t.record
+		words := text.In(rec.DisplayName) | text.In(rec.Role) | text.In(ownerName(rq, rec.Login.Entity)) | text.Starting([]byte(rec.Accessor))
+		for _, value := range rec.Meta {
+			words |= text.In(value)
+		}
+		return words != text.All()
+	}), nil
+}
+
+// withOwners adds the present names of the entities to rows.
+func withOwners(rq *request.Context, rows []tokenRow) []tokenRow {
+	for i := range rows {
+		rows[i].Owner = ownerName(rq, rows[i].EntityID)
+	}
+	return rows
+}
+
+// ownerName returns "" if the ID stands for no stored entity.
+func ownerName(rq *request.Context, entity string) (name string) {
+	if entity != "" {
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			e, _ := m.Identities().OfToken(entity)
+			name = e.Name
+		})
+	}
+	return name
+}
