@@ -148,6 +148,9 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 	if m.decisionStale(c, caller.Epoch, login, func(changed func(string) bool) bool { return m.tokens.forest.Token(ref).AnyPolicy(changed) }) && !traitsOf(c).anyEpoch {
 		return nil, &Result{Stale: true}
 	}
+	if m.ceilingsChanged(m.tokens.forest.Token(ref).Limits(), login, caller.Epoch) && !traitsOf(c).anyEpoch {
+		return nil, &Result{Stale: true}
+	}
 	if m.readsChanged(c) || isSuspended(c, m.tokens.locksOf(ref, m.meta.at), m.identities.standing(login)) {
 		return nil, &Result{Stale: true}
 	}

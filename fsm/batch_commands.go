@@ -116,6 +116,9 @@ func (c *ByBatch) apply(m *Machine, x *applyContext) Result {
 	if m.decisionStale(c.command, epoch, login, func(changed func(string) bool) bool { return slices.ContainsFunc(c.Token.Policies, changed) }) {
 		return Result{Stale: true}
 	}
+	if epoch != m.rules.epoch && m.ceilingsChanged(m.tokens.batchLimits(&c.Token), login, epoch) {
+		return Result{Stale: true}
+	}
 	if m.readsChanged(c.command) || isSuspended(c.command, m.tokens.BatchLocks(&c.Token, m.meta.at), m.identities.standing(login)) {
 		return Result{Stale: true}
 	}

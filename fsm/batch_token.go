@@ -39,6 +39,10 @@ type BatchToken struct {
 	// Settled and Inherited are as in token.Record, from InheritanceVersion on.
 	Settled   bool             `cbor:"12,keyasint,omitempty"`
 	Inherited *token.Inherited `cbor:"13,keyasint,omitempty"`
+	// Limits are as in token.Record, from DelegationVersion on. Those of a child lack the ceilings,
+	// which follow from its parent unless the child is Elevated; see CreateToken.
+	Limits   token.PackedLimits `cbor:"14,keyasint,omitempty"`
+	Elevated bool               `cbor:"15,keyasint,omitempty"`
 
 	// Budget is that of the creator, from TokenBudgetVersion on.
 	Budget token.BudgetID `cbor:"20,keyasint,omitempty"`
@@ -98,7 +102,7 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 	rec := token.Record{
 		Hash: h, Type: token.Batch, DisplayName: b.DisplayName, Meta: b.Meta, Policies: b.Policies, Path: b.Path, Role: b.Role,
 		BoundCIDRs: b.BoundCIDRs, Created: b.Created, TTL: b.TTL, Deadline: b.deadline(), Login: b.Login,
-		Settled: b.Settled, Inherited: b.Inherited,
+		Settled: b.Settled, Inherited: b.Inherited, Limits: b.Limits,
 		Budget: b.Budget,
 	}
 	if b.Parent != "" {

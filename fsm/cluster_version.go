@@ -108,6 +108,7 @@ func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
 	if m.meta.version < IdentityVersion && c.Version >= IdentityVersion {
 		m.adoptEarlierTokens()
 	}
+	m.enforceCeilingsIfNew(c.Version)
 	m.meta.version = max(m.meta.version, c.Version)
 	m.tokens.startTracking()
 	return Result{}

@@ -70,8 +70,8 @@ func fill(v reflect.Value, n *int) {
 // laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec,
 // TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
-	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Budget"},
-	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited", "Budget"},
+	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Limits", "Budget"},
+	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited", "Limits", "Elevated", "Budget"},
 
 	reflect.TypeFor[token.Login]():   {"Creators"},
 	reflect.TypeFor[policy.Policy](): {"Templates"},
@@ -222,6 +222,7 @@ func TestLaterFieldBytes(t *testing.T) {
 		want    string // part of the body
 	}{
 		{&PutPolicy{Policy: policy.Policy{Templates: &policy.Templates{AllowSlashes: true, Mounts: []string{"m"}}}}, "\x04\xa2\x01\xf5\x02\x81\x61m"},
+		{&CreateToken{Token: token.Record{Limits: "0,0,1,0,0,"}}, "\x18\x1c\x6a0,0,1,0,0,"},
 		{&PutSchedule{Schedule: Schedule{S3: &S3Target{Bucket: "b"}}}, "\x01\x61b"},
 	} {
 		kind, body, err := EncodeCommand(c.command)

@@ -249,6 +249,15 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{KindDeleteRateQuota, func(c *largeState) Command { return &DeleteRateQuota{Caller: c.as(c.root), Name: "q"} }},
 	{KindConfigureQuotas, func(c *largeState) Command { return &ConfigureQuotas{Caller: c.as(c.root)} }},
+	{KindAddCeilings, func(c *largeState) Command {
+		c.m.settings.Table, _ = c.m.settings.With(setting.Entry{Key: delegationSetting})
+		step := new(AddCeilings)
+		for i := range MaxCeilingTokens {
+			step.Tokens = append(step.Tokens, token.Accessor(fmt.Sprintf("%024d", i)))
+		}
+		return step
+	}},
+	{KindPutDelegation, func(c *largeState) Command { return &PutDelegation{Caller: c.as(c.root), Enforce: true} }},
 	{KindSettleTokens, func(c *largeState) Command {
 		rec, _ := c.m.Lookup(nthHash(2), c.at)
 		return &SettleTokens{Tokens: []token.Accessor{rec.Accessor}, Inherited: token.Inherited{DisplayName: "token-creator"}}

@@ -148,6 +148,9 @@ const (
 	KindVerifyMFA            Kind = 277
 
 	KindPutUnsealKeys Kind = 285
+
+	KindPutDelegation Kind = 300
+	KindAddCeilings   Kind = 301
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -252,6 +255,9 @@ var commandTypes = map[Kind]func() Command{
 	KindPutMemoryBudget:    func() Command { return new(PutMemoryBudget) },
 
 	KindSettleTokens: func() Command { return new(SettleTokens) },
+
+	KindPutDelegation: func() Command { return new(PutDelegation) },
+	KindAddCeilings:   func() Command { return new(AddCeilings) },
 
 	KindConfigureAdoption: func() Command { return new(ConfigureAdoption) },
 	KindAdoptToken:        func() Command { return new(AdoptToken) },

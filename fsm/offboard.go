@@ -71,7 +71,19 @@ func (f *Frozen) OwnersOfUser(mount, user string, now token.Instant) (ids []stri
 // tokens. A full table merges these entries like those of one mount.
 func ownerPath(entity string) string { return ":owner/" + entity }
 
-// batchOwnerRevoked reports whether the entity of a batch token was offboarded after its issue.
+// batchOwnerRevoked reports whether the entity of a batch token was offboarded after its issue. For
+// an orphan without one, the entities of its creators count.
 func (m *Machine) batchOwnerRevoked(b *BatchToken) bool {
-	return b.Login.Entity != "" && m.revokedPaths.Len() > 0 && m.revokedPaths.Revokes(ownerPath(b.Login.Entity), b.Issued)
+	if m.revokedPaths.Len() == 0 {
+		return false
+	}
+	if b.Login.Entity != "" {
+		return m.revokedPaths.Revokes(ownerPath(b.Login.Entity), b.Issued)
+	}
+	for creator := range b.Login.Entities {
+		if m.revokedPaths.Revokes(ownerPath(creator), b.Issued) {
+			return true
+		}
+	}
+	return false
 }

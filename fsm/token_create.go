@@ -25,7 +25,7 @@ const (
 const tokenMount = "auth/token/"
 
 // CreateToken adds a token. The proposer has generated its hash and accessor. Parent is the caller
-// or zero. apply sets Created, Deadline, UsesLeft, LeaseTTL and the inherited entities.
+// or zero. apply sets Created, Deadline, UsesLeft, LeaseTTL, and the inherited entities and limits.
 type CreateToken struct {
 	Caller Caller       `cbor:"1,keyasint,omitzero"`
 	Token  token.Record `cbor:"2,keyasint"`
@@ -63,6 +63,9 @@ func (c *CreateToken) apply(m *Machine, x *applyContext) Result {
 	if r, ok := m.tokens.assignEntity(&create.Token, x); !ok {
 		return r
 	}
+	if r, ok := m.assignLimits(&create, x); !ok {
+		return r
+	}
 	return m.tokens.budgets.create(&create.Token, x.budget, c.Budgets, func() Result { return create.insert(m, x) })
 }
 
@@ -73,6 +76,9 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 		return r
 	}
 	if r, ok := m.tokens.checkInheritance(&rec); !ok {
+		return r
+	}
+	if r, ok := m.tokens.checkLimits(&rec, x); !ok {
 		return r
 	}
 	if r, ok := m.tokens.checkPrivileges(c, x); !ok {

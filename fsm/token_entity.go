@@ -62,11 +62,11 @@ func (ts *Tokens) batchLogin(b *BatchToken) token.Login {
 
 func (ts *Tokens) batchRecord(b *BatchToken, h token.Hash) token.Record {
 	rec := b.Record(h)
-	rec.Login = ts.batchLogin(b)
+	rec.Login, rec.Limits = ts.batchLogin(b), ts.batchLimits(b)
 	return rec
 }
 
-// BatchRecord is BatchToken.Record with the entity that the token inherits.
+// BatchRecord is BatchToken.Record with the entity and the ceilings that the token inherits.
 func (m *Machine) BatchRecord(b *BatchToken, h token.Hash) token.Record {
 	return m.tokens.batchRecord(b, h)
 }

@@ -181,10 +181,19 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 	}
 	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL), c.Type.String()
 	out.SetOwner(rq.Node.Owner(c.Login.Entity).Brief())
+	out.Limits, out.PolicyResults.RefusedByLimits = auditedLimits(rq.Node, c.Limits), rq.Auth.Decision.Limited && !allowed
 	if allowed {
 		out.PolicyResults.GrantingPolicies = t.grantingPolicies()
 	}
 	return out
+}
+
+// auditedLimits describes the limits of a token, nil if it has none.
+func auditedLimits(n *request.Node, limits token.PackedLimits) *audit.Limits {
+	if limits == "" {
+		return nil
+	}
+	return audit.NewLimits(limits, n.EnforcesCeilings())
 }
 
 // auditError returns the error for an audit record. A 400 may quote secrets from the request, so,
@@ -275,6 +284,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 	}
 	if rs.Auth != nil && rs.Auth.MFARequirement == nil {
 		out.Auth = auditIssuedToken(rs.Auth)
+		out.Auth.Limits = auditedLimits(rq.Node, rs.Auth.Limits)
 		out.Auth.SetOwner(rq.Node.Owner(rs.Auth.EntityID).Brief())
 	}
 	return out

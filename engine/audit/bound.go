@@ -53,6 +53,7 @@ func boundAuth(a *Auth) {
 	a.Metadata = shortenMap(a.Metadata, maxTexts, nil, shortenText, func(note string) string { return note })
 	a.Policies, a.TokenPolicies = shortenTexts(a.Policies, maxTexts), shortenTexts(a.TokenPolicies, maxTexts)
 	a.IdentityPolicies = shortenTexts(a.IdentityPolicies, maxTexts)
+	a.Limits = a.Limits.bounded()
 	a.Groups = shortenTexts(a.Groups, maxTexts)
 	if results := a.PolicyResults; results != nil && len(results.GrantingPolicies) > 0 {
 		shorten := func(p Policy, room int) Policy {

@@ -23,6 +23,7 @@ type Auth struct {
 	Groups           []string          `json:"groups,omitempty"`
 	GroupsOmitted    int               `json:"groups_omitted,omitempty"`
 	IdentityPolicies []string          `json:"identity_policies,omitempty"`
+	Limits           *Limits           `json:"limits,omitempty"`
 	Locks            []string          `json:"locks,omitempty"`
 	Metadata         map[string]string `json:"metadata,omitempty"`
 	NumUses          uint32            `json:"num_uses,omitempty"`
@@ -57,6 +58,8 @@ type Issue struct {
 type PolicyResults struct {
 	Allowed          bool     `json:"allowed"`
 	GrantingPolicies []Policy `json:"granting_policies,omitempty"`
+	// RefusedByLimits reports that the token's policies allow the request, and its Limits do not.
+	RefusedByLimits bool `json:"refused_by_limits,omitempty"`
 }
 
 // Policy is one policy that granted a request.

@@ -81,6 +81,8 @@ type Token struct {
 	Budget       string            `json:"budget_id,omitempty"`
 	CreationTime int64             `json:"creation_time"`
 	ExpireTime   *time.Time        `json:"expire_time"`
+	// Narrowed reports that the token has inline rules, addresses or a depth from its creators.
+	Narrowed bool `json:"narrowed,omitempty"`
 	fsm.Owner
 }
 
@@ -91,6 +93,7 @@ func NewToken(rec *token.Record, parent token.Accessor) *Token {
 		Type: rec.Type.String(), Orphan: parent == "", Parent: parent, NumUses: rec.UsesLeft, CreationTime: rec.Created.Time().Unix(),
 	}
 	t.Budget = rec.Budget.String()
+	t.Narrowed = rec.Limits.Narrowed()
 	if rec.Deadline != 0 {
 		expires := rec.Deadline.Time()
 		t.ExpireTime = &expires

@@ -38,6 +38,7 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 	if rec.Inherited != nil {
 		w.inherited(23, rec.Inherited)
 	}
+	w.Text(28, string(rec.Limits))
 	w.Uint(30, uint64(rec.Budget))
 	w.EndMap(outer)
 }
@@ -92,6 +93,8 @@ func (r *Reader) Record(rec *token.Record) {
 			rec.Settled = r.Bool()
 		case 23:
 			rec.Inherited = r.inherited()
+		case 28:
+			rec.Limits = token.PackedLimits(r.Text())
 		case 30:
 			rec.Budget = token.BudgetID(r.Uint(math.MaxUint64))
 		default:

@@ -13,9 +13,9 @@ import (
 // properties are the encoded immutable fields of a token. Tokens with equal fields share them:
 //
 //	flags byte | type byte | long accessor | policies | display name | role | meta |
-//	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | inherited | login
+//	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | limits | inherited | login
 //
-// inherited is present if its flag is set, and consists of a display name and meta. The login is
+// limits and inherited are present if their flags are set. inherited consists of a display name and meta. The login is
 // optional and consists of mount, entity, data and any creators. Texts and lists start with their length as a
 // uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
 // The ID of a budget follows at the very end; see flagBudget.
@@ -31,6 +31,7 @@ const (
 	flagRenewable = 1 << 0
 	flagSettled   = 1 << 1
 	flagInherited = 1 << 2
+	flagLimits    = 1 << 3
 )
 
 // LargeProperties is the size in bytes above which the properties of a token count as large.
@@ -103,6 +104,7 @@ func (f *Forest) ExcessBytes() int { return f.properties.excess }
 
 func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	flags := bit(rec.Renewable)*flagRenewable | bit(rec.Settled)*flagSettled | bit(rec.Inherited != nil)*flagInherited
+	flags |= bit(rec.Limits != "") * flagLimits
 	b = append(b, byte(flags), byte(rec.Type))
 	long := ""
 	if len(rec.Accessor) > token.AccessorLength {
@@ -118,6 +120,9 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	b = binary.AppendVarint(b, int64(rec.ExplicitMax))
 	b = binary.AppendVarint(b, int64(rec.Period))
 	b = binary.AppendUvarint(b, uint64(rec.NumUses))
+	if rec.Limits != "" {
+		b = appendText(b, string(rec.Limits))
+	}
 	if rec.Inherited != nil {
 		b = appendPairs(appendText(b, rec.Inherited.DisplayName), rec.Inherited.Meta)
 	}
@@ -173,6 +178,9 @@ func (p *properties) copyTo(rec *token.Record) {
 	rec.ExplicitMax = time.Duration(d.varint())
 	rec.Period = time.Duration(d.varint())
 	rec.NumUses = uint32(d.uvarint())
+	if flags&flagLimits != 0 {
+		rec.Limits = token.PackedLimits(d.text())
+	}
 	if flags&flagInherited != 0 {
 		rec.Inherited = &token.Inherited{DisplayName: d.text(), Meta: d.pairs()}
 	}

@@ -120,9 +120,9 @@ func (p *properties) login() decoder {
 	if p.index != nil {
 		return decoder{p.withoutBudget(), p.index.login}
 	}
-	d := decoder{p.withoutBudget(), p.cidrs().end()}
-	for range 4 { // TTL, explicit max, period, uses
-		d.uvarint()
+	d := p.afterUses()
+	if p.text[0]&flagLimits != 0 {
+		d.text()
 	}
 	if p.text[0]&flagInherited != 0 {
 		d.offset = listAt(p.text, skipTexts(p.text, d.offset, 1), 1).end()

@@ -293,6 +293,16 @@ const (
 	InvalidExemptPaths Reason = 1354
 )
 
+// Limits that tokens pass down.
+const (
+	DelegationUnsupported Reason = 1300
+	InvalidLimits         Reason = 1301
+	NoGenerationLeft      Reason = 1302
+	TooManyInlineRules    Reason = 1303
+	TooManyCeilings       Reason = 1304
+	InvalidCeilingStep    Reason = 1305
+)
+
 // A holder's own tokens.
 const (
 	OwnTreeUnsupported  Reason = 1450

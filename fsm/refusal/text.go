@@ -15,6 +15,14 @@ const (
 // texts holds the wording of each reason, as a format for its arguments. The state does not depend
 // on it. Some texts are those of Vault, which clients match; the conformance tests guard them.
 var texts = map[Reason]string{
+	// Limits that tokens pass down.
+	DelegationUnsupported: "limits of tokens need cluster version %d: finish the upgrade of all servers first",
+	InvalidLimits:         "the limits of the token are not valid",
+	NoGenerationLeft:      "this token may not create tokens: the max_depth that it was given is used up",
+	TooManyInlineRules:    "a token has at most %d inline rules from at most %d creations, including those that it inherits",
+	TooManyCeilings:       "a token is limited by at most %d ancestors with different policies, and by %d KiB of names and rules: create it with a token higher up in the tree",
+	InvalidCeilingStep:    "older tokens get the limits of their ancestors in steps of at most %d, and only before these are enforced",
+
 	// Entities and groups.
 	IdentityUnsupported:      "entities and groups need cluster version %d: finish the upgrade of all servers first",
 	IdentityName:             "a name has 1 to %d bytes, without control characters",

@@ -17,7 +17,7 @@ type Login struct {
 	// Data is passed back to the login method when the token is renewed.
 	Data string `cbor:"3,keyasint,omitempty"`
 	// Creators lists the other entities of the token's ancestors, separated by spaces. Disabling one
-	// of them refuses the token, too.
+	// of them refuses the token, too. An orphan may have creators without an entity; see ForOrphan.
 	Creators string `cbor:"4,keyasint,omitempty"`
 }
 
@@ -29,7 +29,11 @@ func (r *Record) FromLogin() bool { return r.Login.Mount != "" }
 
 // Entities yields Entity and Creators.
 func (l Login) Entities(yield func(id string) bool) {
-	for id, rest := l.Entity, l.Creators; id != "" && yield(id); {
+	id, rest := l.Entity, l.Creators
+	if id == "" {
+		id, rest, _ = strings.Cut(rest, " ")
+	}
+	for id != "" && yield(id) {
 		id, rest, _ = strings.Cut(rest, " ")
 	}
 }
@@ -50,4 +54,9 @@ func (l Login) ForChild(entity string) Login {
 	}
 	others := slices.DeleteFunc(slices.Collect(l.Entities), func(id string) bool { return id == entity })
 	return Login{Entity: entity, Creators: strings.Join(others, " ")}
+}
+
+// ForOrphan returns the Login of an orphan that has no entity, but ends with those of l.
+func (l Login) ForOrphan() Login {
+	return Login{Creators: strings.Join(slices.Collect(l.Entities), " ")}
 }

@@ -32,6 +32,8 @@ type Record struct {
 	// Settled marks a child whose Inherited is complete, even if it is nil.
 	Settled   bool       `cbor:"22,keyasint,omitempty"`
 	Inherited *Inherited `cbor:"23,keyasint,omitempty"`
+	// Limits restrict the token beyond its policies. The switch to ceilings adds those of older tokens.
+	Limits PackedLimits `cbor:"28,keyasint,omitempty"`
 
 	Budget BudgetID `cbor:"30,keyasint,omitempty"` // the nearest one
 }
@@ -54,6 +56,7 @@ func (r *Record) Size() int {
 	for k, v := range r.Meta { // order: a sum
 		n += len(k) + len(v)
 	}
+	n += len(r.Limits)
 	for _, c := range r.BoundCIDRs {
 		n += len(c)
 	}

@@ -16,6 +16,9 @@ type ACL struct {
 	upperCase   bool     // see HasUpperCase
 	readsGroups bool     // see ReadsGroups
 	identity    Identity // see For
+
+	limits  *limits  // nil for most; see Limit
+	creator Identity // see ForCreator
 }
 
 // permission is the merged rule of all policies for one pattern.

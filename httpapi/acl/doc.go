@@ -13,6 +13,9 @@
 // a wildcard. A grant with a missing or unsafe value matches nothing. Such a deny matches every
 // path that some value would match, and overrides all other rules.
 //
+// Limit adds the inline rules and the ceilings of a token to its ACL. Every question is then put to
+// each of them, and they can only take rights away.
+//
 // The rules are those of Vault 1.21 with three later security fixes:
 //   - A deny below a listed folder also applies to LIST of the folder with its slash.
 //   - The most specific rule that grants list wins among those that no deny outranks.

@@ -60,11 +60,22 @@ type Decision struct {
 	Allowed bool
 	Root    bool // allowed by the root policy
 	Sudo    bool // the path has the sudo capability, or Root is set, or the operation is Help
+	// Limited reports that the token's own policies allow the request, and one of its limits does not.
+	Limited bool
 }
 
 // Allowed authorizes r. It does not allocate unless the rule has parameter constraints or merges
 // several rules, or a template for the path has a "+" or denies without a value.
 func (a *ACL) Allowed(r Request) Decision {
+	d := a.ownDecision(&r)
+	if a.limits == nil || r.Op == Help {
+		return d
+	}
+	return a.limitDecision(d, &r)
+}
+
+// ownDecision is Allowed without the limits.
+func (a *ACL) ownDecision(r *Request) Decision {
 	if a.root {
 		return Decision{Allowed: true, Root: true, Sudo: true}
 	}
@@ -75,12 +86,15 @@ func (a *ACL) Allowed(r Request) Decision {
 	if p == nil || p.bits&policy.Deny != 0 {
 		return Decision{}
 	}
-	allowed := p.bits&r.Op.bit() != 0 && p.allowsWrapTTL(&r) && p.allowsParameters(&r)
+	allowed := p.bits&r.Op.bit() != 0 && p.allowsWrapTTL(r) && p.allowsParameters(r)
 	return Decision{Allowed: allowed, Sudo: p.bits&policy.Sudo != 0 || r.Op == Read && p.bits&policy.SudoRead != 0}
 }
 
 // Capabilities returns the sorted capabilities on path, or ["deny"] if there are none.
 func (a *ACL) Capabilities(path string) []string {
+	if a.limits != nil {
+		return a.limitedPermission(path, true).capabilities()
+	}
 	if a.root {
 		return []string{policy.Root}
 	}
@@ -148,6 +162,14 @@ func (p *permission) allowsWrapTTL(r *Request) bool {
 // Resultant returns the permissions on exact paths and on prefixes, in the JSON form that user
 // interfaces expect. Prefixes have no "*" at the end. Patterns with "+" are omitted, as in Vault.
 func (a *ACL) Resultant() (exact, prefixes map[string]any) {
+	if a.limits != nil {
+		return a.limitedResultant()
+	}
+	return a.ownResultant()
+}
+
+// ownResultant is Resultant without the limits.
+func (a *ACL) ownResultant() (exact, prefixes map[string]any) {
 	exact, prefixes = map[string]any{}, map[string]any{}
 	e := a.expand()
 	for _, l := range e.layers {
@@ -188,6 +210,9 @@ func (p *permission) resultant() map[string]any {
 // GrantsBelow reports whether the rules grant any capability on a path that starts with prefix.
 // prefix ends in a slash.
 func (a *ACL) GrantsBelow(prefix string) bool {
+	if a.limits != nil && !a.limitsGrantBelow(prefix) {
+		return false
+	}
 	if a.root {
 		return true
 	}

@@ -16,6 +16,9 @@ const ExternalPrefix = "app/"
 // therefore always wins. If one glob covers both spellings, a narrower rule for the other one must
 // grant c as well.
 func (a *ACL) Grants(c policy.Capability, path string) bool {
+	if a.limits != nil && !a.limitsGrant(c, path) {
+		return false
+	}
 	if a.root {
 		return true
 	}
@@ -57,7 +60,7 @@ func (p *pattern) deniesExplicitly(path string) bool {
 // HasUpperCase reports whether a rule that may match an external path has an upper-case letter. It
 // may also be true for other rules.
 func (a *ACL) HasUpperCase() bool {
-	if a.upperCase {
+	if a.upperCase || a.limits != nil && a.anyCeiling((*ACL).HasUpperCase) {
 		return true
 	}
 	var buffer [expansionBytes]byte

@@ -21,6 +21,9 @@ var reference = map[string]string{
 	"auth.num_uses": "number", "auth.policies": "texts", "auth.policy_results.allowed": "flag", "auth.policy_results.granting_policies": "policies",
 	"auth.budget": "text", "auth.remaining_uses": "number", "auth.token_issue_time": "text", "auth.token_policies": "texts", "auth.token_ttl": "number", "auth.token_type": "text",
 
+	// Grove adds the limits of a token.
+	"auth.limits.*": "any", "response.auth.limits.*": "any", "auth.policy_results.refused_by_limits": "flag",
+
 	// Grove adds the owner of a token.
 	"auth.owner": "text", "auth.groups": "texts", "auth.groups_omitted": "number",
 	"response.auth.owner": "text", "response.auth.groups": "texts", "response.auth.groups_omitted": "number",

@@ -59,6 +59,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	gauge(metric.Entities, float64(f.Entities))
 	gauge(metric.Groups, float64(f.Groups))
 	collectMemoryMetrics(n, yield)
+	collectDelegationMetrics(n, yield)
 	collectTokenBudgetMetrics(n, yield)
 	collectMFAMetrics(n, yield)
 	gauge(metric.Restores, float64(f.Restores))

@@ -15,6 +15,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
@@ -43,6 +44,8 @@ type Answer struct {
 	Path     string            `json:"path"` // as policies see it
 	Policies []string          `json:"policies"`
 	Rules    []acl.MatchedRule `json:"rules"`
+	// RefusedBy is set if something other than Policies refuses the request.
+	RefusedBy *Refusal `json:"refused_by,omitempty"`
 }
 
 var fields = engine.Fields{
@@ -90,6 +93,7 @@ func (e *explainer) explain(rq *request.Context) (*wire.Response, error) {
 func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
 	capability := rq.Fields.Text("capability")
 	asked, rt := e.route(rq)
+	q := &question{rq: rq, asked: asked, route: rt, capability: capability, subject: s}
 	x := s.policies.Explain(asked.Auth.CaseInsensitiveFrom, asked.ACLRequest())
 	a := &Answer{Allowed: x.Allowed, Reason: x.Reason, Path: asked.Path, Policies: s.policies.Names, Rules: x.Rules}
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, x.Warnings...)
@@ -100,14 +104,19 @@ func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
 	case rt != nil && (rt.Unauthenticated || rt.Login && asked.Mount != nil || rt.Path == oauthapi.TokenPath):
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
 	case s.Status.Locked() && !rt.Exempts(asked.Op, &s.Status):
-		a.Allowed, a.Reason = false, Locked
+		a.Allowed, a.Reason, a.RefusedBy = false, Locked, q.lockRefusal()
 	case rt != nil && rt.ChecksOwnRights:
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
 		rq.Warn("this route needs no policy of its own, but rights on each secret that it touches: its dry run names a missing one")
 	case rt != nil && rt.Sudo && a.Allowed && !x.Sudo:
 		a.Allowed, a.Reason = false, MissingSudo
-	case rt == nil && strings.HasPrefix(a.Path, acl.ExternalPrefix):
-		a.applyGateway(gatewayapi.Grants(rq, &s.Record, capability, rq.Fields.Text("path")), x.Conditional())
+	case q.isExternal():
+		a.applyGateway(q.gatewayGrants(s.Record.Policies, token.Limits{}), x.Conditional())
+	}
+	if q.public = a.Reason == Public; a.Allowed {
+		if a.RefusedBy = q.firstObstacle(); a.RefusedBy != nil {
+			a.Allowed, a.Reason = false, a.RefusedBy.Kind
+		}
 	}
 	if asked.Op == acl.Create && rt != nil && rt.Exists == nil && a.Reason != Public {
 		rq.Warn("every write to this path needs update, and none needs create")

@@ -23,13 +23,21 @@ type subject struct {
 	policies request.TokenPolicies
 }
 
-// findSubject returns the subject of the request, if the caller may see it and all its policies.
+// findSubject returns the subject of the request, if the caller may see it, all its policies
+// and those of the ancestors that limit it.
 func findSubject(rq *request.Context) (*subject, error) {
 	t, err := findToken(rq)
 	if err != nil {
 		return nil, err
 	}
 	s := &subject{t, rq.Node.TokenPolicies(&t.Record)}
+	for _, ceiling := range s.policies.Ceilings {
+		for _, name := range ceiling.Names {
+			if err := requireCapability(rq, "read", "sys/policies/acl/"+name, nil); err != nil {
+				return nil, err
+			}
+		}
+	}
 	for _, name := range s.policies.Names {
 		if err := requireCapability(rq, "read", "sys/policies/acl/"+name, nil); err != nil {
 			return nil, err
@@ -50,7 +58,7 @@ func findToken(rq *request.Context) (*request.InspectedToken, error) {
 	case rq.Fields.Has("entity_id") && !slices.Equal(sent, []string{"policies"}):
 		return nil, apierror.BadRequest("entity_id needs policies, and neither accessor nor token")
 	case len(sent) == 0:
-		return &request.InspectedToken{Record: rq.Caller, Status: rq.Auth.Status}, nil
+		return &request.InspectedToken{Record: rq.Caller, Status: rq.Auth.Status, BatchParent: rq.BatchParent()}, nil
 	case len(sent) > 1:
 		return nil, apierror.BadRequest("send only one of policies, accessor and token")
 	case sent[0] == "accessor":

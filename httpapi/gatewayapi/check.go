@@ -96,11 +96,24 @@ func (c *Check) Decide() error {
 		q := &c.questions[i]
 		q.Allowed = q.grantedTo(rq, &rq.Caller)
 		allowed = allowed && q.Allowed
+		c.noteLimitRefusal(q)
 	}
 	if rq.Auth.Decision.Allowed = allowed; !allowed && rq.Op == acl.Read {
 		return errDenied
 	}
 	return nil
+}
+
+// noteLimitRefusal records it if only the limits of the caller have refused a question.
+func (c *Check) noteLimitRefusal(q *question) {
+	if q.Allowed || c.rq.Caller.Limits == "" {
+		return
+	}
+	unlimited := c.rq.Caller
+	if unlimited.Limits = ""; q.grantedTo(c.rq, &unlimited) {
+		c.rq.Auth.Decision.Limited = true
+		c.rq.CountLimitRefusal()
+	}
 }
 
 // identifyRefusedCaller sets the caller for the audit record of a request that is refused whatever

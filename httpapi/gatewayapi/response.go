@@ -36,6 +36,7 @@ type tokenData struct {
 	ExpireTime  *time.Time        `json:"expire_time"`
 	BoundCIDRs  []string          `json:"bound_cidrs"`
 	Budget      *wire.Budget      `json:"budget,omitempty"`
+	Limits      *wire.Limits      `json:"limits,omitempty"`
 	fsm.Owner
 }
 
@@ -52,7 +53,7 @@ func (c *Check) Response() *wire.Response {
 		d.Results, d.Index, d.Token = c.questions, c.index, &tokenData{
 			Accessor: rec.Accessor, DisplayName: rec.DisplayName, Policies: wire.OrEmpty(rec.Policies), Meta: rec.Meta,
 			Type: rec.Type.String(), Limited: rec.Limited(), UsesLeft: rec.UsesLeft, BoundCIDRs: wire.OrEmpty(rec.BoundCIDRs),
-			Owner: c.rq.Node.Owner(rec.Login.Entity), Budget: wire.NewBudget(c.rq.Auth.Status.Budgets),
+			Owner: c.rq.Node.VouchedOwner(&rec), Limits: c.rq.Node.ShownLimits(&rec), Budget: wire.NewBudget(c.rq.Auth.Status.Budgets),
 		}
 		if rec.Deadline != 0 {
 			d.Token.ExpireTime = new(rec.Deadline.Time())
@@ -73,7 +74,7 @@ func (c *Check) SetHeaders(h http.Header, err error) {
 		rec := c.rq.VouchedWithPolicies(&c.rq.Caller, c.rq.Input.Token)
 		var owner fsm.Owner
 		if slices.ContainsFunc(headers, func(h responseHeader) bool { return isOwnerField(h.field) }) {
-			owner = c.rq.Node.Owner(rec.Login.Entity)
+			owner = c.rq.Node.VouchedOwner(&rec)
 		}
 		for _, header := range headers {
 			h[header.name] = []string{header.value(&rec, &owner)}

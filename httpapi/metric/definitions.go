@@ -62,6 +62,8 @@ const (
 	MemoryUsed
 	MemoryByArea
 	MemoryRefusals
+	LimitRefusals
+	AncestorsEnforced
 	numberOfIDs
 )
 
@@ -342,6 +344,14 @@ var definitions = [numberOfIDs]Definition{
 	MemoryByArea: {
 		Name: "grove_memory_area_bytes", Type: Gauge, Labels: []string{"area"},
 		Help: "Used memory by area of the state.",
+	},
+	LimitRefusals: {
+		Name: "grove_token_limit_refusals_total", Type: Counter,
+		Help: "Requests to this node that a token's policies allow, and that its inline rules, its ancestors or its depth refuse.",
+	},
+	AncestorsEnforced: {
+		Name: "grove_delegation_enforced", Type: Gauge,
+		Help: "1 if a child may do only what its ancestors may, else 0.",
 	},
 	MemoryRefusals: {
 		Name: "grove_memory_refusals_total", Type: Counter,

@@ -95,7 +95,10 @@ func describe(rq *request.Context, rec *token.Record) map[string]any {
 	if len(rec.Meta) > 0 {
 		claims["meta"] = rec.Meta
 	}
-	setOwner(claims, rq.Node.Owner(rec.Login.Entity))
+	setOwner(claims, rq.Node.VouchedOwner(rec))
+	if limits := rq.Node.ShownLimits(rec); limits != nil {
+		claims["limits"] = limits
+	}
 	if rec.Limited() {
 		claims["num_uses"] = rec.UsesLeft
 	}

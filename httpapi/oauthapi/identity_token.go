@@ -2,6 +2,7 @@ package oauthapi
 
 import (
 	"cmp"
+	"net/http"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/idtoken"
@@ -21,8 +22,15 @@ func (a *api) identityTokenRoutes() []request.Route {
 	}
 }
 
+var errNarrowed = apierror.New(http.StatusForbidden, "permission denied: a token with inline rules, addresses or a depth from its creation "+
+	"gets no identity token, because the systems that accept one would not apply these limits")
+
 // issueIdentityToken signs a JWT for the caller. It expires no later than the caller.
 func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
+	if rq.Caller.Limits.Narrowed() {
+		rq.CountLimitRefusal()
+		return nil, errNarrowed
+	}
 	role, key, err := a.roleAndKey(rq)
 	if err != nil {
 		return nil, err

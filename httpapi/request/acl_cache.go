@@ -4,14 +4,16 @@ import (
 	"cmp"
 	"container/list"
 	"encoding/binary"
+	"strconv"
 	"sync"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
-// aclCache caches compiled ACLs by their list of policy names. It compiles a large policy once for
+// aclCache caches compiled ACLs by their policy names and limits. It compiles a large policy once for
 // all lists that contain it, and evicts the least recently used lists beyond its size in bytes.
 type aclCache struct {
 	mu       sync.Mutex
@@ -26,6 +28,7 @@ type aclCache struct {
 type cachedACL struct {
 	key    string
 	acl    *acl.ACL
+	names  []string // of all policies in acl
 	epoch  uint64
 	bytes  int // without the shared policies
 	shared []*sharedPolicy
@@ -60,15 +63,14 @@ const (
 // LimitACLCache sets the memory for compiled policies. It must be called before the first request.
 func (n *Node) LimitACLCache(bytes int) { n.acls.maxBytes = bytes }
 
-// get returns the cached ACL, or nil if there is none or one of its policies has changed. For
-// anyCase, see acl.CompileCaseInsensitive.
-func (c *aclCache) get(m *fsm.Machine, names []string, anyCase int) *acl.ACL {
-	var buffer [128]byte
-	key := appendCacheKey(buffer[:0], names, anyCase)
+// get returns the cached ACL, or nil if there is none or one of its policies has changed.
+func (c *aclCache) get(m *fsm.Machine, r *rights) *acl.ACL {
+	var buffer [256]byte
+	key := appendCacheKey(buffer[:0], r)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	found := c.acls[string(key)]
-	if found == nil || m.Rules().PoliciesChanged(names, found.epoch) {
+	if found == nil || m.Rules().PoliciesChanged(found.names, found.epoch) {
 		return nil
 	}
 	found.epoch = m.Epoch() // other policies may have changed
@@ -77,9 +79,25 @@ func (c *aclCache) get(m *fsm.Machine, names []string, anyCase int) *acl.ACL {
 }
 
 // compileAndStore compiles and caches an ACL. It does not need the state machine's lock.
-func (c *aclCache) compileAndStore(names []string, anyCase int, p policySet) *acl.ACL {
-	e := &cachedACL{key: string(appendCacheKey(nil, names, anyCase)), epoch: p.epoch}
-	e.bytes = cachedACLBytes + len(e.key)
+func (c *aclCache) compileAndStore(r *rights, p *loadedRights) *acl.ACL {
+	e := &cachedACL{key: string(appendCacheKey(nil, r)), epoch: p.epoch}
+	e.bytes = cachedACLBytes + len(e.key) + acl.RulesFootprint(p.rules)
+	e.acl = c.compile(e, p.own, r.anyCase)
+	if r.limits != "" {
+		var ceilings []acl.Ceiling
+		for _, one := range p.ceilings {
+			ceilings = append(ceilings, acl.Ceiling{ACL: c.compile(e, one.policySet, r.anyCase), OfCreator: one.ofCreator})
+			e.bytes += cachedACLBytes
+		}
+		e.acl = acl.Limit(e.acl, p.rules, ceilings, r.anyCase)
+	}
+	c.store(e)
+	return e.acl
+}
+
+// compile compiles one list of policies, and adds its names and its memory to e.
+func (c *aclCache) compile(e *cachedACL, p policySet, anyCase int) *acl.ACL {
+	e.names, e.bytes = append(e.names, p.names...), e.bytes+footprint.Lists(p.names)
 	var small []policy.Policy
 	var parts []*acl.ACL
 	for _, one := range p.list {
@@ -91,9 +109,7 @@ func (c *aclCache) compileAndStore(names []string, anyCase int, p policySet) *ac
 		s := c.acquireShared(one, anyCase, size)
 		e.shared, parts, e.bytes = append(e.shared, s), append(parts, s.compiled()), e.bytes+sharedUseBytes
 	}
-	e.acl = acl.Combine(append(parts, acl.CompileCaseInsensitive(small, anyCase))...)
-	c.store(e)
-	return e.acl
+	return acl.Combine(append(parts, acl.CompileCaseInsensitive(small, anyCase))...)
 }
 
 // acquireShared returns the shared form of a policy with one more user.
@@ -144,25 +160,33 @@ func (c *aclCache) remove(e *cachedACL) {
 	}
 }
 
-// appendCacheKey appends the cache key of a policy list. Names are length-prefixed: with a
+// appendCacheKey appends the cache key of an ACL. Lists and names are length-prefixed: with a
 // separator, a single crafted name could get the key, and thus the rights, of a whole list.
-func appendCacheKey(b []byte, names []string, anyCase int) []byte {
-	b = binary.AppendUvarint(b, uint64(anyCase))
+func appendCacheKey(b []byte, r *rights) []byte {
+	b = appendNames(binary.AppendUvarint(b, uint64(r.anyCase)), r.names)
+	if r.limits == "" {
+		return b
+	}
+	return append(appendNames(strconv.AppendBool(b, r.ceilings), r.creatorNames), r.limits...)
+}
+
+func appendNames(b []byte, names []string) []byte {
+	b = binary.AppendUvarint(b, uint64(len(names)))
 	for _, n := range names {
 		b = append(binary.AppendUvarint(b, uint64(len(n))), n...)
 	}
 	return b
 }
 
-// policySet holds the contents of a list of policies at one epoch.
+// policySet holds the contents of a list of policies.
 type policySet struct {
-	list  []policy.Policy
-	epoch uint64
+	names []string
+	list  []policy.Policy // those that exist
 }
 
 // loadPolicies reads the named policies. A missing policy grants nothing.
 func loadPolicies(m *fsm.Machine, names []string) policySet {
-	p := policySet{epoch: m.Epoch()}
+	p := policySet{names: names}
 	for _, n := range names {
 		switch n {
 		case policy.Root:

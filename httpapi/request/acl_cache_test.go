@@ -37,32 +37,32 @@ func TestACLCache(t *testing.T) {
 	put("a")
 	put("b")
 	var c aclCache
-	names := []string{"a", "b", "missing"}
-	if c.get(m, names, 0) != nil {
+	r := &rights{names: []string{"a", "b", "missing"}}
+	if c.get(m, r) != nil {
 		t.Error("an empty cache knows an ACL")
 	}
-	first := c.compileAndStore(names, 0, loadPolicies(m, names))
-	if c.get(m, names, 0) != first {
+	first := c.compileAndStore(r, r.load(m))
+	if c.get(m, r) != first {
 		t.Error("the ACL was not kept")
 	}
 	put("other")
 	for range 2 { // the first lookup updates the cached epoch
-		if c.get(m, names, 0) != first {
+		if c.get(m, r) != first {
 			t.Error("a change of another policy dropped the ACL")
 		}
 	}
 	for _, change := range []string{"b", "missing"} {
 		put(change)
-		if c.get(m, names, 0) != nil {
+		if c.get(m, r) != nil {
 			t.Errorf("a change of %s did not drop the ACL", change)
 		}
-		c.compileAndStore(names, 0, loadPolicies(m, names))
+		c.compileAndStore(r, r.load(m))
 	}
 	apply(&fsm.DeletePolicy{Caller: caller(), Name: "a"})
-	if c.get(m, names, 0) != nil {
+	if c.get(m, r) != nil {
 		t.Error("the deletion of a policy did not drop the ACL")
 	}
-	if got := loadPolicies(m, []string{policy.Root, "gone"}); len(got.list) != 1 || got.list[0].Name != policy.Root || got.epoch != m.Epoch() {
+	if got := loadPolicies(m, []string{policy.Root, "gone"}); len(got.list) != 1 || got.list[0].Name != policy.Root {
 		t.Errorf("root and an unknown policy: %+v", got)
 	}
 }
@@ -76,7 +76,7 @@ func TestACLCacheSharesLargePoliciesAndEvicts(t *testing.T) {
 	c := aclCache{maxBytes: 1 << 20}
 	for i := range 2000 {
 		own := policy.Policy{Name: fmt.Sprint("user-", i), Rules: []policy.Rule{{Path: "app/7", Capabilities: policy.Update}}}
-		a := c.compileAndStore([]string{"staff", own.Name}, 0, policySet{list: []policy.Policy{large, own}})
+		a := c.compileAndStore(&rights{names: []string{"staff", own.Name}}, &loadedRights{own: policySet{list: []policy.Policy{large, own}}})
 		if got := a.Capabilities("app/7"); len(got) != 2 {
 			t.Fatalf("got the capabilities %v, want read and update", got)
 		}
@@ -84,7 +84,7 @@ func TestACLCacheSharesLargePoliciesAndEvicts(t *testing.T) {
 	if c.bytes > c.maxBytes || len(c.shared) != 1 || len(c.acls) < 500 || len(c.acls) == 2000 {
 		t.Errorf("%d lists share %d policies in %d bytes, want hundreds with one in 1 MiB", len(c.acls), len(c.shared), c.bytes)
 	}
-	c.compileAndStore([]string{strings.Repeat("x", c.maxBytes)}, 0, policySet{})
+	c.compileAndStore(&rights{names: []string{strings.Repeat("x", c.maxBytes)}}, new(loadedRights))
 	if len(c.acls) != 1 || len(c.shared) != 0 {
 		t.Errorf("after a list as large as the cache, %d lists and %d shared policies remain, want 1 and 0", len(c.acls), len(c.shared))
 	}

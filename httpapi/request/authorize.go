@@ -44,6 +44,9 @@ func (rq *Context) Authorize(rt *Route) error {
 	rq.Auth.Decision.Allowed = rq.Auth.Decision.Allowed || rt != nil && rt.ChecksOwnRights
 	rq.Auth.Evaluations++
 	if !rq.Auth.Decision.Allowed || (rt != nil && rt.Sudo && !rq.Auth.Decision.Sudo) {
+		if rq.Auth.Decision.Limited {
+			rq.CountLimitRefusal()
+		}
 		return apierror.ErrPermissionDenied
 	}
 	return nil

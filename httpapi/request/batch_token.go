@@ -70,7 +70,9 @@ func (rq *Context) SealBatchToken(rec *token.Record, parent token.Accessor, at r
 	if rq.Node.Keys == nil {
 		return "", ErrNoKeys
 	}
+	limits, elevated := rq.batchLimits(rec)
 	plain, err := fsm.EncodeBatchToken(&fsm.BatchToken{
+		Limits: limits, Elevated: elevated,
 		Parent: parent, Policies: rec.Policies, Path: rec.Path, DisplayName: rec.DisplayName, Meta: rec.Meta, BoundCIDRs: rec.BoundCIDRs,
 		Created: rec.Created, TTL: rec.TTL, Role: rec.Role, Issued: at, Login: rec.Login, Settled: rec.Settled, Inherited: rec.Inherited,
 		Budget: rec.Budget,

@@ -74,6 +74,8 @@ type Authorization struct {
 	entity   EntityValues    // for the templates of the caller's policies
 	hash     token.Hash      // cached hash of Input.Token
 	hashSalt token.Salt      // salt of hash; an empty replica has none yet
+
+	limitCounted bool // see CountLimitRefusal
 }
 
 // State describes the local replica at the time the request was evaluated.

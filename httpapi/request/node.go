@@ -63,6 +63,7 @@ type Node struct {
 
 	acls           aclCache
 	budgetRefusals atomic.Uint64
+	limitRefusals  atomic.Uint64
 	mfaCounts      mfaCounts
 	cachedHasher   atomic.Pointer[tokencrypto.Hasher]
 

@@ -20,7 +20,9 @@ type UseRecorder interface {
 type InspectedToken struct {
 	Record token.Record
 	Status fsm.TokenStatus
-	alive  bool
+	// BatchParent is the accessor of the parent of a batch token.
+	BatchParent token.Accessor
+	alive       bool
 }
 
 // InspectToken looks up a service or batch token by its ID, or by its accessor if id is empty. It
@@ -38,6 +40,7 @@ func (rq *Context) InspectToken(id token.ID, accessor token.Accessor) (*Inspecte
 		switch {
 		case batch != nil:
 			t.Record, t.alive = m.BatchRecord(batch, t.Record.Hash), m.BatchAlive(batch, now)
+			t.BatchParent = batch.Parent
 		case id != "":
 			t.Record, t.alive = m.Lookup(t.Record.Hash, now)
 		default:

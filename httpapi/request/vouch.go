@@ -46,10 +46,13 @@ func (rq *Context) Vouched(rec *token.Record, id token.ID) token.Record {
 }
 
 // VouchedWithPolicies is Vouched with all policies that apply to the token, for a system that
-// decides by their names.
+// decides by their names. A token with inline rules shows none, because that system would grant it
+// the whole of each policy.
 func (rq *Context) VouchedWithPolicies(rec *token.Record, id token.ID) token.Record {
 	vouched := rq.Vouched(rec, id)
-	if rec.Login.Entity != "" {
+	if rec.Limits.Summary().RuleSets > 0 {
+		vouched.Policies = nil
+	} else if rec.Login.Entity != "" {
 		vouched.Policies = rq.Node.PolicyNames(rec)
 	}
 	return vouched
@@ -177,4 +180,14 @@ func foldKey(key string) string {
 		}
 		return unicode.ToLower(unicode.ToUpper(r))
 	}, key)
+}
+
+// VouchedOwner returns the owner of a token for a system that may decide by it. As with policies, a
+// token with inline rules shows no groups.
+func (n *Node) VouchedOwner(rec *token.Record) fsm.Owner {
+	owner := n.Owner(rec.Login.Entity)
+	if rec.Limits.Summary().RuleSets > 0 {
+		owner.Groups = nil
+	}
+	return owner
 }

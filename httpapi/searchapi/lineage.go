@@ -30,6 +30,7 @@ func readLineage(rq *request.Context) (*wire.Response, error) {
 	for _, row := range tokenRows(tokens, rq.State.Now) {
 		rows = append(rows, lineageRow{tokenRow: row})
 	}
+	rows[0].Limits = rq.Node.ShownLimits(&tokens[0].Record)
 	return &wire.Response{Data: map[string]any{"tokens": rows}, MountType: "system"}, nil
 }
 

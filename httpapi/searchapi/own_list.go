@@ -121,7 +121,9 @@ func readOwnToken(rq *request.Context) (*wire.Response, error) {
 	for _, l := range s.locksOf(top) {
 		rq.Warn("%s", l.Explain())
 	}
-	return &wire.Response{Data: tokenRows(listed, rq.State.Now)[0], MountType: "system"}, nil
+	row := tokenRows(listed, rq.State.Now)[0]
+	row.Limits = rq.Node.ShownLimits(&listed[0].Record)
+	return &wire.Response{Data: row, MountType: "system"}, nil
 }
 
 // ownBranch describes a token and the size of its tree, as sys/grove/forest does.

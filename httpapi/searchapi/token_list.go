@@ -108,6 +108,7 @@ func tokenRows(tokens []fsm.ListedToken, now token.Instant) []tokenRow {
 		}
 		rows[i].Locks = t.Locks
 		rows[i].BudgetID = t.Record.Budget.String()
+		rows[i].Limits = wire.NewLimits(t.Record.Limits, false)
 		if t.LastUsed != 0 {
 			rows[i].LastUsed = t.LastUsed.Time()
 		}

@@ -3,6 +3,7 @@ package sysapi
 import (
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
@@ -67,12 +68,28 @@ func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, err
 	for _, p := range paths {
 		at := requestForPath(rq, p)
 		cs := rq.Node.TokenACL(rec, at.Auth.CaseInsensitiveFrom).Capabilities(at.Path)
+		warnOfLimits(rq, rec, at, cs)
 		data[p] = cs
 		if len(paths) == 1 {
 			data["capabilities"] = cs
 		}
 	}
 	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// maxLimitWarnings bounds the warnings of one request about capabilities.
+const maxLimitWarnings = 20
+
+// warnOfLimits warns if the limits of rec leave it fewer capabilities than its policies grant.
+func warnOfLimits(rq *request.Context, rec *token.Record, at *request.Context, left []string) {
+	if rec.Limits == "" || len(rq.Outcome.Warnings) >= maxLimitWarnings {
+		return
+	}
+	unlimited := *rec
+	unlimited.Limits = ""
+	if granted := rq.Node.TokenACL(&unlimited, at.Auth.CaseInsensitiveFrom).Capabilities(at.Path); !slices.Equal(granted, left) {
+		rq.Warn("the token's policies grant %s on %.200q, but its inline rules or its ancestors limit it", strings.Join(granted, ", "), at.Path)
+	}
 }
 
 // PolicyPath returns a path of the API as policies see it, and its first case-insensitive segment.

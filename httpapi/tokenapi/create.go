@@ -22,7 +22,7 @@ var createFields = engine.Fields{
 	"renewable": engine.Boolean, "ttl": engine.Text, "lease": engine.Text, "explicit_max_ttl": engine.Text,
 	"period": engine.Text, "type": engine.Text, "num_uses": engine.Integer,
 	"entity_alias": engine.Text,
-}
+}.With(narrowingFields)
 
 func createToken(rq *request.Context) (*wire.Response, error) { return create(rq, nil, false) }
 
@@ -43,7 +43,7 @@ type tokenDraft struct {
 	rec      token.Record
 	id       token.ID
 	orphan   bool // requested through create-orphan
-	elevated bool
+	elevated bool // see fsm.CreateToken
 	// The effective limits include those of the role, which the record does not store.
 	period, explicitMax time.Duration
 
@@ -53,12 +53,12 @@ type tokenDraft struct {
 // create issues a child of the caller. The checks run in Vault's order, so a request with several
 // faults gets the same error as from Vault.
 func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, error) {
-	d := &tokenDraft{rq: rq, role: ro, orphan: orphan, rec: token.Record{
+	d := &tokenDraft{rq: rq, role: ro, orphan: orphan, elevated: rq.Auth.Decision.Sudo, rec: token.Record{
 		Type: token.Service, Parent: rq.Caller.Hash, DisplayName: "token", Path: rq.Path,
 	}}
 	for _, step := range []func() error{
-		d.checkKind, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.parseTTLs, d.chooseTTL,
-		d.checkDepth, d.inherit, d.chooseEntity,
+		d.checkKind, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
+		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.inheritLimits,
 	} {
 		if err := step(); err != nil {
 			return nil, err

@@ -32,7 +32,7 @@ func (d *tokenDraft) choosePolicies() error {
 	case len(asked) == 0:
 		asked = caller.Policies
 	case rq.Auth.Decision.Sudo:
-		addDefault, d.elevated = wantDefault, true
+		addDefault = wantDefault
 	default:
 		for _, p := range request.SanitizePolicies(asked, false) {
 			if !caller.HasPolicy(p) {

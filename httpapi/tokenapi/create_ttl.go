@@ -63,10 +63,10 @@ func (d *tokenDraft) minWithRole(what string, own, roles time.Duration) time.Dur
 	return own
 }
 
-// chooseTTL computes the initial TTL. Only root tokens may have none.
+// chooseTTL computes the initial TTL. Only root tokens that are not narrowed may have none.
 func (d *tokenDraft) chooseTTL() error {
 	rec := &d.rec
-	if d.period > 0 || rec.TTL > 0 || !rec.HasPolicy(policy.Root) {
+	if d.period > 0 || rec.TTL > 0 || !rec.HasPolicy(policy.Root) || d.isNarrowed() {
 		defaultTTL, maxTTL := d.rq.MountTTLs(request.TokenMount)
 		g, ok := fsm.TTLRules{TTL: rec.TTL, Period: d.period, ExplicitMax: d.explicitMax, Default: defaultTTL, Max: maxTTL}.Bounded().Resolve(d.rq.State.Now)
 		if !ok {

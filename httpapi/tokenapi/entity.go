@@ -16,7 +16,7 @@ func (d *tokenDraft) entityAlias() string { return strings.ToLower(d.rq.Fields.T
 // chooseEntity gives the token the entity of its alias, or else that of its parent.
 func (d *tokenDraft) chooseEntity() (err error) {
 	var parent token.Login
-	if !d.rec.Orphan() && d.rq.Caller.Login.Entity != "" && d.rq.Node.SupportsVersion(fsm.IdentityVersion) {
+	if !d.rec.Orphan() && !d.rq.Caller.Login.IsZero() && d.rq.Node.SupportsVersion(fsm.IdentityVersion) {
 		parent = d.rq.Caller.Login
 	}
 	entity := ""

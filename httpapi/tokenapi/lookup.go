@@ -79,6 +79,7 @@ func showCaller(rq *request.Context, id token.ID) *wire.Response {
 func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
 	d := wire.NewTokenData(rec, id, rq.State.Now)
 	d.IdentityPolicies = rq.ShownIdentityPolicies(rec)
+	d.Limits = rq.Node.ShownLimits(rec)
 	d.Budget = wire.NewBudget(status.Budgets)
 	if status.Entity != identity.Active {
 		rq.Warn("%s", status.Explain())

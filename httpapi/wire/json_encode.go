@@ -296,6 +296,10 @@ func (w *jsonWriter) token(d *TokenData) {
 		w.name("last_used")
 		w.time(&d.LastUsed)
 	}
+	if d.Limits != nil {
+		w.name("limits")
+		w.limits(d.Limits)
+	}
 	if len(d.Locks) > 0 {
 		w.name("locks")
 		w.texts(d.Locks)

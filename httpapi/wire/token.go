@@ -23,8 +23,9 @@ type Auth struct {
 	MFARequirement   *MFARequirement   `json:"mfa_requirement"`
 	NumUses          uint32            `json:"num_uses"`
 	// These fields appear only in audit records.
-	DisplayName string        `json:"-"`
-	Created     token.Instant `json:"-"` // 0 if the response was rendered before apply
+	DisplayName string             `json:"-"`
+	Created     token.Instant      `json:"-"` // 0 if the response was rendered before apply
+	Limits      token.PackedLimits `json:"-"`
 }
 
 // NewAuth describes a token. id is "" if the request named the token by its accessor.
@@ -34,7 +35,7 @@ func NewAuth(id token.ID, rec *token.Record, ttl time.Duration) *Auth {
 		ClientToken: id, Accessor: rec.Accessor, Policies: policies, TokenPolicies: policies, Metadata: rec.Meta,
 		LeaseDuration: Seconds(ttl), Renewable: rec.Renewable, EntityID: rec.Login.Entity,
 		TokenType: rec.Type.String(), Orphan: rec.Orphan(), NumUses: rec.NumUses,
-		DisplayName: rec.DisplayName, Created: rec.Created,
+		DisplayName: rec.DisplayName, Created: rec.Created, Limits: rec.Limits,
 	}
 }
 
@@ -70,6 +71,7 @@ type TokenData struct {
 	LastRenewal      *time.Time        `json:"last_renewal,omitempty"`
 	LastRenewalTime  int64             `json:"last_renewal_time,omitempty"`
 	LastUsed         time.Time         `json:"last_used,omitzero"`
+	Limits           *Limits           `json:"limits,omitempty"`
 	Locks            []string          `json:"locks,omitempty"`
 	Meta             map[string]string `json:"meta"`
 	NumUses          uint32            `json:"num_uses"`

@@ -15,7 +15,7 @@ const (
 
 var (
 	// aclConstructors are the functions of aclPackage that evaluate a list of policies.
-	aclConstructors = []string{"Compile", "CompileCaseInsensitive", "Combine", "Explain", "ExplainFor"}
+	aclConstructors = []string{"Compile", "CompileCaseInsensitive", "Combine", "Explain", "ExplainFor", "Limit"}
 	// aclCacheNames are the names by which package request reaches the cache of ACLs.
 	aclCacheNames = []string{"acls", "loadPolicies"}
 )

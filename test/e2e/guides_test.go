@@ -13,6 +13,7 @@ func TestGuides(t *testing.T) {
 		"docs/tokens.md":          nil,
 		"docs/quotas.md":          nil,
 		"docs/budgets.md":         nil,
+		"docs/delegation.md":      nil,
 		"docs/policies.md":        nil,
 		"docs/authentication.md":  nil,
 		"docs/identity.md":        {"openssl"},

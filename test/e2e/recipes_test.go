@@ -52,8 +52,11 @@ func TestRecipesPage(t *testing.T) {
 	run("# Daily", 200, "device")
 	run("# Device lost", 401, "device")
 
+	p.run("# Set up tasks")
 	run("# Start a task", 200, "task", "agent")
 	c.expect(403, nd, "POST", "auth/token/create", p.variable("agent"), nil)
+	c.expect(403, nd, "GET", "sys/grove/authorize?path=app/shop/orders/8&capability=read", p.variable("agent"), nil)
+	run("# Supervise", 200, "task", "agent")
 	run("# End all", 401, "task", "agent")
 }
 

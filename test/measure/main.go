@@ -38,6 +38,7 @@ var experiments = []experiment{
 	{"secrets", performancePage, measureSecrets},
 	{"quotas", performancePage, measureQuotas},
 	{"locks", performancePage, measureLocks},
+	{"delegation", performancePage, measureDelegation},
 	{"budgets", performancePage, measureBudgets},
 	{"identities", performancePage, measureIdentities},
 	{"idle", performancePage, measureIdle},

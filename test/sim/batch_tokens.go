@@ -154,6 +154,9 @@ func (m *model) stepBatch(o *fsm.ByBatch) outcome {
 	if caller.parent != nil && m.stage == raised {
 		caller.rec.Login.Entity = caller.parent.rec.Login.Entity
 	}
+	if m.batchCeilingsChanged(&o.Token, callerOf(c).Epoch) {
+		return outcome{stale: true, uses: -1}
+	}
 	if m.stale(c, caller, callerOf(c).Epoch) || m.suspended(c, caller) || !m.preconditionsHold(c) {
 		return outcome{stale: true, uses: -1}
 	}

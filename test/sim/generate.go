@@ -137,6 +137,9 @@ func (g *generator) plain() fsm.Command {
 	if g.r.IntN(200) == 0 || g.raised && g.r.IntN(25) == 0 {
 		return g.rateQuotaCommand()
 	}
+	if g.r.IntN(100) == 0 || g.raised && g.r.IntN(8) == 0 {
+		return g.delegationCommand()
+	}
 	switch n := g.r.IntN(108); {
 	case n < 4:
 		return g.wrapCommand()
@@ -222,6 +225,7 @@ func (g *generator) create() fsm.Command {
 	}
 	g.addOptionalFields(&c.Token)
 	g.addInheritance(&c.Token)
+	g.addNarrowing(&c.Token)
 	return c
 }
 

@@ -71,6 +71,9 @@ func (m *model) createWithEntity(c *fsm.CreateToken, caller *modelToken) (fsm.Co
 		}
 		create.Token.Login = token.Login{Entity: asked, Creators: strings.Join(creators, " ")}
 	}
+	if !m.limitNew(&create, caller) {
+		return fsm.Invalid, nil
+	}
 	return m.create(&create, caller)
 }
 

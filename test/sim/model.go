@@ -28,7 +28,8 @@ type model struct {
 	rates      rateQuotaModel
 	mfa        mfaModel
 
-	holderLocks []modelHolderLock
+	holderLocks      []modelHolderLock
+	enforcesCeilings bool
 }
 
 // stage is the lifecycle stage of the cluster.
@@ -106,6 +107,9 @@ func (m *model) stale(c fsm.Command, caller *modelToken, epoch uint64) bool {
 	if m.config.anyChanged(caller.rec.Policies, epoch) || m.config.changed[auditChanged] > epoch || m.entityChanged(caller, epoch) {
 		return true
 	}
+	if m.ceilingsChanged(&caller.rec, epoch) {
+		return true
+	}
 	if tune, ok := c.(*fsm.TuneMount); ok && m.config.changed["mount "+tune.Mount.Path] > epoch {
 		return true
 	}
@@ -145,6 +149,7 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 	case *fsm.Initialize:
 		return m.initialize(c)
 	case *fsm.SetClusterVersion:
+		m.enforcesCeilings = m.enforcesCeilings || m.stage != raised && len(m.all) <= 1
 		m.stage = raised
 		m.inheritEntities()
 	case *fsm.CreateToken:
@@ -173,6 +178,10 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 				return n.rec.Hash == c.Target.Token || (c.Target.Token.IsZero() && n.rec.Accessor == c.Target.Accessor)
 			})
 		}
+	case *fsm.PutDelegation:
+		return m.putDelegation(c), nil
+	case *fsm.AddCeilings:
+		return m.addCeilings(c), nil
 	case *fsm.SettleTokens:
 		return m.settle(c), nil
 	case *fsm.RevokeOrphan:

@@ -15,6 +15,8 @@ type workload struct {
 var workloads = []workload{
 	{"create", "create tokens", true, steady("create", createPlan)},
 	{"lookup", "call lookup-self with random tokens", true, steady("lookup", lookupPlan)},
+	{"narrowed", "the same with narrowed tokens at depth 10; writes a temporary policy (Grove only)", false, narrowedWorkload("narrowed", 10)},
+	{"narrowed-deep", "the same at depth 10,000", false, narrowedWorkload("narrowed-deep", 10_000)},
 	{"use", "call lookup-self with use-limited tokens: each request is a replicated write", true, steady("use", usePlan)},
 	{"budget", "the same with tokens that share a budget (Grove only)", false, steady("budget", budgetPlan)},
 	{"renew", "call renew-self with random tokens", true, steady("renew", renewPlan)},

@@ -148,6 +148,10 @@ var examples = map[string]string{
 
 	"operator check":                     "grove operator check",
 	"operator generate-root":             "grove operator generate-root -data-dir=/var/lib/grove",
+	"operator delegation affected":       "grove operator delegation affected",
+	"operator delegation disable":        "grove operator delegation disable",
+	"operator delegation enable":         "grove operator delegation enable",
+	"operator delegation status":         "grove operator delegation status",
 	"operator memory":                    "grove operator memory -budget=2GiB",
 	"operator init":                      "grove operator init",
 	"operator join-token":                "grove operator join-token -ttl=1h",
@@ -183,6 +187,7 @@ var examples = map[string]string{
 	"policy fmt":    "grove policy fmt ci.hcl",
 	"policy list":   "grove policy list",
 	"policy read":   "grove policy read ci",
+	"policy test":   "grove policy test -policy=ci read secret/data/ci/deploy",
 	"policy write":  "grove policy write ci ci.hcl",
 
 	"token budget":       "grove token budget -requests=20000 -accessor fSFDDbwrfN8BL0mbLMd8Evxl",

@@ -171,6 +171,7 @@ type createFlags struct {
 	renewable          bool
 	uses               int
 	budget             *budgetFlags
+	narrow             *narrowFlags
 	changed            func(flag string) bool
 }
 
@@ -197,6 +198,7 @@ func newTokenCreate(env *process.Env) *cobra.Command {
 	fl.BoolVar(&f.renewable, "renewable", true, "allow renewal of the token")
 	fl.IntVar(&f.uses, "use-limit", 0, "number of uses; 0: unlimited")
 	f.budget = addBudgetFlags(fl, "budget-")
+	f.narrow = addNarrowFlags(fl)
 	f.changed = fl.Changed
 	return c
 }
@@ -214,6 +216,9 @@ func (f *createFlags) run(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
+	if err := refuseIgnoredNarrowing(a); err != nil {
+		return err
+	}
 	if err := refuseIgnoredBudget(a); err != nil {
 		return err
 	}
@@ -223,6 +228,7 @@ func (f *createFlags) run(s *session, _ []string) error {
 func (f *createFlags) body() (map[string]any, error) {
 	body := map[string]any{}
 	f.budget.addTo(body)
+	f.narrow.addTo(body)
 	for field, v := range f.texts {
 		if *v != "" {
 			body[field] = *v

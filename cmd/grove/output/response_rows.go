@@ -34,6 +34,10 @@ func responseRows(a *client.Response) []Row {
 			rows = append(rows, BudgetRows(budget)...) // of a token's lookup
 			continue
 		}
+		if more, ok := groveRows(data, k); ok {
+			rows = append(rows, more...)
+			continue
+		}
 		if isDuration(k) {
 			v = formatSeconds(v)
 		}

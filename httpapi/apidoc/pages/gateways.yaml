@@ -142,6 +142,7 @@ objects:
       budget: (token_budget; optional) The budget that the token spends, after this check.
       expire_time: (time or null) The time at which the token expires.
       bound_cidrs: (list of string) The networks from which it works.
+      limits: (token_limits; optional) Its limits. With inline rules, it shows no policies and groups.
       entity_id: (string; optional) The ID of its entity, after any merge.
       owner: (string; optional) The name of that entity.
       groups: (list of string; optional) The names of the entity's groups, including inherited ones.

@@ -78,6 +78,7 @@ routes:
       iat: (integer; optional) The time of the creation, in seconds since 1970.
       exp: (integer; optional) The time at which the token or one of its ancestors expires.
       num_uses: (integer; optional) The remaining uses of a limited token.
+      limits: (token_limits; optional) Its limits. With inline rules, it has no scope and no groups.
       "*": (any) The claims of an identity token.
     errors:
       401: The caller's credentials are missing or wrong, or its token lacks the capability.

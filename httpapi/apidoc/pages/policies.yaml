@@ -67,8 +67,8 @@ routes:
     summary: Tells whether a request would be allowed, and which rules decide.
     description: The subject is the calling token, unless the request has one of `policies`,
       `accessor` and `token`. Unknown parameters are refused.
-    permission: It must also be allowed to read each policy of the subject at
-      `sys/policies/acl/{name}`, and to look up the subject's token at `auth/token/lookup` or
+    permission: It must also be allowed to read each policy of the subject and of the ancestors that
+      limit it at `sys/policies/acl/{name}`, and to look up the subject's token at `auth/token/lookup` or
       `auth/token/lookup-accessor`.
     parameters:
       path: (required) The path of the request, without `/v1/`.
@@ -88,7 +88,9 @@ routes:
         denies and lacks a safe value, `missing_capability`, `missing_sudo`,
         `parameters`, `wrapping` or `locked`. Below `app/`, `conditional` means that a gateway
         cannot check the rule's conditions, and `other_spelling` that a rule forbids the path in
-        another letter case or with a final slash.
+        another letter case or with a final slash. If the policies allow the request and something
+        else refuses it, the reason is the `kind` of `refused_by`.
+      refused_by: (refusal; optional) What refuses the request, if the policies are not the cause.
       path: (string) The path as policies see it.
       policies: (list of string or null) The policies of the subject.
       rules: (list of rule) The rules that match the path, with the deciding ones first.
@@ -96,6 +98,36 @@ routes:
       403: The caller may not read one of the policies, or may not look up the token. The message
         names the missing capability.
     example: {path: app/shop/orders/7, capability: delete, policies: [shop]}
+
+  - route: GET sys/grove/delegation
+    summary: Tells whether a child may do only what its ancestors may.
+    data:
+      enforce: (boolean) It is true in a new cluster, and false after an upgrade until an operator
+        sets it.
+
+  - route: POST sys/grove/delegation
+    summary: Sets whether a child may do only what its ancestors may.
+    description: The setting covers the existing tokens too; see
+      [Delegation](../delegation.md#switch-an-upgraded-cluster). If the request fails, the setting is
+      unchanged, and a repeat continues the preparation of older tokens.
+    parameters:
+      enforce: (required) Whether ancestors limit their descendants.
+    errors:
+      400: A token has too many ancestors with different policies. The message names its accessor.
+    example: {enforce: true}
+
+  - route: GET sys/grove/delegation/affected
+    summary: Lists the tokens whose policies grant more than an ancestor has.
+    description: These tokens lose rights when ancestors limit their descendants. The route reads every
+      stored token, and delays no other request.
+    parameters:
+      limit: (default 1000) The largest number of tokens in the response, up to 100,000.
+    data:
+      enforce: (boolean) Whether they have lost these rights already.
+      count: (integer) The number of all such tokens.
+      tokens: (list of object) Each has its `accessor`, `display_name`, `entity_id` and `policies`, and
+        one example of its loss as `capabilities` and `path`. The path is empty if there are too many
+        rules to compare. A token that prevents the switch has an `error`.
 
   - route: POST sys/capabilities
     summary: Lists the capabilities of a token on some paths.
@@ -187,6 +219,16 @@ routes:
     like: DELETE sys/policies/acl/{name}
     summary: Deletes a policy at its older path.
 objects:
+  - name: refusal
+    summary: What refuses a request that the policies of its token may allow.
+    fields:
+      kind: (string) For example `inline_rule`, `ancestor`, `max_depth`, `lock` or `entity`.
+      message: (string) The cause in one sentence.
+      name: (string; optional) The lock, the quota, or the pattern of an inline deny.
+      accessor: (string; optional) The token that has passed the limit down, if it is still an
+        ancestor and the caller may look it up.
+      policies: (list of string; optional) The policies of the ancestor.
+      rules: (list of rule; optional) Their rules that match the path.
   - name: rule
     summary: A rule of a policy that matches a path.
     fields:

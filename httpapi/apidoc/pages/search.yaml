@@ -325,9 +325,11 @@ objects:
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `policy.changed`,
         `budget.exhausted`, `budget.changed`, `quota.changed` and `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
-        `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`.
+        `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`. It has
+        `narrowed` if a creator has given it inline rules, addresses or a depth.
       cause: (string; optional) The reason for which a token or a lease has ended. For
-        `policy.changed`, `identity` means that an entity or a group has changed. `adopted` and
+        `policy.changed`, `identity` means that an entity or a group has changed, and `delegation` that
+        [the switch](../delegation.md#switch-an-upgraded-cluster) has. `adopted` and
         `old_server` mark the effects of a [migration](../migration.md).
       more: (boolean; optional) Whether the event stands for further tokens that have no events of
         their own.

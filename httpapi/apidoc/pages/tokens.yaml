@@ -41,6 +41,14 @@ routes:
       budget_refill: (default never) With `hour`, `day` or `month`, the requests are refilled at the
         start of each such period, in UTC.
       budget_tokens: (default 0) Limits the living tokens of the budget, including this one.
+      allow: Inline rules such as `read,list:secret/metadata/ci/*`. The token and all tokens that it
+        makes may do only what one of them and their policies allow, and look up, renew and revoke
+        themselves. See [Delegation](../delegation.md#narrow-a-token).
+      deny: Patterns of paths that the token and all tokens that it makes may not use.
+      bound_cidrs: The addresses or networks from which the token and all tokens that it makes work.
+        They must be within those of the creator or the role.
+      max_depth: (type integer) The number of generations that may follow the token, orphans included.
+        With 0, it cannot create tokens. By default, there is no limit.
       display_name: A name for lists and audit records. Grove puts `token-` before it, and replaces
         characters other than letters and digits by dashes.
       meta: Metadata for searches, audit records and applications. Gateways, introspection and
@@ -216,6 +224,16 @@ routes:
     status: 202
     response: The status is 202, and the envelope has only a warning.
 objects:
+  - name: token_limits
+    summary: What restricts a token beyond its policies; see [Delegation](../delegation.md).
+    fields:
+      rules: (list of object; optional) The inline rules of each creation, oldest first, as the lists
+        `allow` and `deny`. Each entry must allow a request.
+      ancestors: (list of object; optional) The `policies` of each ancestor that must also allow a
+        request, oldest first, and its `entity_id` if the token does not share it. Lists of tokens
+        omit this field.
+      max_depth: (integer; optional) The number of generations that may follow the token.
+      addresses: (boolean; optional) Whether every token that it makes stays within its `bound_cidrs`.
   - name: token
     summary: The properties of a token.
     fields:
@@ -232,6 +250,7 @@ objects:
         in the response to the last use.
       budget: (token_budget; optional) The budget that the token spends, after this request.
       bound_cidrs: (list of string; optional) The networks from which the token works.
+      limits: (token_limits; optional) What restricts the token beyond its policies.
       ttl: (seconds) The remaining lifetime, or 0 if the token never expires.
       expire_time: (time or null) The time at which the token expires.
       creation_time: (integer) The time of the creation, in seconds since 1970.

@@ -1,4 +1,5 @@
-// Package policies has the list of ACL policies, their editor, and the tester.
+// Package policies has the list of ACL policies, their editor, the tester, and the switch that makes
+// ancestors limit their descendants.
 //
 // Contract: the pages interpret no policy. Package acl locates the problems of a text, and
 // sys/grove/explain makes the tester's decisions.
@@ -52,6 +53,7 @@ func Family() page.Family {
 		Links: []page.Link{
 			{Group: "Access", Label: "Policies", URL: listURL, Icon: "policy", Needs: page.Need("sys/policies/acl/", "list")},
 			{Group: "Access", Label: "Policy tester", URL: testerURL, Icon: "check", Needs: needTester},
+			{Group: "Access", Label: "Delegation", URL: delegationURL, Icon: "tree", Needs: needDelegation},
 		},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showList},
@@ -62,6 +64,8 @@ func Family() page.Family {
 			{Pattern: "POST " + listURL + "/check", Handle: pages.check},
 			{Pattern: "GET " + listURL + "/delete", Handle: confirmDeletion},
 			{Pattern: "POST " + listURL + "/delete", Handle: deletePolicy},
+			{Pattern: "GET " + delegationURL, Handle: showDelegation},
+			{Pattern: "POST " + delegationURL, Handle: switchDelegation},
 			{Pattern: "GET " + testerURL, Handle: showTester},
 			{Pattern: "POST " + testerURL, Handle: showTester},
 		},

@@ -9,29 +9,12 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/explainapi"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
 // maxOffered is the number of policies up to which the tester has a checkbox for each.
 const maxOffered = 40
-
-var reasons = map[acl.Reason]string{
-	acl.RootPolicy:           "The root policy allows everything.",
-	acl.Granted:              "The matching pattern with the highest priority grants this capability.",
-	acl.NoRule:               "No rule matches this path, and everything is denied by default.",
-	acl.DenyRule:             "A rule denies this path. A deny replaces all other rules with the same pattern.",
-	acl.DenyWithoutValue:     "A template denies this path, because the token has no safe value for it. Such a deny overrides all other rules.",
-	acl.MissingCapability:    "The matching pattern with the highest priority lacks this capability. Other patterns do not add to it.",
-	acl.WrongWrapping:        "The rule requires a wrapped response with a TTL within its bounds.",
-	acl.WrongParameters:      "The rule grants this capability, but not with these parameters.",
-	explainapi.Public:        "This route checks no policy.",
-	explainapi.Locked:        "The token is locked, so its policies do not apply.",
-	explainapi.MissingSudo:   "The rule grants this capability, but the route also needs sudo.",
-	explainapi.Conditional:   "The rule restricts parameters or wrapping, which Grove cannot check for an external path.",
-	explainapi.OtherSpelling: "Another rule refuses this path in another case, or with or without a final slash. External servers may not tell these apart.",
-}
 
 // tester is the data of tester.html.
 type tester struct {
@@ -56,9 +39,6 @@ func (t *tester) Capability() string { return cmp.Or(t.Values.Get("capability"),
 
 // Selected reports whether the checkbox of a policy is checked.
 func (t *tester) Selected(name string) bool { return slices.Contains(t.Values["policy"], name) }
-
-// Reason returns the cause of the decision as a sentence.
-func (t *tester) Reason() string { return reasons[t.Answer.Reason] }
 
 // showTester answers the question in the form or in the URL. A token is read only from the form.
 func showTester(c *page.Context) error {

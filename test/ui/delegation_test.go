@@ -1,0 +1,27 @@
+package ui
+
+import (
+	"net/url"
+	"testing"
+)
+
+func TestDelegationPages(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("PUT", "sys/policies/acl/shop", obj{"policy": `path "app/*" { capabilities = ["read"] }
+		path "auth/token/create" { capabilities = ["update"] }`})
+	s.api("PUT", "sys/policies/acl/no-payroll", obj{"policy": `path "app/payroll/*" { capabilities = ["deny"] }`})
+	owner := s.createChild(s.Root, obj{"policies": []string{"shop", "no-payroll"}})
+	agent := s.createChild(owner.id, obj{"policies": []string{"shop"}, "allow": []string{"read:app/*"}, "deny": []string{"app/<b>"}, "max_depth": 0})
+
+	root := s.signIn(s.Root)
+	limits := []string{"read:app/*", "app/&lt;b&gt;", "At most 0", "no-payroll"}
+	root.get("/ui/tokens/"+agent.accessor).want(200, limits...)
+	s.signIn(agent.id).get("/ui/tokens/self").want(200, limits...)
+	root.get("/ui/policy-tester?path=app/payroll/1&accessor="+agent.accessor).want(200, "Denied", "The ancestor "+owner.accessor, "no-payroll, line 1")
+
+	root.get("/ui/delegation").want(200, "Enforced.", "Has lost", agent.accessor, "app/payroll/*")
+	root.post("/ui/delegation", url.Values{"enforce": {"false"}}).want(200, "Not enforced.", "Would lose")
+	s.signIn(owner.id).post("/ui/delegation", url.Values{"enforce": {"true"}}).want(403)
+	root.post("/ui/delegation", url.Values{"enforce": {"true"}}).want(200, "Enforced.")
+}
