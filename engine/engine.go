@@ -186,7 +186,7 @@ type Login struct {
 	DisplayName string
 	Metadata    map[string]string
 	// Data is passed to Renew in token.Record.Login.Data. It is hidden from clients, but not
-	// encrypted.
+	// encrypted. A method with roles starts it with the role's name; see token.Login.Role.
 	Data string
 	// NotRenewable forbids renewal of the token.
 	NotRenewable bool

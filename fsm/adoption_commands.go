@@ -68,10 +68,9 @@ func (c *AdoptToken) apply(m *Machine, x *applyContext) Result {
 	if r, ok := c.check(m, &rec); !ok {
 		return r
 	}
-	m.tokens.releaseDeadHash(rec.Hash, rec.Accessor)
-	ref, err := m.tokens.forest.Insert(&rec, 0)
-	if err != nil {
-		return refuseBecause(Invalid, refusal.TokenNotCreated, err)
+	ref, r := m.insertToken(&rec, 0)
+	if r.Code != 0 {
+		return r
 	}
 	m.dedup.answers.Drop(rec.Hash) // records of an earlier token with this hash
 	m.adoptions.put(Adoption{rec.Accessor, rec.Deadline})

@@ -203,11 +203,11 @@ func (md *metadata) markLimit(revoked int) int {
 }
 
 // ReclaimPending reports whether the next log entry has clean-up work: dead tokens, their leases or
-// their idempotency records. Tokens whose deaths are not audited wait for PurgeDead and do not
-// count.
+// their idempotency records, or a recount for quotas. Tokens whose deaths are not audited wait for
+// PurgeDead and do not count.
 func (m *Machine) ReclaimPending() bool {
 	return m.tokens.forest.Pending() && !m.audit.defersPurge() || m.tokens.forest.PrefixRevocationPending() ||
-		m.tokens.forest.SetRevocations().Pending() || m.leases.table.Pending() || m.dedup.answers.Pending()
+		m.tokens.forest.SetRevocations().Pending() || m.leases.table.Pending() || m.dedup.answers.Pending() || m.leaseQuotas.Recounting()
 }
 
 // Tick advances the machine's time and reclaims dead tokens, as every entry does. A new leader

@@ -31,6 +31,7 @@ func (m *Machine) listAreas() []area {
 		&m.mfa,
 		&m.cubbyholes,
 		&m.leases,
+		&m.leaseQuotas,
 		&m.sessions,
 		&m.dedup,
 		&m.membership,

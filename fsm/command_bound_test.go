@@ -244,6 +244,12 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{KindRecordNotices, func(*largeState) Command { return &RecordNotices{Name: "n", Sent: []Expiry{{"a", 1}}} }},
 	{KindDeleteNotice, func(c *largeState) Command { return &DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
+	// The recount goes on during the following commands.
+	{KindPutLeaseQuota, func(c *largeState) Command { return c.leaseQuota("all", quota.Scope{}, 2*million, million) }},
+	{KindDeleteLeaseQuota, func(c *largeState) Command {
+		c.applyEntry(c.leaseQuota("few", quota.Scope{Mount: c.auth.Path}, 2*million, 0))
+		return &DeleteLeaseQuota{Caller: c.as(c.root), Name: "few"}
+	}},
 	{KindPutRateQuota, func(c *largeState) Command {
 		return &PutRateQuota{Caller: c.as(c.root), Quota: quota.Rate{Name: "q", Rate: "1", Interval: time.Second, GroupBy: quota.ByAddress, ID: 1}}
 	}},

@@ -138,6 +138,9 @@ const (
 	KindOffboard      Kind = 255
 	KindPruneEntities Kind = 256
 
+	KindPutLeaseQuota    Kind = 330
+	KindDeleteLeaseQuota Kind = 331
+
 	KindPutMFAMethod         Kind = 270
 	KindDeleteMFAMethod      Kind = 271
 	KindPutMFAEnforcement    Kind = 272
@@ -288,6 +291,9 @@ var commandTypes = map[Kind]func() Command{
 
 	KindOffboard:      func() Command { return new(Offboard) },
 	KindPruneEntities: func() Command { return new(PruneEntities) },
+
+	KindPutLeaseQuota:    func() Command { return new(PutLeaseQuota) },
+	KindDeleteLeaseQuota: func() Command { return new(DeleteLeaseQuota) },
 
 	KindPutMFAMethod:         func() Command { return new(PutMFAMethod) },
 	KindDeleteMFAMethod:      func() Command { return new(DeleteMFAMethod) },

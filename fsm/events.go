@@ -37,7 +37,7 @@ func EventTypes() []EventType {
 		EventBudgetExhausted, EventBudgetChanged,
 		EventLeaseIssued, EventLeaseRenewed, EventLeaseRevoking, EventLeaseFailed, EventLeaseParked, EventLeaseRevoked,
 		EventPolicyChanged, EventLeaderChanged,
-		EventQuotaChanged,
+		EventQuotaChanged, EventQuotaExceeded,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -23,10 +24,11 @@ type Leases struct {
 	meta   *metadata
 	tokens *Tokens
 	mounts *MountTable
+	quotas *LeaseQuotas
 }
 
 func (ls *Leases) init(m *Machine) {
-	*ls = Leases{meta: &m.meta, tokens: &m.tokens, mounts: &m.mounts}
+	*ls = Leases{meta: &m.meta, tokens: &m.tokens, mounts: &m.mounts, quotas: &m.leaseQuotas}
 	ls.table.OnChange = ls.addEvent
 }
 
@@ -68,6 +70,9 @@ func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *apply
 	}
 	if state == lease.Intended {
 		l.Until = x.at.Add(lease.IntentLife)
+	}
+	if r, ok := ls.quotas.admit(leasecount.OfLease(l.Path(), ls.tokens.forest.Token(x.caller).Login())); !ok {
+		return r
 	}
 	switch err := ls.table.Add(l); err {
 	case nil:

@@ -36,6 +36,7 @@ type Machine struct {
 	mfa          MFA
 	cubbyholes   CubbyholeStore
 	leases       Leases
+	leaseQuotas  LeaseQuotas
 	sessions     sessionTable
 	dedup        Deduplication
 	membership   Membership

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/budget"
@@ -95,13 +94,9 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 		parent = x.caller
 	}
 	rec.Created, rec.UsesLeft, rec.LeaseTTL, rec.Renewed, rec.Deadline = x.at, rec.NumUses, rec.TTL, 0, deadlineOf(&rec, x.at)
-	m.tokens.releaseDeadHash(rec.Hash, rec.Accessor)
-	ref, err := m.tokens.forest.Insert(&rec, parent)
-	switch {
-	case errors.Is(err, forest.ErrDuplicateHash):
-		return refuse(Invalid, refusal.DuplicateTokenID)
-	case err != nil:
-		return refuseBecause(Invalid, refusal.TokenNotCreated, err)
+	ref, r := m.insertToken(&rec, parent)
+	if r.Code != 0 {
+		return r
 	}
 	if m.dedup.answers.Len() > 0 {
 		m.dedup.answers.Drop(rec.Hash) // records of an earlier token with this hash

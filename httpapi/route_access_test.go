@@ -60,6 +60,12 @@ var accesses = []access{
 	{"DELETE auth/token/roles/role", ``, 403, 403, 204},
 	{"POST auth/token/tidy", ``, 403, 403, 202},
 
+	// Lease count quotas.
+	{"LIST sys/quotas/lease-count", ``, 403, 403, 404},
+	{"GET sys/quotas/lease-count/x", ``, 403, 403, 404},
+	{"POST sys/quotas/lease-count/x", `{}`, 403, 403, 400},
+	{"DELETE sys/quotas/lease-count/x", ``, 403, 403, 204},
+
 	// Owners of tokens.
 	{"GET identity/search/entity", ``, 403, 403, 200},
 	{"GET identity/search/group", ``, 403, 403, 200},

@@ -86,6 +86,7 @@ func New(cfg Config) (http.Handler, error) {
 		cluster.CollectMetrics(node, yield)
 		migration.CollectMetrics(node, yield)
 		ro.rates.CollectMetrics(yield)
+		quotaapi.CollectLeaseCountMetrics(node, yield)
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots

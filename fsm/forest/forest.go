@@ -41,6 +41,7 @@ type Forest struct {
 	onRemove   func(token.Hash) // may be nil
 
 	onBudget func(token.BudgetID, int) // may be nil
+	onActive func(Token, int)          // may be nil
 }
 
 // New returns a forest without tokens.
@@ -73,6 +74,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 		f.nodes.linkChild(parent, r)
 	}
 	f.owners.update(r, firstEntity(rec.Login))
+	f.notifyActive(r, 1)
 	return r, nil
 }
 
@@ -118,6 +120,7 @@ func (f *Forest) remove(r Ref) {
 		f.onRemove(f.nodes.detail(r).hash)
 	}
 	if n.state == Active {
+		f.notifyActive(r, -1)
 		f.deadlines.remove(r)
 	} else {
 		f.queue.remove(tokenItem(r))

@@ -23,6 +23,7 @@ func (f *Forest) RevokeOrphan(r Ref) {
 
 // mark gives the active token r another state.
 func (f *Forest) mark(r Ref, s State) {
+	f.notifyActive(r, -1)
 	f.deadlines.remove(r)
 	n := f.nodes.mutable(r)
 	n.state = s

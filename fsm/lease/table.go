@@ -22,6 +22,7 @@ type Table struct {
 	usage usage
 	// OnChange, if set, observes new rows and changes of their state, deadline and revocation.
 	OnChange Observer
+	watcher  Watcher // may be nil
 }
 
 // Observer receives a row before and after a change. old is nil for a new row, and l is nil for a
@@ -128,6 +129,7 @@ func (t *Table) Add(l Lease) error {
 	t.next.Seq++
 	l.Seq, l.Number = t.next.Seq, n
 	t.insertRow(&l)
+	t.notifyHeld(&l, 1)
 	t.OnChange.notify(nil, &l)
 	return nil
 }
@@ -160,6 +162,7 @@ func (t *Table) insertRow(l *Lease) {
 
 // removeRow deletes a row from all indexes, except the queue of its mount.
 func (t *Table) removeRow(l *Lease) {
+	t.notifyHeld(l, -1)
 	t.rows.remove(l.ID)
 	t.usage.count(l, -1)
 	if l.owned() {
@@ -241,4 +244,7 @@ func (t *Table) OwnerRemoved(h token.Hash) {
 	t.owners.remove(string(h[:]))
 	t.next.Place++
 	t.removedOwners.put(uintKey(t.next.Place), n)
+	if t.watcher != nil {
+		t.watcher.OwnerRemoved(n)
+	}
 }

@@ -291,6 +291,9 @@ const (
 	QuotaScopeTaken    Reason = 1352
 	TooManyQuotas      Reason = 1353
 	InvalidExemptPaths Reason = 1354
+
+	LeaseQuotaExceeded       Reason = 1375
+	EntityLeaseQuotaExceeded Reason = 1376
 )
 
 // Limits that tokens pass down.

@@ -282,6 +282,9 @@ var texts = map[Reason]string{
 	TooManyQuotas:      "there are %d quotas of this type: delete one first",
 	InvalidExemptPaths: "a list of exempt paths may have %d entries of 1 to %d bytes",
 
+	LeaseQuotaExceeded:       "request path %q: lease count quota exceeded: the quota %q has reached its limit of %d; revoke tokens or leases, or wait until some expire",
+	EntityLeaseQuotaExceeded: "request path %q: lease count quota exceeded: the quota %q has reached its limit of %d for the entity %s; revoke its tokens or leases, or wait until some expire",
+
 	OwnTreeUnsupported:  "revoking and locking one's own tokens needs cluster version %d: finish the upgrade of all servers first",
 	TooManyOwnTargets:   "one request revokes at most %d of your trees: narrow the filter, or revoke their parent",
 	TooManyHolderLocks:  "a holder may keep %d trees locked: lift a lock, or lock their parent instead",

@@ -24,6 +24,13 @@ type Login struct {
 // IsZero reports whether the token has neither a login nor an entity.
 func (l Login) IsZero() bool { return l == Login{} }
 
+// Role returns the role of the login, if its method has roles. Such a method starts Data with the
+// name of the role, and separates anything else with a space.
+func (l Login) Role() string {
+	role, _, _ := strings.Cut(l.Data, " ")
+	return role
+}
+
 // FromLogin reports whether a login has created the token.
 func (r *Record) FromLogin() bool { return r.Login.Mount != "" }
 

@@ -37,6 +37,9 @@ const (
 	MFALogins
 	RateQuotaRefusals
 	RateQuotaOverflows
+	LeaseQuotaCounter
+	LeaseQuotaMax
+	LeaseQuotaRefusals
 	RaftLeader
 	RaftTerm
 	RaftCommitIndex
@@ -311,6 +314,19 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_backup_schedule_age_seconds", Type: Gauge, Labels: []string{"schedule"},
 		Help:    "Time since the last verified snapshot of a schedule began.",
 		Details: "It is absent before the first one. Alert when it exceeds twice the interval.",
+	},
+	LeaseQuotaCounter: {
+		Name: "grove_lease_quota_counter", Type: Gauge, Labels: []string{"quota"},
+		Help: "Tokens and leases that count against a lease count quota.",
+	},
+	LeaseQuotaMax: {
+		Name: "grove_lease_quota_max", Type: Gauge, Labels: []string{"quota"},
+		Help: "The max_leases of a lease count quota.",
+	},
+	LeaseQuotaRefusals: {
+		Name: "grove_lease_quota_refusals_total", Type: Counter, Labels: []string{"quota"},
+		Help:    "Tokens and leases that a lease count quota has refused in the whole cluster.",
+		Details: "Every node counts the same refusals. It omits those that a node decides without a log entry: batch tokens, logins with MFA and wrapped reads.",
 	},
 	RateQuotaRefusals: {
 		Name: "grove_rate_quota_refusals_total", Type: Counter, Labels: []string{"quota"},

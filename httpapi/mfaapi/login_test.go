@@ -353,3 +353,17 @@ func TestDirectoryDecidesInBothPhases(t *testing.T) {
 	g.wait(period)
 	g.validate(second, g.code()).Refused(403, "has changed since the login began")
 }
+
+func TestFullQuotaUsesUpNoPasscode(t *testing.T) {
+	t.Parallel()
+	g := newGuarded(t)
+	first, second := g.begin(), g.begin()
+	g.Post(root, "sys/leases/revoke-prefix/auth/up", nil).Want(204)
+	g.Post(root, "sys/quotas/lease-count/q", obj{"path": "auth/up", "max_leases": 1}).Want(204)
+	g.wantToken(g.validate(first, g.code()))
+	g.wait(period)
+	g.Login("up", "pw").Refused(429, "lease count quota exceeded")
+	g.validate(second, g.code()).Refused(429, "lease count quota exceeded")
+	g.Post(root, "sys/quotas/lease-count/q", obj{"max_leases": 2}).Want(204)
+	g.wantToken(g.validate(second, g.code()))
+}

@@ -136,6 +136,10 @@ func (a *API) store(rq *request.Context, t *adoption.Token, hash token.Hash) (bo
 		a.count(resultRefused, r.Err())
 		return false, nil
 	}
+	if err == nil && r.Code == fsm.TooMany {
+		a.count(resultFailed, r.Err())
+		return false, r.Err() // the token is valid, and can be adopted when the quota has room
+	}
 	if err == nil {
 		err = errors.Join(r.Err(), rq.Node.Store.WaitIndex(rq.Ctx, r.Index))
 	}

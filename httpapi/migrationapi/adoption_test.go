@@ -67,6 +67,16 @@ func (p *pair) check() error {
 	return c.Check(p.Context())
 }
 
+func TestAdoptionWaitsForRoomInALeaseQuota(t *testing.T) {
+	p := newPair(t)
+	p.Post(root, "sys/quotas/lease-count/q", obj{"max_leases": 1}).Want(204)
+	first, second := p.oldToken(), p.oldToken()
+	p.Get(first, lookupSelf).Want(200)
+	p.Get(second, lookupSelf).Refused(429, "lease count quota exceeded")
+	p.Post(root, "sys/quotas/lease-count/q", obj{"max_leases": 2}).Want(204)
+	p.Get(second, lookupSelf).Want(200)
+}
+
 func TestTokenKeepsItsTerms(t *testing.T) {
 	p := newPair(t)
 	id := p.oldToken(obj{"meta": obj{"team": "a"}, "display_name": "ci", "explicit_max_ttl": "3h"})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -118,6 +119,11 @@ func abandonLease(rq *request.Context, id string) {
 // createResource replicates an intent, creates the external resource and commits the lease. Package
 // engine explains this order.
 func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) error {
+	if rq.Input.WrapTTL > 0 { // the wrapping token is stored only after the resource was made
+		if err := rq.CheckLeaseQuotas(leasecount.OfLease(rq.Path, rq.Caller.Login)); err != nil {
+			return err
+		}
+	}
 	r, err := rq.ProposeFirstStep(&fsm.BeginLease{Step: *transaction(rq), Draft: d})
 	if err != nil {
 		return err

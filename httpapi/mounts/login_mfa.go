@@ -67,6 +67,9 @@ func issueOrChallenge(rq *request.Context, l *engine.Login, claim *request.Entit
 	if err != nil {
 		return nil, err
 	}
+	if err := checkLoginQuotas(rq, l, claim); err != nil {
+		return nil, err
+	}
 	if err := commitFirstFactor(rq, l, claim); err != nil {
 		return nil, err
 	}
@@ -171,6 +174,9 @@ func (p *pendingLogin) complete(rq *request.Context, codes passcode.Codes) (*wir
 			return nil, err
 		}
 		if !verified {
+			if err := checkLoginQuotas(rq, &p.Login, claim); err != nil {
+				return nil, err
+			}
 			c, err := p.challenge(rq, claim)
 			if err == nil {
 				err = c.Verify(rq, codes)

@@ -135,6 +135,9 @@ func displayName(path, name string) string {
 // method's reads must then still be valid. The token is sealed first, so a sealing error leaves no
 // effect behind.
 func finishBatchLogin(rq *request.Context, l *engine.Login, claim *request.EntityClaim, rec *token.Record) (*wire.Response, error) {
+	if err := checkLoginQuotas(rq, l, claim); err != nil {
+		return nil, err
+	}
 	s := rq.Mount
 	var failed bool
 	var at revokedpath.Version

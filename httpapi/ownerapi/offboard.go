@@ -87,7 +87,7 @@ func offboard(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := rq.CheckWrapAfterEffect(); err != nil {
+	if err := rq.CheckWrapAfterRevocation(); err != nil {
 		return nil, err
 	}
 	return searchapi.Revoke(rq, scope, c)

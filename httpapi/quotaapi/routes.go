@@ -17,7 +17,7 @@ import (
 const basePath = "sys/quotas/"
 
 // Routes returns the routes below sys/quotas.
-func Routes() []request.Route { return slices.Concat(configRoutes(), rateRoutes()) }
+func Routes() []request.Route { return slices.Concat(configRoutes(), rateRoutes(), countRoutes()) }
 
 // propose replicates a change of quotas. It waits for the local replica, so that the change holds
 // for the client's next request to this node, even if that passes no read barrier.

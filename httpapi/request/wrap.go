@@ -2,6 +2,7 @@ package request
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -101,9 +102,14 @@ func (rq *Context) withPendingWrap(c fsm.Command) (fsm.Command, *wrappedResponse
 	return &p.command, p, p.command.Around(c)
 }
 
-// CheckWrapCapacity refuses wrapping if cubbyhole storage or the memory budget is full. A write that
-// stores its wrapped response atomically can skip this call, because apply checks before the effect.
+// CheckWrapCapacity refuses wrapping if cubbyhole storage, the memory budget or a lease count quota is
+// full. A write that stores its wrapped response atomically can skip this call, because apply checks
+// before the effect.
 func (rq *Context) CheckWrapCapacity() error {
+	return cmp.Or(rq.checkWrapStorage(), rq.CheckLeaseQuotas())
+}
+
+func (rq *Context) checkWrapStorage() error {
 	if rq.Input.WrapTTL == 0 {
 		return nil
 	}
@@ -162,10 +168,15 @@ func (rq *Context) wrapFailure(err error) error {
 // refuses wrapping if storage is full, or together with an Idempotency-Key: a retry could not tell
 // whether the response was already wrapped.
 func (rq *Context) CheckWrapAfterEffect() error {
+	return cmp.Or(rq.CheckWrapAfterRevocation(), rq.CheckLeaseQuotas())
+}
+
+// CheckWrapAfterRevocation is CheckWrapAfterEffect without quotas, which never block a revocation.
+func (rq *Context) CheckWrapAfterRevocation() error {
 	if rq.Input.WrapTTL > 0 && rq.Idempotency != nil {
 		return errWrapWithKey
 	}
-	return rq.CheckWrapCapacity()
+	return rq.checkWrapStorage()
 }
 
 // CubbyholeBox returns the cipher for the cubbyhole of a token.

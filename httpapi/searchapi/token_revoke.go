@@ -45,7 +45,7 @@ func revokeByFilter(rq *request.Context) (*wire.Response, error) {
 	if err := requireFilterVersion(rq, "a revocation by filter"); err != nil {
 		return nil, err
 	}
-	if err := rq.CheckWrapAfterEffect(); err != nil {
+	if err := rq.CheckWrapAfterRevocation(); err != nil {
 		return nil, err
 	}
 	if err := checkRootIsMeant(rq, scope); err != nil {

@@ -2,6 +2,7 @@ package tokenapi
 
 import (
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -65,6 +66,9 @@ func (d *tokenDraft) issueBatch() (*wire.Response, error) {
 	rq, rec := d.rq, &d.rec
 	if !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale
+	}
+	if err := rq.CheckLeaseQuotas(leasecount.OfToken(rec.Path, rec.Role, rec.Login)); err != nil {
+		return nil, err
 	}
 	rq.CapBatchTTL(rec)
 	rec.Renewable, rec.Created, rec.ExplicitMax, rec.Period = false, rq.State.Now, 0, 0

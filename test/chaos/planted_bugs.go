@@ -57,6 +57,9 @@ var bugs = []bug{
 	{"prefix-below", "revoke-prefix misses the tokens at the prefix itself", []string{"P3", "P4"}, []edit{
 		{"fsm/token_revoke.go", "\tm.leases.revokeBelow(path, false)\n\treturn Result{Count: m.revokeTokensBelow(path)}", "\treturn Result{Count: m.tokens.forest.RevokePrefix(path + \"/\")}"},
 	}},
+	{"quota-ignores-existing", "a new lease count quota does not count the tokens that exist", []string{"P15"}, []edit{
+		{"fsm/lease_quota_counts.go", "\tc.visit(r, recountTokenStep, recountLeaseStep)\n", ""},
+	}},
 	{"filter-only-counts", "a revocation by filter reports its matches and leaves them alive", []string{"P3", "P4"}, []edit{
 		{"fsm/revoke_by_filter.go", "\tm.tokens.forest.SetRevocations().Add(revoked)\n", ""},
 	}},

@@ -53,6 +53,7 @@ func (r *run) compareState() error {
 		r.model.rates.compare(r.machine),
 		r.model.compareSecrets(r.machine),
 		r.model.leases.compare(r.machine, r.model.at),
+		r.model.compareLeaseQuotas(r.machine),
 		r.model.identities.compare(r.machine.Identities()),
 		r.model.compareRefusals(r.machine),
 		r.model.compareMFA(r.machine.MFA()),

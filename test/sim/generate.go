@@ -140,6 +140,9 @@ func (g *generator) plain() fsm.Command {
 	if g.r.IntN(100) == 0 || g.raised && g.r.IntN(8) == 0 {
 		return g.delegationCommand()
 	}
+	if g.r.IntN(300) == 0 || g.raised && g.r.IntN(30) == 0 {
+		return g.leaseQuotaCommand()
+	}
 	switch n := g.r.IntN(108); {
 	case n < 4:
 		return g.wrapCommand()

@@ -60,7 +60,7 @@ func (m *model) stepOnce(o *fsm.Once) outcome {
 		return outcome{stale: true, uses: -1}
 	}
 	a := m.step(c)
-	if a.stale {
+	if a.stale || a.code == fsm.TooMany {
 		return a
 	}
 	k := &idempotentRequest{caller: n, key: o.Key, request: o.Request, at: m.at, final: !n.alive(m.at) && !n.usedUp}

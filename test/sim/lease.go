@@ -256,7 +256,11 @@ func (l *modelLease) unpark() {
 
 func (m *model) addLease(step *fsm.Transact, d *fsm.LeaseDraft, caller *modelToken, state lease.State) fsm.Code {
 	switch {
-	case caller == nil, d.TTL <= 0 || d.MaxTTL < d.TTL, caller.rec.NumUses > 0 && caller.rec.UsesLeft == 0, slices.ContainsFunc(step.Writes, badWrite), m.leases.find(d.ID) != nil:
+	case caller == nil, d.TTL <= 0 || d.MaxTTL < d.TTL, caller.rec.NumUses > 0 && caller.rec.UsesLeft == 0, slices.ContainsFunc(step.Writes, badWrite):
+		return fsm.Invalid
+	case m.quotaRefuses(countedLease(d.ID, caller)):
+		return fsm.TooMany
+	case m.leases.find(d.ID) != nil:
 		return fsm.Invalid
 	}
 	if code, _ := m.transact(step); code != 0 {

@@ -21,6 +21,7 @@ type model struct {
 	audits     auditModel
 	mounts     mountModel
 	leases     leaseModel
+	quotas     leaseQuotaModel
 	batches    batchModel
 	filters    filterModel
 	identities identityModel
@@ -95,6 +96,9 @@ func (m *model) stepPlain(c fsm.Command) outcome {
 		a.uses, n.chargedDeadline = int(n.rec.UsesLeft), n.rec.Deadline
 	}
 	a.code, a.record = m.apply(c, n)
+	if a.code == fsm.TooMany && a.uses >= 0 {
+		n.rec.UsesLeft, a.uses = n.rec.UsesLeft+1, -1
+	}
 	if a.uses == 0 {
 		n.usedUp = n.alive(m.at)
 		n.revoked = true
@@ -216,6 +220,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.applySecrets(c), nil
 	case *fsm.PutRateQuota, *fsm.DeleteRateQuota:
 		return m.applyRateQuota(c), nil
+	case *fsm.PutLeaseQuota, *fsm.DeleteLeaseQuota:
+		return m.applyLeaseQuota(c), nil
 	case *fsm.RecordLoginFailure, *fsm.UnlockUser:
 		return m.mounts.applyLockout(c, m.at), nil
 	case *fsm.RevokeByFilter, *fsm.PutLock, *fsm.DeleteLock, *fsm.RecordUses, *fsm.PutNotice, *fsm.RecordNotices, *fsm.DeleteNotice:
@@ -258,6 +264,8 @@ func (m *model) preconditionsHold(c fsm.Command) bool {
 		return !m.identities.conflicts(c)
 	case *fsm.PutMFAMethod, *fsm.PutMFAEnforcement, *fsm.AddMFASecret, *fsm.VerifyMFA:
 		return !m.mfaConflicts(c)
+	case *fsm.PutLeaseQuota:
+		return (m.quotas.find(c.Name) != nil) == c.Update
 	case *fsm.AddKey:
 		return int(c.Key.Term) == len(m.batches.keys)+1
 	case *fsm.RotateSealKey:

@@ -196,6 +196,7 @@ func (m *model) applyMount(c fsm.Command) fsm.Code {
 			m.leases.revokeBelow(c.Path, false)
 			m.mounts.remove(c.Path)
 			m.rates.moveMount(c.Path, "")
+			m.quotas.moveMount(c.Path, "")
 			m.revokeTokensBelow(c.Path)
 			m.config.markChanged("mount " + c.Path)
 			m.identities.deleteGroupAliases(func(g *modelGroup) bool { return g.aliasMount == "auth_"+uuid })
@@ -210,6 +211,7 @@ func (m *model) applyMount(c fsm.Command) fsm.Code {
 		delete(m.mounts.uuid, c.From)
 		m.mounts.uuid[c.To] = uuid
 		m.rates.moveMount(c.From, c.To)
+		m.quotas.moveMount(c.From, c.To)
 		m.revokeTokensBelow(c.From)
 		m.config.markChanged("mount " + c.From)
 		m.config.markChanged("mount " + c.To)

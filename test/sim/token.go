@@ -60,6 +60,9 @@ func (m *model) create(c *fsm.CreateToken, caller *modelToken) (fsm.Code, *token
 	if caller != nil && !mayCreateChild(caller, c) {
 		return fsm.Invalid, nil
 	}
+	if m.quotaRefusesToken(&c.Token) {
+		return fsm.TooMany, nil
+	}
 	if old := m.tokens[c.Token.Hash]; old != nil && old.alive(m.at) {
 		return fsm.Invalid, nil
 	}

@@ -67,6 +67,9 @@ func (m *model) wrap(w *fsm.Wrap) outcome {
 		},
 		cubbyhole: map[string]string{fsm.WrappedResponseKey: string(w.Content)},
 	}
+	if m.quotaRefusesToken(&n.rec) {
+		return outcome{code: fsm.TooMany, uses: -1}
+	}
 	m.add(n)
 	a := outcome{uses: -1}
 	if w.Inner != 0 {

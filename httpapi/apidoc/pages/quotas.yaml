@@ -18,6 +18,20 @@ objects:
       group_by: (string) Which requests count together.
       secondary_rate: (number) The rate of the requests without a holder; 0 for `ip` and `none`.
       meta_key: (string; optional) The metadata key of `meta_then_ip` and `meta_then_none`.
+  - name: lease_quota
+    summary: A lease count quota.
+    fields:
+      type: (string) Always `lease-count`.
+      name: (string) The name of the quota.
+      path: (string) The path. A whole mount ends with a slash, and a global quota has an empty text.
+      role: (string) The role of a login method, or an empty text.
+      inheritable: (boolean) True for a global quota.
+      max_leases: (integer) The limit of all tokens and leases together; 0 for none.
+      counter: (integer) The tokens and leases that count against `max_leases`. Without that limit, it is
+        the sum over all entities.
+      max_leases_per_entity: (integer; optional) The limit for each entity.
+      counting: (boolean; optional) True while a limit is not in force yet, because the existing tokens and
+        leases are being counted.
 routes:
   - route: POST sys/quotas/rate-limit/{name}
     summary: Creates or changes a rate limit quota.
@@ -63,6 +77,46 @@ routes:
     summary: Deletes a rate limit quota.
     parameters:
       name: (example shop) The name of the quota.
+
+  - route: POST sys/quotas/lease-count/{name}
+    summary: Creates or changes a lease count quota.
+    description: A write with `path` replaces both limits, and a write without `path` changes only the
+      parameters that it names. The response waits up to ten seconds until the existing tokens and
+      leases are counted, and has a warning if that takes longer.
+    parameters:
+      name: (example tokens) The name of the quota.
+      type: (compat) Has no effect.
+      path: A mount, or a path below one at which tokens or leases are made. A final `*` makes it a
+        prefix. A new quota without a path is global.
+      role: Limits only the tokens of logins with this role at the login method in `path`. AppRole, JWT,
+        OIDC, Kubernetes and certificates have roles.
+      inheritable: (compat) Must be true for a global quota, and false for any other.
+      max_leases: The limit of all service tokens and leases together. A quota needs this limit, the
+        next one, or both.
+      max_leases_per_entity: The limit of the service tokens and leases of each entity.
+    errors:
+      400: No mount serves the path, or another quota has the same path and role.
+    example: {path: auth/token, max_leases: 10000, max_leases_per_entity: 100}
+
+  - route: GET sys/quotas/lease-count/{name}
+    summary: Describes a lease count quota and its counter.
+    parameters:
+      name: (example tokens) The name of the quota.
+      entity_id: Asks for the count of one entity. The quota must have `max_leases_per_entity`.
+    data:
+      +: lease_quota
+      entity_counter: (integer; optional) The tokens and leases of the entity in `entity_id`.
+
+  - route: LIST sys/quotas/lease-count
+    summary: Lists the lease count quotas.
+    data:
+      keys: (list of string) The names.
+      key_info: (map of lease_quota) The quotas that the caller may read, by name.
+
+  - route: DELETE sys/quotas/lease-count/{name}
+    summary: Deletes a lease count quota.
+    parameters:
+      name: (example tokens) The name of the quota.
 
   - route: POST sys/quotas/config
     summary: Changes the settings of all rate limit quotas.

@@ -15,6 +15,7 @@
 //	P9   a token was served after its deadline plus the clock tolerance
 //	P10  a healthy node answered with an error
 //	P12  a token budget admitted more than its limit, or refused a request that it could pay for
+//	P15  a lease count quota was exceeded, or refused a login while it had room
 //
 // Further promises have names:
 //

@@ -12,6 +12,9 @@ const (
 	caseSimultaneousLogin  Case = "entity: logins that overlapped the first login of their person"
 	caseDisabled           Case = "disabled: requests of a person whose entity was certainly disabled"
 	caseEnabled            Case = "disabled: requests of a person whose entity was certainly enabled"
+	caseQuotaFull          Case = "quota: logins while a lease count quota was certainly full"
+	caseQuotaRoom          Case = "quota: logins while it certainly had room"
+	caseQuotaFreed         Case = "quota:   of them, only because of a revocation"
 	caseStaleOverdue       Case = "stale: reads of a token that was dead for longer than max_stale_age"
 	caseStaleAfterFault    Case = "stale:   of them, at a node that a fault had hit"
 	caseStaleUnderLock     Case = "stale: reads of a token that was locked for longer than max_stale_age"
@@ -45,6 +48,7 @@ const (
 var cases = []Case{
 	caseUnderLock, caseUnderTreeLock, caseAfterUnlock,
 	caseSimultaneousLogin, caseDisabled, caseEnabled,
+	caseQuotaFull, caseQuotaRoom, caseQuotaFreed,
 	caseStaleOverdue, caseStaleAfterFault, caseStaleUnderLock, caseStaleAllowed,
 	caseCharged, caseFreeRepeat, caseRepeatAfterFailure, caseRepeatOfLastUse, caseRepeatRevoked,
 	caseBudgetLeft, caseBudgetEmpty, caseBudgetRace,

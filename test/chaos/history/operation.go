@@ -79,6 +79,17 @@ const (
 	SpendBudget Kind = 27
 	// ManageBudget creates the first token of the budget, or cleans up after all other operations.
 	ManageBudget Kind = 28
+
+	// The following kinds concern the lease count quota Request.ID, and have no Token.
+
+	// PutQuota creates the quota with the limit Request.Uses.
+	PutQuota Kind = 29
+	// QuotaLogin asks for a token that counts against the quota.
+	QuotaLogin Kind = 30
+	// QuotaRevoke revokes one of these tokens, each at most once.
+	QuotaRevoke Kind = 31
+	// ManageQuota creates the role before all other operations, or cleans up after them.
+	ManageQuota Kind = 32
 )
 
 // IsOfPerson reports whether operations of kind k concern a person.
@@ -93,6 +104,7 @@ var kinds = []string{
 	"write-secret", "read-secret", "list-secrets", "move-folder", "copy-folder", "delete-folder",
 	"login", "entity-use", "stale-entity-use", "disable-entity", "enable-entity", "manage-person",
 	"spend-budget", "manage-budget",
+	"put-quota", "quota-login", "quota-revoke", "manage-quota",
 }
 
 // Scope selects the tokens that a lock covers, relative to one token.

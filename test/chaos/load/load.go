@@ -68,6 +68,7 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 		{method: "POST", path: secretMount + "/config", body: map[string]any{"max_versions": groupRequests}},
 	}
 	requests = append(requests, personSetup(l.keyPrefix)...)
+	requests = append(requests, quotaSetup(l.keyPrefix))
 	for i := range paths {
 		requests = append(requests, request{method: "POST", path: "auth/token/roles/" + role(i), body: map[string]any{"allowed_policies": "chaos", "renewable": true}})
 	}
@@ -140,6 +141,7 @@ func (l *Load) Run(ctx context.Context) {
 		start((*client).changeSecrets)
 	}
 	start((*client).managePersons)
+	start((*client).fillQuotas)
 	if l.cfg.RestoreInterval > 0 {
 		start((*client).restoreBackups)
 	}

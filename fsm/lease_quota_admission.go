@@ -1,0 +1,104 @@
+package fsm
+
+import (
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/quota"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// EventQuotaExceeded reports that a lease count quota has refused a token or a lease.
+const EventQuotaExceeded EventType = "quota.exceeded"
+
+// QuotaExcess describes a limit that has no room for a new token or lease.
+type QuotaExcess struct {
+	Quota  string
+	Limit  int
+	Path   string      // of the request
+	Entity identity.ID // zero unless the limit is that for each entity
+}
+
+func (e *QuotaExcess) refusal() *refusal.Refusal {
+	if e.Entity.IsZero() {
+		return refusal.New(refusal.LeaseQuotaExceeded, e.Path, e.Quota, e.Limit)
+	}
+	return refusal.New(refusal.EntityLeaseQuotaExceeded, e.Path, e.Quota, e.Limit, e.Entity)
+}
+
+// Err returns the error with which Apply refuses the token or lease.
+func (e *QuotaExcess) Err() error { return &Error{Code: TooMany, Message: e.refusal().Error()} }
+
+// Enforced reports whether any limit is in force.
+func (qs *LeaseQuotas) Enforced() bool { return qs.counts.enforced != nil }
+
+// Excess returns the first limit that would refuse one of the subjects if they were added in this
+// order, or nil.
+func (qs *LeaseQuotas) Excess(subjects ...leasecount.Subject) *QuotaExcess {
+	if !qs.Enforced() {
+		return nil
+	}
+	for i, s := range subjects {
+		for kind, c := range qs.counts.enforced.Match(s) {
+			if c == nil {
+				continue
+			}
+			needed := 1
+			for _, earlier := range subjects[:i] {
+				if qs.counts.enforced.Match(earlier)[kind] == c && (!c.Key.PerEntity || earlier.Entity == s.Entity) {
+					needed++
+				}
+			}
+			if e := qs.excessOf(c, s, needed); e != nil {
+				return e
+			}
+		}
+	}
+	return nil
+}
+
+// excessOf returns nil if a counter has the needed room. The limit of a quota that was deleted or
+// moved is zero during the recount, and refuses nothing.
+func (qs *LeaseQuotas) excessOf(c *leasecount.Counter, s leasecount.Subject, needed int) *QuotaExcess {
+	q := qs.byScope[c.Key.Scope]
+	switch {
+	case !c.Key.PerEntity && q.Max > 0 && c.Total() > q.Max-needed:
+		return &QuotaExcess{Quota: q.Name, Limit: q.Max, Path: s.Path}
+	case c.Key.PerEntity && q.MaxPerEntity > 0 && qs.countOfEntity(c, s.Entity) > q.MaxPerEntity-needed:
+		return &QuotaExcess{Quota: q.Name, Limit: q.MaxPerEntity, Path: s.Path, Entity: s.Entity}
+	}
+	return nil
+}
+
+// countOfEntity includes the entities that were merged with id. Their tokens keep their IDs.
+func (qs *LeaseQuotas) countOfEntity(c *leasecount.Counter, id identity.ID) int {
+	e, ok := qs.identities.store.OfToken(id.String())
+	if !ok {
+		return c.OfEntity(id) // of a first login
+	}
+	n := c.OfEntity(e.ID)
+	for former := range e.Merged.All {
+		n += c.OfEntity(former)
+	}
+	return n
+}
+
+// admitToken returns a refusal and false if a quota has no room for rec.
+func (qs *LeaseQuotas) admitToken(rec *token.Record) (Result, bool) {
+	if !qs.Enforced() || rec.HasPolicy(policy.Root) {
+		return Result{}, true
+	}
+	return qs.admit(leasecount.OfToken(rec.Path, rec.Role, rec.Login))
+}
+
+// admit returns a refusal and false if a quota has no room for s.
+func (qs *LeaseQuotas) admit(s leasecount.Subject) (Result, bool) {
+	e := qs.Excess(s)
+	if e == nil {
+		return Result{}, true
+	}
+	qs.violations[e.Quota]++
+	qs.meta.events.add(Event{Type: EventQuotaExceeded, Detail: &EventDetail{Quota: quota.LeaseCount + "/" + e.Quota, Count: uint64(e.Limit)}})
+	return Result{Code: TooMany, Refusal: e.refusal()}, false
+}
