@@ -65,7 +65,7 @@ func (c *cluster) fillLeaseQuota(parent string, at int, admitted *atomic.Int64) 
 		case err == nil && a.Status == 200:
 			admitted.Add(1)
 			n++
-		case err == nil && a.Status == 429 && strings.Contains(string(a.Raw), "lease count quota exceeded"):
+		case err == nil && a.Status == 429 && strings.Contains(a.Raw, "lease count quota exceeded"):
 			return
 		case err == nil && a.Status < 500 || time.Now().After(deadline):
 			c.t.Errorf("got %v %d %s, want a token or the refusal of the quota", err, a.Status, a.Raw)
