@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
@@ -95,6 +96,9 @@ func chargeIfUncharged(rq *request.Context, err error) error {
 	}
 	if err != nil && apierror.From(err).Status >= http.StatusInternalServerError {
 		return err
+	}
+	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.TooMany {
+		return err // the refusal of a quota is free, as it is in Apply
 	}
 	if err != nil && rq.State.BarrierPassed && rq.Auth.Status.Budgets.Short(1) != nil {
 		return err // an empty budget cannot pay for the refusal

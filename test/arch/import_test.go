@@ -223,6 +223,8 @@ func mayImport(from, to string) bool {
 	switch {
 	case from == "fsm/role" && to == "fsm/budget": // a role holds the limits of its tokens' budgets
 		return true
+	case from == "fsm/leasecount" && (to == "fsm/quota" || to == "fsm/identity"): // it counts by scope and by entity ID
+		return true
 	case a == "fsm/*":
 		return to == tokenTypes || to == orderedMap || to == footprints || to == refusals || to == tokenFilter
 	case a == b:

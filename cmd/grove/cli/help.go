@@ -177,11 +177,15 @@ var examples = map[string]string{
 
 	"path-help": "grove path-help auth/token/create",
 
-	"quota config":            "grove quota config enable_rate_limit_response_headers=true",
-	"quota rate-limit delete": "grove quota rate-limit delete shop",
-	"quota rate-limit list":   "grove quota rate-limit list",
-	"quota rate-limit read":   "grove quota rate-limit read shop",
-	"quota rate-limit write":  "grove quota rate-limit write shop path='app/shop/*' rate=600 interval=1m group_by=token_then_ip",
+	"quota config":             "grove quota config enable_rate_limit_response_headers=true",
+	"quota lease-count delete": "grove quota lease-count delete web",
+	"quota lease-count list":   "grove quota lease-count list",
+	"quota lease-count read":   "grove quota lease-count read web",
+	"quota lease-count write":  "grove quota lease-count write web path=auth/approle role=web max_leases=1000",
+	"quota rate-limit delete":  "grove quota rate-limit delete shop",
+	"quota rate-limit list":    "grove quota rate-limit list",
+	"quota rate-limit read":    "grove quota rate-limit read shop",
+	"quota rate-limit write":   "grove quota rate-limit write shop path='app/shop/*' rate=600 interval=1m group_by=token_then_ip",
 
 	"policy delete": "grove policy delete ci",
 	"policy fmt":    "grove policy fmt ci.hcl",

@@ -24,6 +24,7 @@ type quotaType struct {
 func quotaTypes() []quotaType {
 	return []quotaType{
 		rateLimitQuotas(),
+		leaseCountQuotas(),
 	}
 }
 

@@ -323,7 +323,7 @@ objects:
       type: (string) One of `token.created`, `token.renewed`, `token.used_up`, `token.revoked`,
         `token.expired`, `token.locked`, `token.unlocked`, `lease.issued`, `lease.renewed`,
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `policy.changed`,
-        `budget.exhausted`, `budget.changed`, `quota.changed` and `leader.changed`.
+        `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded` and `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`. It has
         `narrowed` if a creator has given it inline rules, addresses or a depth.
@@ -343,6 +343,7 @@ objects:
       lease_id: (string; optional) The ID of the lease.
       policy: (string; optional) The name of the policy.
       quota: (string; optional) The path of the quota below `sys/quotas/`. The `cause` of a change is
-        `written`, `deleted`, or `mount` if its mount was moved or disabled.
+        `written`, `deleted`, or `mount` if its mount was moved or disabled. `quota.exceeded` has the
+        limit in `count`.
       leader: (string; optional) The ID of the new leader.
       term: (integer; optional) The Raft term of the new leader.

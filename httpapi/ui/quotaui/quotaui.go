@@ -41,6 +41,7 @@ type column struct {
 
 var types = []*quotaType{
 	rateLimits,
+	leaseCounts,
 }
 
 // Family returns the pages of this package.
