@@ -147,6 +147,19 @@ func TestLeaseQuotaForEachEntity(t *testing.T) {
 	}
 }
 
+func TestOrphansAndExplanationsKnowTheLimitOfAnEntity(t *testing.T) {
+	s := newCountServer(t)
+	s.Put(rootID, "sys/policies/acl/maker", obj{"policy": `path "auth/token/*" { capabilities = ["update"] }`}).Want(204)
+	s.CreateBob("up", obj{"token_policies": "maker"})
+	putCount(s, obj{"max_leases_per_entity": 2})
+	bob := s.Login("up", "pw").Want(200).Text("auth.client_token")
+	question := obj{"token": bob, "capability": "update", "path": "auth/token/create"}
+	s.Post(rootID, "sys/grove/explain", question).Want(200).Is("data.allowed", true)
+	s.Post(bob, "auth/token/create-orphan", nil).Want(200)
+	s.Post(bob, "auth/token/create-orphan", nil).Refused(429, countExceeded)
+	s.Post(rootID, "sys/grove/explain", question).Want(200).Is("data.allowed", false).Is("data.reason", "lease_count_quota").Is("data.refused_by.name", "q")
+}
+
 func TestFullQuotaHidesTheGuessesOfALockedOutUser(t *testing.T) {
 	s := newCountServer(t)
 	s.CreateBob("up")
@@ -164,6 +177,7 @@ func TestFullQuotaHidesTheGuessesOfALockedOutUser(t *testing.T) {
 func TestAuditRecordNamesTheLeaseQuota(t *testing.T) {
 	s := apitest.NewAuditedServer(t)
 	s.RaiseClusterVersion()
+	s.Enable("file", s.File)
 	s.Token(obj{"policies": []string{"default"}})
 	putCount(s.Server, obj{"max_leases": 1})
 	s.Post(rootID, "auth/token/create", obj{"policies": []string{"default"}}).Want(429)

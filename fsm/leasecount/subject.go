@@ -22,12 +22,20 @@ func OfToken(path, role string, login token.Login) Subject {
 	if role != "" && strings.HasPrefix(path, rolePath) {
 		path = rolePath + role // without the path_suffix of the role
 	}
-	entity, _ := identity.ParseID(login.Entity)
-	return Subject{path, login.Role(), entity}
+	return Subject{path, login.Role(), ownerOf(login)}
 }
 
 // OfLease returns the subject of a lease, which has the entity of the token that owns it.
 func OfLease(path string, owner token.Login) Subject {
-	entity, _ := identity.ParseID(owner.Entity)
-	return Subject{Path: path, Entity: entity}
+	return Subject{Path: path, Entity: ownerOf(owner)}
+}
+
+// ownerOf returns the entity of a token. An orphan without one belongs to the entity of its creator,
+// which could otherwise escape its limit.
+func ownerOf(l token.Login) (id identity.ID) {
+	for entity := range l.Entities {
+		id, _ = identity.ParseID(entity)
+		break
+	}
+	return id
 }

@@ -39,6 +39,7 @@ var obstacles = []func(*question) *Refusal{
 	inlineRuleObstacle,
 	ancestorObstacle,
 	depthObstacle,
+	leaseQuotaObstacle,
 }
 
 // firstObstacle returns the first refusal of obstacles, or nil.

@@ -31,7 +31,7 @@ type counted struct {
 }
 
 func countedToken(rec *token.Record) counted {
-	c := counted{path: rec.Path, role: rec.Login.Data, entity: rec.Login.Entity}
+	c := counted{path: rec.Path, role: rec.Login.Data, entity: ownerOf(rec)}
 	if rec.Role != "" && strings.HasPrefix(c.path, "auth/token/create/") {
 		c.path = "auth/token/create/" + rec.Role
 	}
@@ -39,7 +39,13 @@ func countedToken(rec *token.Record) counted {
 }
 
 func countedLease(id string, owner *modelToken) counted {
-	return counted{path: path.Dir(id), entity: owner.rec.Login.Entity}
+	return counted{path: path.Dir(id), entity: ownerOf(&owner.rec)}
+}
+
+// ownerOf returns the entity of a token, or else that of its creator.
+func ownerOf(rec *token.Record) string {
+	entity, _, _ := strings.Cut(strings.TrimSpace(rec.Login.Entity+" "+rec.Login.Creators), " ")
+	return entity
 }
 
 var quotaScopes = []quota.Scope{
