@@ -151,6 +151,9 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 	if m.ceilingsChanged(m.tokens.forest.Token(ref).Limits(), login, caller.Epoch) && !traitsOf(c).anyEpoch {
 		return nil, &Result{Stale: true}
 	}
+	if caller.Epoch != m.rules.epoch && m.tokens.rotations.changedSince(caller.Token, caller.Epoch) && !traitsOf(c).anyEpoch {
+		return nil, &Result{Stale: true} // the caller's key may have ended
+	}
 	if m.readsChanged(c) || isSuspended(c, m.tokens.locksOf(ref, m.meta.at), m.identities.standing(login)) {
 		return nil, &Result{Stale: true}
 	}

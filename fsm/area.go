@@ -19,6 +19,7 @@ func (m *Machine) listAreas() []area {
 		&m.tokens.receipts,
 		&m.tokens.recent,
 		&m.tokens.budgets,
+		&m.tokens.rotations,
 		&m.adoptions,
 		new(Notices),
 		&m.rules,

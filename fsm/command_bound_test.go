@@ -131,6 +131,8 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindAnnounceMember, func(*largeState) Command { return &AnnounceMember{Member: Member{ID: "n1"}} }},
 	{KindAdmitNode, func(*largeState) Command { return &AdmitNode{Incarnation{"n1", "b"}} }},
 	{KindCreateToken, func(c *largeState) Command { return c.createCommand(c.root, nil) }},
+	{KindRotateToken, func(c *largeState) Command { return c.rotation(nthHash(7), nthHash(3*million)) }},
+	{KindRevokeKey, func(c *largeState) Command { return &RevokeKey{Caller: c.as(c.root), Key: nthHash(7)} }},
 	{KindPutEntity, func(c *largeState) Command { return c.putManyEntities() }},
 	{KindPutGroup, func(c *largeState) Command {
 		return &PutGroup{Caller: c.as(c.root), Change: identity.GroupChange{ID: nthID(-1), Create: true, Members: new(firstIDs(identity.MaxMembers))}}

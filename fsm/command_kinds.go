@@ -122,6 +122,9 @@ const (
 	KindCopySecrets          Kind = 206
 	KindReplaceUnusedMount   Kind = 207
 
+	KindRotateToken Kind = 340
+	KindRevokeKey   Kind = 341
+
 	KindPutEntity         Kind = 230
 	KindDeleteEntities    Kind = 231
 	KindMergeEntities     Kind = 232
@@ -275,6 +278,9 @@ var commandTypes = map[Kind]func() Command{
 	KindDeleteSecrets:        func() Command { return new(DeleteSecrets) },
 	KindCopySecrets:          func() Command { return new(CopySecrets) },
 	KindReplaceUnusedMount:   func() Command { return new(ReplaceUnusedMount) },
+
+	KindRotateToken: func() Command { return new(RotateToken) },
+	KindRevokeKey:   func() Command { return new(RevokeKey) },
 
 	KindPutEntity:         func() Command { return new(PutEntity) },
 	KindDeleteEntities:    func() Command { return new(DeleteEntities) },

@@ -35,6 +35,7 @@ func EventTypes() []EventType {
 	return []EventType{
 		EventTokenCreated, EventTokenRenewed, EventTokenUsedUp, EventTokenRevoked, EventTokenExpired, EventTokenLocked, EventTokenUnlocked,
 		EventBudgetExhausted, EventBudgetChanged,
+		EventTokenRotated, EventKeyRevoked,
 		EventLeaseIssued, EventLeaseRenewed, EventLeaseRevoking, EventLeaseFailed, EventLeaseParked, EventLeaseRevoked,
 		EventPolicyChanged, EventLeaderChanged,
 		EventQuotaChanged, EventQuotaExceeded,

@@ -87,6 +87,9 @@ func (c *PutRole) apply(m *Machine, _ *applyContext) Result {
 	if r, ok := m.tokens.budgets.checkLimits(c.Role.Budget); !ok {
 		return r
 	}
+	if r, ok := m.meta.checkKeyFields(&c.Role); !ok {
+		return r
+	}
 	putCounted(&m.rules.roles, c.Role.Name, c.Role, roleFootprint)
 	return m.rules.bumpEpoch(roleKey(c.Role.Name))
 }

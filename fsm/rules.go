@@ -33,6 +33,9 @@ func (r *Rules) Role(name string) (role.Role, bool) { return r.roles.Get(name) }
 // RoleNames returns the names of all token roles, sorted.
 func (r *Rules) RoleNames() []string { return r.roles.Keys() }
 
+// RoleTable returns an immutable copy of the token roles.
+func (r *Rules) RoleTable() ordered.Map[role.Role] { return r.roles }
+
 // Roles yields the token roles, sorted by name.
 func (f *Frozen) Roles(yield func(name string, r role.Role) bool) {
 	frozenOf[frozenRules](f).roles.All(yield)
@@ -97,7 +100,7 @@ func policyFootprint(p policy.Policy) int {
 }
 
 func roleFootprint(r role.Role) int {
-	return roleBytes + footprint.Texts(r.Name, r.Name, r.PathSuffix, r.TokenType) + footprint.Lists(
+	return roleBytes + footprint.Texts(r.Name, r.Name, r.PathSuffix, r.TokenType, string(r.KeyPrefix)) + footprint.Lists(
 		r.AllowedPolicies, r.DisallowedPolicies, r.AllowedPoliciesGlob, r.DisallowedPoliciesGlob,
 		r.AllowedEntityAliases, r.TokenBoundCIDRs, r.BoundCIDRs)
 }

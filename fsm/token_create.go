@@ -74,6 +74,9 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	if r, ok := checkRecord(&rec); !ok {
 		return r
 	}
+	if r, ok := m.tokens.checkHint(rec.Hint); !ok {
+		return r
+	}
 	if r, ok := m.tokens.checkInheritance(&rec); !ok {
 		return r
 	}

@@ -24,3 +24,9 @@ func (ts *Tokens) Chain(a token.Accessor, n int) (chain []forest.TokenCopy) {
 	}
 	return chain
 }
+
+// HasAncestor reports whether one of the ancestors of the token h has the accessor a.
+func (ts *Tokens) HasAncestor(h token.Hash, a token.Accessor) bool {
+	ref := ts.forest.Find(h)
+	return ref != 0 && new(ts.subject(ref, ts.meta.at)).HasAncestor(a)
+}

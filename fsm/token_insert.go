@@ -15,6 +15,9 @@ func (m *Machine) insertToken(rec *token.Record, parent forest.Ref) (forest.Ref,
 		return 0, r
 	}
 	m.tokens.releaseDeadHash(rec.Hash, rec.Accessor)
+	if !m.tokens.releaseKey(rec.Hash) {
+		return 0, refuse(Invalid, refusal.DuplicateTokenID)
+	}
 	ref, err := m.tokens.forest.Insert(rec, parent)
 	switch {
 	case errors.Is(err, forest.ErrDuplicateHash):

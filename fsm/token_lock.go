@@ -196,6 +196,7 @@ func (l *Lock) eventDetail() *EventDetail {
 // TokenStatus is the state of a token that is not part of its record.
 type TokenStatus struct {
 	Locks    []Lock            // that suspend the token, sorted by name; those of holders come last
+	Rotation *Rotation         // nil if the token has its first key
 	LastUsed token.Instant     // 0 if no use is recorded
 	Entity   identity.Standing // of the token's entity, or of that of an ancestor
 	Budgets  budget.Chain      // nil for most tokens
@@ -219,7 +220,10 @@ func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 		return TokenStatus{}
 	}
 	t := ts.forest.Token(ref)
-	return TokenStatus{Locks: ts.locksOf(ref, now), LastUsed: t.LastUsed(), Entity: ts.identities.standing(t.Login()), Budgets: ts.budgets.Chain(t.Budget(), now)}
+	return TokenStatus{
+		Locks: ts.locksOf(ref, now), Rotation: ts.rotations.Of(h), LastUsed: t.LastUsed(), Entity: ts.identities.standing(t.Login()),
+		Budgets: ts.budgets.Chain(t.Budget(), now),
+	}
 }
 
 func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {

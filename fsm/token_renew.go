@@ -25,7 +25,7 @@ func (c *RenewToken) caller() Caller { return c.Caller }
 
 // stale reports a change of the role or of the mount's TTLs, which determine the new deadline.
 func (c *RenewToken) stale(m *Machine, epoch uint64) bool {
-	if m.rules.changes.changedSince(mountKey(tokenMount), epoch) {
+	if m.rules.changes.changedSince(mountKey(tokenMount), epoch) || m.tokens.rotations.changedSince(c.Target.Token, epoch) {
 		return true
 	}
 	ref := m.tokens.findLive(c.Target)

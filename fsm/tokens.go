@@ -22,6 +22,7 @@ type Tokens struct {
 	receipts      receiptTable
 	recent        recentRevocations
 	budgets       TokenBudgets
+	rotations     rotationArea
 	charges       uint64 // for monitoring only: a snapshot does not contain it
 	preselections preselections
 	// holderRevocations counts the trees that RevokeOwn has revoked, for monitoring only.

@@ -59,6 +59,9 @@ func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
 		return nil, err
 	}
 	defer slots.Release()
+	if check.HasMistypedKey() && p.router.isRecent() {
+		return p.audit.recordResponse(nil, check.RefuseMistypedKey())
+	}
 	for range maxAttempts {
 		if rs, err := p.attemptCheck(check); !errors.Is(err, apierror.ErrStale) {
 			return p.audit.recordResponse(rs, err)

@@ -92,7 +92,7 @@ func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
 		return false
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.State.Identity = m.Identity()
+		rq.ReadClock(m)
 		limited = m.Tokens().Limited(rq.CallerHash()) || m.Tokens().LimitsRequestsOf(rq.CallerHash())
 	})
 	return limited

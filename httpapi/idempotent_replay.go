@@ -45,7 +45,7 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	if err := k.DeriveKeys(rq.Input.Token, rq.State.Identity.Salt, in); err != nil {
 		return nil, true, err
 	}
-	caller := rq.Hash(rq.Input.Token)
+	caller := rq.ReplayCaller()
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		if old, known = m.Deduplication().Answer(caller, k.Key, rq.State.Now); known {
 			status := m.Tokens().Status(old.Caller.Hash, rq.State.Now)

@@ -46,6 +46,9 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	if rt != nil && rt.ContinuesLogin {
 		return p.continueLogin()
 	}
+	if rt != nil && rt.TakesReport {
+		return p.serveReport()
+	}
 	if rt != nil && rt.Unauthenticated {
 		return p.serveUnauthenticated()
 	}
@@ -53,6 +56,9 @@ func (p *pipeline) serve() (*wire.Response, error) {
 		if rs, err := p.authenticateOAuthClient(); rs != nil || err != nil {
 			return p.audit.recordResponse(rs, err)
 		}
+	}
+	if p.hasMistypedKey() {
+		return p.refuseMistypedKey()
 	}
 
 	if rt == nil {

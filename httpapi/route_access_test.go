@@ -37,6 +37,12 @@ var accesses = []access{
 	{"POST sys/grove/migration/group", ``, 403, 403, 403},
 	{"POST sys/grove/migration/login", ``, 403, 403, 403},
 
+	// API keys.
+	{"POST sys/grove/keys/rotate-self", `{"reissue":true}`, 403, 403, 400},
+	{"POST sys/grove/keys/rotate", `{}`, 403, 403, 403},
+	{"POST sys/grove/own/tokens/x/rotate", `{}`, 403, 404, 404},
+	{"POST sys/grove/keys/report-leak", `{}`, 400, 400, 400},
+
 	// Tokens.
 	{"GET auth/token/lookup-self", ``, 403, 200, 200},
 	{"POST auth/token/lookup-self", ``, 403, 403, 200},

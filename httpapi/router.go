@@ -112,6 +112,7 @@ func New(cfg Config) (http.Handler, error) {
 // routeTable returns all routes except those of mounted engines, in matching order.
 func routeTable(cluster *clusterapi.API, search *searchapi.API, migration *migrationapi.API, slots *limit.Concurrency) []request.Route {
 	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
+	routes = append(routes, tokenapi.KeyRoutes()...)
 	routes = append(routes, migration.Routes()...)
 	routes = append(routes, tokenapi.DelegationRoutes()...)
 	routes = append(routes, kvapi.Routes()...)

@@ -40,6 +40,7 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 	}
 	w.Text(28, string(rec.Limits))
 	w.Uint(30, uint64(rec.Budget))
+	w.Text(32, string(rec.Hint))
 	w.EndMap(outer)
 }
 
@@ -97,6 +98,8 @@ func (r *Reader) Record(rec *token.Record) {
 			rec.Limits = token.PackedLimits(r.Text())
 		case 30:
 			rec.Budget = token.BudgetID(r.Uint(math.MaxUint64))
+		case 32:
+			rec.Hint = token.Hint(r.Text())
 		default:
 			r.ok = false
 		}

@@ -13,9 +13,11 @@ import (
 // properties are the encoded immutable fields of a token. Tokens with equal fields share them:
 //
 //	flags byte | type byte | long accessor | policies | display name | role | meta |
-//	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | limits | inherited | login
+//	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | limits | inherited |
+//	hint | login
 //
-// limits and inherited are present if their flags are set. inherited consists of a display name and meta. The login is
+// limits, inherited and hint are present if their flags are set. inherited consists of a display name
+// and meta. The login is
 // optional and consists of mount, entity, data and any creators. Texts and lists start with their length as a
 // uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
 // The ID of a budget follows at the very end; see flagBudget.
@@ -32,6 +34,7 @@ const (
 	flagSettled   = 1 << 1
 	flagInherited = 1 << 2
 	flagLimits    = 1 << 3
+	flagHint      = 1 << 5
 )
 
 // LargeProperties is the size in bytes above which the properties of a token count as large.
@@ -105,6 +108,7 @@ func (f *Forest) ExcessBytes() int { return f.properties.excess }
 func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	flags := bit(rec.Renewable)*flagRenewable | bit(rec.Settled)*flagSettled | bit(rec.Inherited != nil)*flagInherited
 	flags |= bit(rec.Limits != "") * flagLimits
+	flags |= bit(rec.Hint != "") * flagHint
 	b = append(b, byte(flags), byte(rec.Type))
 	long := ""
 	if len(rec.Accessor) > token.AccessorLength {
@@ -125,6 +129,9 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	}
 	if rec.Inherited != nil {
 		b = appendPairs(appendText(b, rec.Inherited.DisplayName), rec.Inherited.Meta)
+	}
+	if rec.Hint != "" {
+		b = appendText(b, string(rec.Hint))
 	}
 	if rec.Login.IsZero() {
 		return b
@@ -183,6 +190,9 @@ func (p *properties) copyTo(rec *token.Record) {
 	}
 	if flags&flagInherited != 0 {
 		rec.Inherited = &token.Inherited{DisplayName: d.text(), Meta: d.pairs()}
+	}
+	if flags&flagHint != 0 {
+		rec.Hint = token.Hint(d.text())
 	}
 	rec.Login = d.login()
 }

@@ -127,6 +127,9 @@ func (p *properties) login() decoder {
 	if p.text[0]&flagInherited != 0 {
 		d.offset = listAt(p.text, skipTexts(p.text, d.offset, 1), 1).end()
 	}
+	if p.text[0]&flagHint != 0 {
+		d.text()
+	}
 	return d
 }
 

@@ -331,6 +331,16 @@ const (
 	CallerWithoutBudget Reason = 1334
 )
 
+// API keys.
+const (
+	KeysUnsupported       Reason = 1400
+	InvalidKeyPrefix      Reason = 1401
+	WrappingTokenRotated  Reason = 1402
+	RotationWithLastUse   Reason = 1403
+	ReissueWithoutOverlap Reason = 1404
+	OverlapRunning        Reason = 1405
+)
+
 // Multi-factor authentication.
 const (
 	MFAUnsupported              Reason = 1200

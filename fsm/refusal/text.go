@@ -304,6 +304,13 @@ var texts = map[Reason]string{
 	OwnBudget:           "a token cannot change the budget %s, because it is in that budget: use a token outside of it",
 	CallerWithoutBudget: "the token has no budget to spend",
 
+	KeysUnsupported:       "key prefixes and rotations need cluster version %d: finish the upgrade of all servers first",
+	InvalidKeyPrefix:      "the prefix of the key is invalid",
+	WrappingTokenRotated:  "a wrapping token cannot be rotated: use sys/wrapping/rewrap",
+	RotationWithLastUse:   "the rotation was the token's last use, so nothing is left for a new key",
+	ReissueWithoutOverlap: "reissue needs a rotation whose overlap is running: rotate the token without it",
+	OverlapRunning:        "the token was rotated already, and its previous key works until %s: wait or revoke that key; if the new key is lost, replace it with reissue; an overlap of 0 ends both keys now",
+
 	MFAUnsupported:              "multi-factor authentication needs cluster version %d: finish the upgrade of all servers first",
 	MFAChoice:                   "%s must be one of %s",
 	MFARange:                    "%s must be between %s and %s",

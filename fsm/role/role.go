@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Role is a named template for tokens. The CBOR keys are on disk: never reuse one.
@@ -30,6 +31,17 @@ type Role struct {
 	ExplicitMaxTTL time.Duration `cbor:"17,keyasint,omitempty"`
 	BoundCIDRs     []string      `cbor:"18,keyasint,omitempty"`
 
+	KeyPrefix token.KeyPrefix `cbor:"19,keyasint,omitempty"`
+	// KeyTTL and KeyMaxTTL replace the default and the maximum TTL of the token store.
+	KeyTTL                time.Duration `cbor:"20,keyasint,omitempty"`
+	KeyMaxTTL             time.Duration `cbor:"21,keyasint,omitempty"`
+	KeyDisableLeakReports bool          `cbor:"23,keyasint,omitempty"`
+
 	// Budget is opened for each token of the role.
 	Budget budget.Limits `cbor:"30,keyasint,omitzero"`
+}
+
+// HasKeyFields reports whether one of the fields for API keys is set.
+func (r *Role) HasKeyFields() bool {
+	return r.KeyPrefix != "" || r.KeyTTL != 0 || r.KeyMaxTTL != 0 || r.KeyDisableLeakReports
 }

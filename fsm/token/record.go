@@ -36,6 +36,8 @@ type Record struct {
 	Limits PackedLimits `cbor:"28,keyasint,omitempty"`
 
 	Budget BudgetID `cbor:"30,keyasint,omitempty"` // the nearest one
+	// Hint is set for a key with a prefix. A rotation replaces it, and leaves Hash as it is.
+	Hint Hint `cbor:"32,keyasint,omitempty"`
 }
 
 // Orphan reports whether the token has no parent.
@@ -50,6 +52,7 @@ func (r *Record) Expired(now Instant) bool { return r.Deadline != 0 && r.Deadlin
 // Size returns the total length of the token's texts.
 func (r *Record) Size() int {
 	n := len(r.Accessor) + len(r.DisplayName) + len(r.Path) + len(r.Role) + len(r.Login.Mount) + len(r.Login.Entity) + len(r.Login.Data) + len(r.Login.Creators)
+	n += len(r.Hint)
 	for _, p := range r.Policies {
 		n += len(p)
 	}

@@ -62,6 +62,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	collectDelegationMetrics(n, yield)
 	collectTokenBudgetMetrics(n, yield)
 	collectMFAMetrics(n, yield)
+	collectKeyMetrics(n, yield)
 	gauge(metric.Restores, float64(f.Restores))
 	yield(metric.Metric{ID: metric.HolderLocks, Value: float64(f.HolderLocks)})
 	yield(metric.Metric{ID: metric.HolderRevocations, Value: float64(f.HolderRevocations)})

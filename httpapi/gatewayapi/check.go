@@ -212,6 +212,7 @@ func (c *Check) Charge() error {
 		return err
 	case r.Caller != nil:
 		rq.Caller = *r.Caller
+		rq.LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
 	}
 	return nil
 }

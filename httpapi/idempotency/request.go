@@ -92,13 +92,13 @@ func (k *Request) requestMAC(purpose string) [32]byte {
 
 // NewTokenID derives the ID of the token that the request creates. It depends on the nonce, so
 // reusing an expired key yields a new ID and cannot revive the first token.
-func (k *Request) NewTokenID() (token.ID, error) {
+func (k *Request) NewTokenID(prefix token.KeyPrefix) (token.ID, error) {
 	sum := k.requestMAC("token")
 	stream, err := hkdf.Expand(sha256.New, sum[:], "grove token id", 1024)
 	if err != nil {
 		return "", fmt.Errorf("deriving a token's ID: %w", err)
 	}
-	return token.NewID(strings.NewReader(string(stream)))
+	return prefix.NewID(strings.NewReader(string(stream)))
 }
 
 // RequestID derives a request ID that is the same for every retry. It is "" before DeriveKeys.

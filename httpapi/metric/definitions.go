@@ -26,6 +26,9 @@ const (
 	SecretWaits
 	Entities
 	Groups
+	KeyRotations
+	MistypedKeys
+	LeakReports
 	AdoptionAttempts
 	AdoptionCheckAge
 	Restores
@@ -182,6 +185,19 @@ var definitions = [numberOfIDs]Definition{
 	Groups: {
 		Name: "grove_groups", Type: Gauge,
 		Help: "Internal and external groups of entities.",
+	},
+	KeyRotations: {
+		Name: "grove_key_rotations_total", Type: Counter,
+		Help: "Rotations of tokens that this node has served.",
+	},
+	MistypedKeys: {
+		Name: "grove_mistyped_keys_total", Type: Counter,
+		Help: "Requests that this node has refused because the checksum of their API key was wrong.",
+	},
+	LeakReports: {
+		Name: "grove_leak_reports_total", Type: Counter, Labels: []string{"result"},
+		Help:    "Reports of leaked API keys that this node has received, by result.",
+		Details: "`result` is `revoked`, or `ignored` if the key was not alive or its role disables the reports.",
 	},
 	AdoptionAttempts: {
 		Name: "grove_adoption_attempts_total", Type: Counter, Labels: []string{"result"},

@@ -129,6 +129,6 @@ func revoke(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}})
+	_, err = rq.Propose(rq.RevocationOf(id))
 	return rs, err
 }

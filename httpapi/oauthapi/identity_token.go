@@ -76,6 +76,9 @@ func (a *api) roleAndKey(rq *request.Context) (*idtoken.Role, *idtoken.Key, erro
 // service token count.
 func earliestDeadline(rq *request.Context, rec *token.Record) (deadline token.Instant) {
 	rq.Node.Store.View(func(m *fsm.Machine) { deadline = m.Tokens().EarliestDeadline(rec.Hash) })
+	if rec.Deadline != 0 && rec.Deadline < deadline {
+		return rec.Deadline // the end of a previous key
+	}
 	return cmp.Or(deadline, rec.Deadline)
 }
 

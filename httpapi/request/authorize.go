@@ -23,6 +23,7 @@ func (rq *Context) Authorize(rt *Route) error {
 			return
 		}
 		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
+		rq.LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
 		rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
 		rq.createOrUpdate(m, rt)
 	})
@@ -112,7 +113,7 @@ func (rq *Context) findCaller(m *fsm.Machine) (token.Record, bool) {
 // CallerHash returns the hash of the token that the client sent.
 func (rq *Context) CallerHash() token.Hash {
 	if rq.Auth.hash.IsZero() || rq.Auth.hashSalt != rq.State.Identity.Salt {
-		rq.Auth.hash, rq.Auth.hashSalt = rq.Hash(rq.Input.Token), rq.State.Identity.Salt
+		rq.Auth.hash, rq.Auth.hashSalt = rq.KeyHash(rq.Input.Token), rq.State.Identity.Salt
 	}
-	return rq.Auth.hash
+	return rq.resolveKey(rq.Auth.hash)
 }

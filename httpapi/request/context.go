@@ -86,6 +86,7 @@ type State struct {
 	Version    revokedpath.Version
 	AuditTable *table.Table
 	RateTable  *quota.RateTable // nil without rate limit quotas
+	Rotations  fsm.Rotations
 	// BarrierPassed reports that the replica has passed a read barrier since the request arrived.
 	BarrierPassed bool
 	// Staleness is the maximum age of the state that served a stale read, and -1 otherwise.
@@ -132,10 +133,11 @@ func (rq *Context) ID() string {
 	return o.requestID
 }
 
-// ReadClock updates State.Now, State.Identity and State.RateTable from m.
+// ReadClock updates State.Now and the immutable tables of State from m.
 func (rq *Context) ReadClock(m *fsm.Machine) {
 	rq.State.Identity, rq.State.Now = m.Identity(), m.Now(rq.Node.LocalInstant())
 	rq.State.RateTable = m.RateTable()
+	rq.State.Rotations = m.Rotations()
 }
 
 // Barrier waits until the local replica has applied every write that was committed before the call.

@@ -6,8 +6,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Hash returns the hash under which a token is stored.
-func (rq *Context) Hash(id token.ID) token.Hash {
+// KeyHash returns the hash under which id is stored. To find a token, use Hash.
+func (rq *Context) KeyHash(id token.ID) token.Hash {
 	return rq.Node.tokenHasher(rq.State.Identity.Salt).Hash(id)
 }
 

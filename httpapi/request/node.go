@@ -60,11 +60,13 @@ type Node struct {
 	Adopter            Adopter
 	CanonicalPaths     []CanonicalPath
 	BodyMemory         *limit.BodyMemory // also holds large responses
+	KeyCounts          KeyCounts
 
 	acls           aclCache
 	budgetRefusals atomic.Uint64
 	limitRefusals  atomic.Uint64
 	mfaCounts      mfaCounts
+	keyPrefixes    atomic.Pointer[keyPrefixes]
 	cachedHasher   atomic.Pointer[tokencrypto.Hasher]
 
 	tokenBudgetRefusals tokenBudgetRefusals

@@ -21,6 +21,7 @@ type Route struct {
 	Unauthenticated    bool // requires no token
 	Login              bool // is a login path or an OAuth2 endpoint, and requires no token
 	ContinuesLogin     bool // is Unauthenticated, and has the limits of a login
+	TakesReport        bool // is Unauthenticated, may write, and has the limits of a login
 	TakesWrappingToken bool // takes a wrapping token in the body or as the caller
 	NotAudited         bool // bypasses the audit devices, as in Vault
 	WithoutQuorum      bool // reads local state if no read barrier can be passed

@@ -49,6 +49,7 @@ func (rq *Context) InspectToken(id token.ID, accessor token.Accessor) (*Inspecte
 		t.Status = statusOf(m, t.Record.Hash, batch, now)
 	})
 	if t.alive {
+		rq.LimitToKey(&t.Record, id, &t.Status)
 		return t, nil
 	}
 	if adopted, err := rq.adoptUnknown(id); !adopted {

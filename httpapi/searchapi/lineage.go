@@ -31,6 +31,7 @@ func readLineage(rq *request.Context) (*wire.Response, error) {
 		rows = append(rows, lineageRow{tokenRow: row})
 	}
 	rows[0].Limits = rq.Node.ShownLimits(&tokens[0].Record)
+	rq.ShowRotation(rows[0].TokenData, rq.State.Rotations.Of(tokens[0].Record.Hash))
 	return &wire.Response{Data: map[string]any{"tokens": rows}, MountType: "system"}, nil
 }
 

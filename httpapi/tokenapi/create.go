@@ -57,7 +57,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 		Type: token.Service, Parent: rq.Caller.Hash, DisplayName: "token", Path: rq.Path,
 	}}
 	for _, step := range []func() error{
-		d.checkKind, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
+		d.checkKind, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
 		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.inheritLimits,
 	} {
 		if err := step(); err != nil {
@@ -121,7 +121,7 @@ func showCreated(rq *request.Context, r *fsm.Result, err error) (*wire.Response,
 	}
 	id := rq.Idempotency.Memo.ID
 	if id == "" {
-		if id, err = newTokenID(rq); err != nil {
+		if id, err = newTokenID(rq, r.Token.Hint.Prefix()); err != nil {
 			return nil, err
 		}
 	}
@@ -280,27 +280,30 @@ func (d *tokenDraft) assignID() error {
 	var err error
 	switch chosen := string(d.id); {
 	case chosen == "":
-		if d.id, err = newTokenID(d.rq); err != nil {
+		if d.id, err = newTokenID(d.rq, d.role.keyPrefix()); err != nil {
 			return err
 		}
+		d.rec.Hint = d.id.Hint()
 	case strings.HasPrefix(chosen, token.ServicePrefix):
 		return apierror.BadRequest("custom token ID cannot have the '%s' prefix", token.ServicePrefix)
 	case strings.HasPrefix(chosen, "s."):
 		return apierror.BadRequest("custom token ID cannot have the 's.' prefix")
 	case strings.Contains(chosen, "."):
 		return apierror.BadRequest("custom token ID cannot have a '.' in the value")
+	case d.rq.IsMistypedKey(d.id):
+		return apierror.BadRequest("custom token ID cannot have the prefix and the length of the API keys of a role")
 	default:
 		d.rq.Warn("Supplying a custom ID for the token uses the weaker SHA1 hashing instead of the more secure SHA2-256 HMAC for token obfuscation. SHA1 hashed tokens on the wire leads to less secure lookups.")
 	}
-	d.rec.Hash = d.rq.Hash(d.id)
+	d.rec.Hash = d.rq.KeyHash(d.id)
 	d.rec.Accessor, err = token.NewAccessor(d.rq.Node.Rand)
 	return err
 }
 
 // newTokenID returns a random token ID, or a reproducible one under an Idempotency-Key.
-func newTokenID(rq *request.Context) (token.ID, error) {
+func newTokenID(rq *request.Context, prefix token.KeyPrefix) (token.ID, error) {
 	if rq.Idempotency != nil {
-		return rq.Idempotency.NewTokenID()
+		return rq.Idempotency.NewTokenID(prefix)
 	}
-	return token.NewID(rq.Node.Rand)
+	return prefix.NewID(rq.Node.Rand)
 }

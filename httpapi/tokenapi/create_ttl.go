@@ -7,7 +7,6 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
-	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -67,7 +66,7 @@ func (d *tokenDraft) minWithRole(what string, own, roles time.Duration) time.Dur
 func (d *tokenDraft) chooseTTL() error {
 	rec := &d.rec
 	if d.period > 0 || rec.TTL > 0 || !rec.HasPolicy(policy.Root) || d.isNarrowed() {
-		defaultTTL, maxTTL := d.rq.MountTTLs(request.TokenMount)
+		defaultTTL, maxTTL := d.role.ttls(d.rq)
 		g, ok := fsm.TTLRules{TTL: rec.TTL, Period: d.period, ExplicitMax: d.explicitMax, Default: defaultTTL, Max: maxTTL}.Bounded().Resolve(d.rq.State.Now)
 		if !ok {
 			return apierror.BadRequest("past the max TTL, cannot renew")

@@ -23,6 +23,9 @@ func cubbyholeEntries(rq *request.Context) (storage.Store, error) {
 	if rq.Caller.Type == token.Batch {
 		return s, errBatchCubbyhole
 	}
+	if rq.UsesPreviousKey() {
+		return s, errPreviousKeyStores
+	}
 	var alive bool
 	rq.Node.Store.View(func(m *fsm.Machine) { s, alive = m.CubbyholeStore().Get(rq.Caller.Hash, rq.State.Now) })
 	if !alive {
@@ -49,6 +52,8 @@ func writeCubbyhole(rq *request.Context) (*wire.Response, error) {
 	switch {
 	case rq.Caller.Type == token.Batch:
 		return nil, errBatchCubbyhole
+	case rq.UsesPreviousKey():
+		return nil, errPreviousKeyStores
 	case len(rq.Input.Data) == 0:
 		return nil, apierror.BadRequest("missing data fields")
 	}
@@ -115,6 +120,8 @@ func deleteCubbyhole(rq *request.Context) (*wire.Response, error) {
 	switch {
 	case rq.Caller.Type == token.Batch:
 		return nil, errBatchCubbyhole
+	case rq.UsesPreviousKey():
+		return nil, errPreviousKeyStores
 	case name == "":
 		return nil, apierror.BadRequest("missing path")
 	}

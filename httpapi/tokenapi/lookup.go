@@ -27,6 +27,8 @@ func lookupToken(rq *request.Context) (*wire.Response, error) {
 	switch {
 	case errors.Is(err, errMissingTokenID), err == nil && id == rq.Input.Token:
 		return lookupSelf(rq)
+	case errors.Is(err, errMistypedField):
+		return nil, apierror.New(http.StatusForbidden, "bad token: "+request.MistypedKey)
 	case err != nil:
 		return nil, err
 	}
@@ -77,7 +79,9 @@ func showCaller(rq *request.Context, id token.ID) *wire.Response {
 }
 
 func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
+	rq.LimitToKey(rec, id, &status) // the charge of a use has replaced the record
 	d := wire.NewTokenData(rec, id, rq.State.Now)
+	rq.ShowRotation(d, status.Rotation)
 	d.IdentityPolicies = rq.ShownIdentityPolicies(rec)
 	d.Limits = rq.Node.ShownLimits(rec)
 	d.Budget = wire.NewBudget(status.Budgets)

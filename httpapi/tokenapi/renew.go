@@ -130,7 +130,12 @@ func showRenewal(rq *request.Context, id token.ID, period time.Duration, r *fsm.
 		period = 0
 	}
 	rq.WarnCapped(r.Asked, r.Max, period > 0)
-	return &wire.Response{Auth: rq.NewAuth(id, r.Token, r.Granted), MountType: "token"}, nil
+	granted := r.Granted
+	if end := rq.OverlapEnd(id); end != 0 && end.Sub(r.At) < granted {
+		granted = max(0, end.Sub(r.At))
+		rq.Warn("this key was replaced by a rotation and ends at %s: the renewal extends only the new key", end.Time().Format(time.RFC3339))
+	}
+	return &wire.Response{Auth: rq.NewAuth(id, r.Token, granted), MountType: "token"}, nil
 }
 
 func showRenewed(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
@@ -145,6 +150,7 @@ func applyRoleTTLs(rq *request.Context, c *fsm.RenewToken, rec *token.Record) er
 		return apierror.BadRequest("original token role %q could not be found, not renewing", rec.Role)
 	}
 	c.Period, c.ExplicitMax = ro.period(), ro.explicitMax()
+	c.DefaultTTL, c.MaxTTL = ro.ttls(rq)
 	if rec.Period > 0 && (c.Period == 0 || rec.Period < c.Period) {
 		c.Period = rec.Period
 	}
@@ -162,6 +168,8 @@ var (
 func tokenID(rq *request.Context) (token.ID, error) {
 	id := token.ID(rq.Fields.Text("token"))
 	switch {
+	case rq.IsMistypedKey(id):
+		return "", errMistypedField
 	case id != "":
 		return id, nil
 	case rq.Fields.Has("token") && rq.Input.Data["token"] == nil:

@@ -21,7 +21,8 @@ func revokeToken(rq *request.Context) (*wire.Response, error) {
 	if err := rq.AdoptForRevocation(id); err != nil {
 		return nil, err
 	}
-	r, err := rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}})
+	warnOfSurvivingToken(rq, id)
+	r, err := rq.Propose(rq.RevocationOf(id))
 	return showRevoked(rq, &r, err)
 }
 
@@ -36,7 +37,7 @@ func revokeSelf(rq *request.Context) (*wire.Response, error) {
 	if rq.Caller.Type == token.Batch {
 		return nil, errBatchRevoked
 	}
-	r, err := rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Caller.Hash}})
+	r, err := rq.Propose(rq.RevocationOf(rq.Input.Token))
 	return showRevoked(rq, &r, err)
 }
 
@@ -67,6 +68,9 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 	if err := rq.AdoptForRevocation(id); err != nil {
 		return nil, err
 	}
+	if rq.OverlapEnd(id) != 0 {
+		return nil, errPreviousKeyOrphans
+	}
 	if err := settleChildren(rq, rq.Hash(id)); err != nil {
 		return nil, err
 	}
@@ -84,6 +88,9 @@ func tokenScope(rq *request.Context) (fsm.Scope, error) {
 	if err != nil {
 		return fsm.Scope{}, err
 	}
+	if warnOfSurvivingToken(rq, id); outlivesKey(rq, id) {
+		return fsm.Scope{}, nil
+	}
 	rec, _ := rq.FindToken(fsm.Target{Token: rq.Hash(id)})
 	return fsm.Scope{Accessor: rec.Accessor}, refuseLiveBatchToken(rq, id)
 }
@@ -92,6 +99,9 @@ func tokenScope(rq *request.Context) (fsm.Scope, error) {
 func selfScope(rq *request.Context) (fsm.Scope, error) {
 	if rq.Caller.Type == token.Batch {
 		return fsm.Scope{}, errBatchRevoked
+	}
+	if warnOfSurvivingToken(rq, rq.Input.Token); rq.UsesPreviousKey() {
+		return fsm.Scope{}, nil
 	}
 	return fsm.Scope{Accessor: rq.Caller.Accessor}, nil
 }

@@ -44,6 +44,7 @@ var RoleSchema = &engine.Schema{
 				Help: "Ends the path of the tokens, so that they can be revoked by prefix."},
 		}},
 		engine.TokenGroup.Only("token_period", "token_explicit_max_ttl", "token_num_uses", "token_bound_cidrs", "token_no_default_policy"),
+		keyGroup,
 		roleBudgetGroup,
 		{Title: "Compatibility", Advanced: true, Fields: []engine.Field{
 			{Name: "allowed_entity_aliases", Kind: engine.Strings,
@@ -121,6 +122,7 @@ func (ro *tokenRole) show() map[string]any {
 	if ro.TokenNumUses > 0 {
 		data["token_num_uses"] = ro.TokenNumUses
 	}
+	ro.showKeyFields(data)
 	return data
 }
 
@@ -131,7 +133,7 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		ro.Role = role.Role{Name: rq.Fields.Text("role_name"), Renewable: true, TokenType: "default-service"}
 	}
-	for _, step := range []func(*request.Context, *tokenRole) error{setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setTimes, setRoleBudget} {
+	for _, step := range []func(*request.Context, *tokenRole) error{setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setKeyFields, setTimes, setRoleBudget} {
 		if err := step(rq, ro); err != nil {
 			return nil, err
 		}

@@ -95,7 +95,7 @@ func setTimes(rq *request.Context, ro *tokenRole) error {
 	if rq.Fields.Has("token_explicit_max_ttl") {
 		given = ro.TokenExplicitMaxTTL
 	}
-	if _, limit := rq.MountTTLs(request.TokenMount); given > limit {
+	if _, limit := ro.ttls(rq); given > limit {
 		rq.Warn("Given explicit max TTL of %d is greater than system/mount allowed value of %d seconds; until this is fixed attempting to create tokens against this role will result in an error",
 			wire.Seconds(given), wire.Seconds(limit))
 	}

@@ -284,6 +284,10 @@ func (w *jsonWriter) token(d *TokenData) {
 		w.name("issue_time")
 		w.time(d.IssueTime)
 	}
+	if d.KeyHint != "" {
+		w.name("key_hint")
+		w.text(string(d.KeyHint))
+	}
 	if d.LastRenewal != nil {
 		w.name("last_renewal")
 		w.time(d.LastRenewal)
@@ -318,6 +322,10 @@ func (w *jsonWriter) token(d *TokenData) {
 	}
 	w.name("policies")
 	w.texts(d.Policies)
+	if !d.PreviousKeyEnd.IsZero() {
+		w.name("previous_key_expire_time")
+		w.time(&d.PreviousKeyEnd)
+	}
 	if d.Renewable != nil {
 		w.name("renewable")
 		w.bool(*d.Renewable)
@@ -325,6 +333,10 @@ func (w *jsonWriter) token(d *TokenData) {
 	if d.Role != "" {
 		w.name("role")
 		w.text(d.Role)
+	}
+	if !d.RotationTime.IsZero() {
+		w.name("rotation_time")
+		w.time(&d.RotationTime)
 	}
 	w.name("ttl")
 	w.int(d.TTL)

@@ -68,6 +68,7 @@ type TokenData struct {
 	ID               token.ID          `json:"id"`
 	IdentityPolicies []string          `json:"identity_policies,omitempty"`
 	IssueTime        *time.Time        `json:"issue_time,omitempty"`
+	KeyHint          token.Hint        `json:"key_hint,omitempty"`
 	LastRenewal      *time.Time        `json:"last_renewal,omitempty"`
 	LastRenewalTime  int64             `json:"last_renewal_time,omitempty"`
 	LastUsed         time.Time         `json:"last_used,omitzero"`
@@ -79,8 +80,10 @@ type TokenData struct {
 	Path             string            `json:"path"`
 	Period           int64             `json:"period,omitempty"`
 	Policies         []string          `json:"policies"`
+	PreviousKeyEnd   time.Time         `json:"previous_key_expire_time,omitzero"`
 	Renewable        *bool             `json:"renewable,omitempty"`
 	Role             string            `json:"role,omitempty"`
+	RotationTime     time.Time         `json:"rotation_time,omitzero"`
 	TTL              int64             `json:"ttl"`
 	Type             string            `json:"type"`
 }
@@ -93,7 +96,7 @@ func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData 
 	d := &TokenData{
 		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: rec.Created.Time().Unix(), CreationTTL: Seconds(rec.TTL),
 		DisplayName: rec.DisplayName, EntityID: rec.Login.Entity, ExplicitMaxTTL: Seconds(rec.ExplicitMax), ID: id,
-		Meta: rec.Meta, NumUses: rec.UsesLeft,
+		KeyHint: rec.Hint, Meta: rec.Meta, NumUses: rec.UsesLeft,
 		Orphan: rec.Orphan(), Path: rec.Path, Period: Seconds(rec.Period), Policies: OrEmpty(rec.Policies), Role: rec.Role,
 		TTL: RemainingSeconds(rec.Deadline, now), Type: rec.Type.String(),
 	}

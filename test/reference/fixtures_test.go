@@ -20,6 +20,7 @@ var fixtures = map[string]func(*lab){
 	"identity": prepareIdentity, "search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
+	"api-keys":       prepareAPIKeys,
 	"kv-folders":     prepareKVFolders,
 	"migration":      prepareMigration,
 	"own-tokens":     prepareOwnTokens,

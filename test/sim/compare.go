@@ -47,6 +47,7 @@ func (r *run) compareState() error {
 	return errors.Join(
 		r.compareTokens(),
 		r.compareRequests(),
+		r.model.compareKeys(r.machine),
 		r.machine.Check(),
 		r.model.audits.compare(r.machine.Audit()),
 		r.model.mounts.compare(r.machine),

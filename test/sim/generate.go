@@ -128,6 +128,9 @@ func (g *generator) plain() fsm.Command {
 	if g.r.IntN(100) == 0 || g.raised && g.r.IntN(16) == 0 {
 		return g.ownCommand()
 	}
+	if n := g.r.IntN(200); n < 1 || g.raised && n < 16 {
+		return g.keyCommand()
+	}
 	if n := g.r.IntN(100); n < 1 || g.raised && n < 20 {
 		return g.secretCommand()
 	}

@@ -111,7 +111,7 @@ func (m *model) stale(c fsm.Command, caller *modelToken, epoch uint64) bool {
 	if m.config.anyChanged(caller.rec.Policies, epoch) || m.config.changed[auditChanged] > epoch || m.entityChanged(caller, epoch) {
 		return true
 	}
-	if m.ceilingsChanged(&caller.rec, epoch) {
+	if m.ceilingsChanged(&caller.rec, epoch) || m.keysChanged(c, caller, epoch) {
 		return true
 	}
 	if tune, ok := c.(*fsm.TuneMount); ok && m.config.changed["mount "+tune.Mount.Path] > epoch {
@@ -186,6 +186,10 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.putDelegation(c), nil
 	case *fsm.AddCeilings:
 		return m.addCeilings(c), nil
+	case *fsm.RotateToken:
+		return m.rotate(c, caller), nil
+	case *fsm.RevokeKey:
+		return m.revokeKey(c, caller), nil
 	case *fsm.SettleTokens:
 		return m.settle(c), nil
 	case *fsm.RevokeOrphan:

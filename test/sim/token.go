@@ -19,6 +19,7 @@ type modelToken struct {
 	lastUsed  token.Instant
 	epoch     uint64 // at its creation
 	cubbyhole map[string]string
+	keys      modelKeys
 	// chargedDeadline is the deadline before the last charged request, which may be a renewal.
 	chargedDeadline token.Instant
 }

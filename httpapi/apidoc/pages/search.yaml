@@ -321,7 +321,8 @@ objects:
       index: (integer) The log index that caused it.
       time: (time) The time of that log entry.
       type: (string) One of `token.created`, `token.renewed`, `token.used_up`, `token.revoked`,
-        `token.expired`, `token.locked`, `token.unlocked`, `lease.issued`, `lease.renewed`,
+        `token.expired`, `token.locked`, `token.unlocked`, `token.rotated`, `token.key_revoked`,
+        `lease.issued`, `lease.renewed`,
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `policy.changed`,
         `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded` and `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
@@ -330,7 +331,8 @@ objects:
       cause: (string; optional) The reason for which a token or a lease has ended. For
         `policy.changed`, `identity` means that an entity or a group has changed, and `delegation` that
         [the switch](../delegation.md#switch-an-upgraded-cluster) has. `adopted` and
-        `old_server` mark the effects of a [migration](../migration.md).
+        `old_server` mark the effects of a [migration](../migration.md), and `leaked` the report of a
+        [leaked key](../api-keys.md#leaked-keys).
       more: (boolean; optional) Whether the event stands for further tokens that have no events of
         their own.
       count: (integer; optional) The number of tokens of a mass revocation. For a prefix, it

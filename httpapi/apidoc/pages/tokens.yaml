@@ -196,6 +196,11 @@ routes:
       token_budget_requests: (integer; optional) The requests of each token's budget, if the role has one.
       token_budget_refill: (string; optional) The period of its refills.
       token_budget_tokens: (integer; optional) Its number of living tokens.
+      key_prefix: (string; optional) The prefix of the [API keys](../api-keys.md). The fields `key_*`
+        appear if one of them is set.
+      key_ttl: (seconds; optional) The default lifetime of the keys, or 0.
+      key_max_ttl: (seconds; optional) The longest lifetime of the keys, or 0.
+      key_disable_leak_reports: (boolean; optional) Whether reports of leaked keys are ignored.
 
   - route: LIST auth/token/roles
     summary: Lists the token roles.
@@ -242,6 +247,11 @@ objects:
       path: (string) The source path, at which the token was created, such as
         `auth/userpass/login/amy`.
       role: (string; optional) The token role that created it.
+      key_hint: (string; optional) The prefix and the last four characters of an
+        [API key](../api-keys.md).
+      rotation_time: (time; optional) The time of the last rotation. Lists omit it.
+      previous_key_expire_time: (time; optional) The end of the overlap of that rotation, while it is
+        running. Lists omit it.
       type: (string) Either `service` or `batch`.
       policies: (list of string) The token's own policies.
       meta: (map of string or null) The metadata.

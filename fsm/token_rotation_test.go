@@ -1,0 +1,59 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// rotation gives the token h a new key, with an overlap of a minute.
+func (b *fixture) rotation(h, key token.Hash) *RotateToken {
+	return &RotateToken{Caller: b.as(b.root), Target: mustLookup(b, h).Accessor, Key: key, Hint: "acme_…1234", OverlapEnd: b.at.Add(time.Minute)}
+}
+
+func TestKeysNeedTheirClusterVersion(t *testing.T) {
+	b := newFixture(t)
+	h := b.createToken(b.root, nil)
+	for _, c := range []Command{
+		b.rotation(h, nthHash(-1)), &RevokeKey{Key: h, Leaked: true},
+		b.createCommand(b.root, func(rec *token.Record) { rec.Hint = "acme_…1234" }),
+		&PutRole{Caller: b.as(b.root), Role: role.Role{Name: "keys", KeyMaxTTL: time.Hour}},
+	} {
+		b.wantRefused(Invalid, "cluster version 6", c)
+	}
+}
+
+func TestKeysOfAUsedUpTokenAreForgottenWithItsAnswers(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	h, key := b.createToken(b.root, func(rec *token.Record) { rec.NumUses = 1 }), nthHash(-1)
+	b.mustApply(b.rotation(h, key))
+	b.mustApply(&UseToken{Caller: b.as(h)})
+	b.snapshotAndRestore()
+	if got, _ := b.m.Rotations().Resolve(key, b.at); got != h {
+		t.Errorf("after its last use the key stands for %s, want %s", got, h)
+	}
+	b.at = b.at.Add(idempotency.Lifetime + time.Second)
+	b.mustApply(&Tick{})
+	if n := b.m.MemoryByArea()["rotated_keys"]; n != 0 {
+		t.Errorf("the rotation still takes %d bytes", n)
+	}
+}
+
+func TestNoTokenTakesTheKeyOfAnother(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	h, other, key := b.createToken(b.root, nil), b.createToken(b.root, nil), nthHash(-1)
+	b.mustApply(b.rotation(h, key))
+	withKey := func(rec *token.Record) { rec.Hash = key }
+	b.wantRefused(Invalid, "duplicate", b.createCommand(b.root, withKey))
+	b.wantRefused(Invalid, "duplicate", b.rotation(other, key))
+	b.mustApplyAll([]Command{&RevokeKey{Caller: b.as(b.root), Key: key}, b.createCommand(b.root, withKey)})
+	if got, _ := b.m.Rotations().Resolve(key, b.at); got != key {
+		t.Errorf("the key of a revoked token still stands for %s", got)
+	}
+	b.check()
+}

@@ -1,0 +1,14 @@
+package clusterapi
+
+import (
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+func collectKeyMetrics(n *request.Node, yield func(metric.Metric)) {
+	c := &n.KeyCounts
+	yield(metric.Metric{ID: metric.KeyRotations, Value: float64(c.Rotations.Load())})
+	yield(metric.Metric{ID: metric.MistypedKeys, Value: float64(c.Mistyped.Load())})
+	yield(metric.Metric{ID: metric.LeakReports, LabelValue: "revoked", Value: float64(c.LeaksAccepted.Load())})
+	yield(metric.Metric{ID: metric.LeakReports, LabelValue: "ignored", Value: float64(c.LeaksIgnored.Load())})
+}
