@@ -132,6 +132,10 @@ var descriptions = map[string]string{
 	"token lookup": "Show the policies, the metadata, the lifetime and the remaining uses of a token. Without an argument, show the current token.",
 	"token renew": "Extend the lifetime of a token, or of the current one if there is no argument. " +
 		"The new lifetime counts from now, so a short -increment shortens the token.",
+	"token rotate": "Give a token a new key and print it, which is the only time that it is shown. The previous key works until the overlap ends. " +
+		"The token keeps its accessor, lifetime, uses, limits, children and leases; its cubbyhole is emptied.",
+	"token report-leak": "Revoke an API key with a prefix by presenting it. The command sends no token of yours, and does not tell whether the key was alive. " +
+		"Without an argument, it asks for the key.",
 	"token revoke": "Revoke a token, or all tokens that match a filter, with their descendants and leases. " +
 		"When the command ends, every node refuses them. With -filter and without -yes, it shows the effect and asks first.",
 

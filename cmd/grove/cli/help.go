@@ -204,6 +204,8 @@ var examples = map[string]string{
 	"token lookup":       "grove token lookup -accessor fSFDDbwrfN8BL0mbLMd8Evxl",
 	"token renew":        "grove token renew -increment=1h",
 	"token revoke":       "grove token revoke -accessor fSFDDbwrfN8BL0mbLMd8Evxl",
+	"token rotate":       "grove token rotate -overlap=24h -accessor fSFDDbwrfN8BL0mbLMd8Evxl",
+	"token report-leak":  "grove token report-leak example_0123456789ABCDEFGHIJKLMNOPQRSTUV1e0FAP",
 	"token tree":         "grove token tree -path=auth/ci",
 
 	"bench":   "grove bench create lookup -clients=32 -duration=10s",

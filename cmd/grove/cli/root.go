@@ -90,6 +90,8 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 			withOwnFlag(newTokenLocks(env)),
 			withOwnFlag(newTokenUnlock(env)),
 			newTokenRenew(env),
+			newTokenRotate(env),
+			newTokenReportLeak(env),
 			withOwnFlag(newTokenRevoke(env)),
 			newTokenCapabilities(env),
 			newTokenBudget(env),

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -46,6 +47,13 @@ func (c *Client) DisableTimeout() { c.http.Timeout = 0 }
 
 // ExtendTimeout lets later requests take longer by d.
 func (c *Client) ExtendTimeout(d time.Duration) { c.http.Timeout += d }
+
+// EnsureIdempotencyKey makes later writes safe to repeat. It returns their key, which is random
+// unless the user has chosen one.
+func (c *Client) EnsureIdempotencyKey() string {
+	c.idempotencyKey = cmp.Or(c.idempotencyKey, rand.Text())
+	return c.idempotencyKey
+}
 
 // Preparatory returns a client for the requests that a command needs to build its main one. They
 // are never wrapped, have no idempotency key, and are sent even with -output-curl-string.

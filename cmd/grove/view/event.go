@@ -63,7 +63,7 @@ func eventStyle(eventType string) output.Style {
 	switch eventType {
 	case "token.created", "token.unlocked":
 		return output.Green
-	case "token.revoked":
+	case "token.revoked", "token.key_revoked":
 		return output.Red
 	case "token.locked", "leader.changed":
 		return output.Yellow

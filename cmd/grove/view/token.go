@@ -17,6 +17,7 @@ import (
 type Token struct {
 	Accessor    string
 	DisplayName string `json:"display_name"`
+	KeyHint     string `json:"key_hint"`
 	Path        string
 	Policies    []string
 	Meta        map[string]any
@@ -37,7 +38,15 @@ func Tokens(tokens []Token, now time.Time, width int) []output.Line {
 			cmp.Or(output.Pairs(t.Meta), "n/a"), strings.Join(t.Policies, ","), t.Path,
 		}
 	}
-	lines := output.FitTable(width, []string{"Accessor", "Name", "Expires", "Last Used", "Metadata", "Policies", "Path"}, rows)
+	heads := []string{"Accessor", "Name", "Expires", "Last Used", "Metadata", "Policies", "Path"}
+	if slices.ContainsFunc(tokens, func(t Token) bool { return t.KeyHint != "" }) {
+		const column = 2
+		heads = slices.Insert(heads, column, "Key")
+		for i, t := range tokens {
+			rows[i] = slices.Insert(rows[i], column, cmp.Or(t.KeyHint, "n/a"))
+		}
+	}
+	lines := output.FitTable(width, heads, rows)
 	for i, t := range tokens {
 		if len(t.Locks) > 0 {
 			lines[i+1].Style = output.Yellow

@@ -76,6 +76,7 @@ func (t target) tokenRoute(c *page.Context, verb string) (path string, body map[
 type offers struct {
 	Target                            target
 	Search, Lock, Renew, Revoke, Test bool
+	Rotate                            bool
 }
 
 func offersFor(c *page.Context, t target) offers {
@@ -85,6 +86,7 @@ func offersFor(c *page.Context, t target) offers {
 	o := offers{Target: t, Search: can[0], Lock: can[1], Renew: can[2], Revoke: can[3], Test: can[5]}
 	if t.Token != nil {
 		o.Renew, o.Revoke = o.Renew && t.Token.CanRenew(), o.Revoke || can[4]
+		_, o.Rotate = rotationRoute(c, t.Token.Accessor)
 	}
 	return o
 }

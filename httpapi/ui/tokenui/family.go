@@ -70,6 +70,8 @@ func routes() []page.Route {
 		{Pattern: "POST /ui/tokens/lock", Handle: withFilterForm(serveAction(lockCreation{}))},
 		{Pattern: "GET /ui/tokens/renew", Handle: withFilterForm(serveAction(renewal{}))},
 		{Pattern: "POST /ui/tokens/renew", Handle: withFilterForm(serveAction(renewal{}))},
+		{Pattern: "GET " + rotateURL, Handle: serveRotation},
+		{Pattern: "POST " + rotateURL, Handle: serveRotation},
 		{Pattern: "GET /ui/trees", Handle: withSearchForm(showTrees)},
 		{Pattern: "POST /ui/trees", Handle: withSearchForm(showTrees)},
 		{Pattern: "GET /ui/trees/{accessor}", Handle: showTree},

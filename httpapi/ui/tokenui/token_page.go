@@ -105,6 +105,8 @@ func (l lineage) Timeline() (moments []moment) {
 	t := l.Token
 	add("Created", new(t.Created()), false)
 	add("Last renewed", t.LastRenewal, false)
+	add("Rotated", &t.RotationTime, false)
+	add("Previous key ends", &t.PreviousKeyEnd, true)
 	add("Last used", &t.LastUsed, false)
 	add("Expires", t.ownExpiry(), true)
 	if t.EndsWithAncestor {
