@@ -60,6 +60,9 @@ var bugs = []bug{
 	{"quota-ignores-existing", "a new lease count quota does not count the tokens that exist", []string{"P15"}, []edit{
 		{"fsm/lease_quota_counts.go", "\tc.visit(r, recountTokenStep, recountLeaseStep)\n", ""},
 	}},
+	{"overlap-never-ends", "the previous key of a rotated token keeps working", []string{"rotation"}, []edit{
+		{"fsm/token_rotation.go", "key == r.Previous && r.Overlaps(now)", "key == r.Previous"},
+	}},
 	{"filter-only-counts", "a revocation by filter reports its matches and leaves them alive", []string{"P3", "P4"}, []edit{
 		{"fsm/revoke_by_filter.go", "\tm.tokens.forest.SetRevocations().Add(revoked)\n", ""},
 	}},

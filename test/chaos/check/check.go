@@ -56,6 +56,7 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	r := &Report{Tokens: len(run.parents) - 1}
 	r.Violations = slices.Concat(run.unfinishedRestores(), run.lockViolations(), run.entityViolations(), unexplainedErrors(h, s))
 	r.Violations = append(r.Violations, run.quotaViolations()...)
+	r.Violations = append(r.Violations, run.rotationViolations()...)
 	run.linearizeSecrets(r, time.Now().Add(budget))
 	r.Violations = append(r.Violations, run.budgetViolations()...)
 	deadline := time.Now().Add(budget)

@@ -22,6 +22,7 @@
 //	lock      a locked token was served, or a token was refused for a lock that was not in force
 //	entity    two logins of one person got different entities
 //	disabled  a token of a disabled entity or a descendant was served, or one of an enabled was refused
+//	rotation  an ended key was accepted, or a working key or a repeated rotation was refused
 //	stale     a stale read missed a revocation or a lock that is older than max_stale_age
 //	repeat    a gateway's repeat of a paid check was refused without a cause
 //	restore   a token outlived the restore of an earlier backup, or a restore never succeeded

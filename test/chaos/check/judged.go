@@ -15,6 +15,9 @@ const (
 	caseQuotaFull          Case = "quota: logins while a lease count quota was certainly full"
 	caseQuotaRoom          Case = "quota: logins while it certainly had room"
 	caseQuotaFreed         Case = "quota:   of them, only because of a revocation"
+	caseWorkingKey         Case = "rotation: requests with a key that had to work"
+	caseEndedKey           Case = "rotation: requests with a key that had ended"
+	caseRepeatedRotation   Case = "rotation: repeats after an unknown outcome"
 	caseStaleOverdue       Case = "stale: reads of a token that was dead for longer than max_stale_age"
 	caseStaleAfterFault    Case = "stale:   of them, at a node that a fault had hit"
 	caseStaleUnderLock     Case = "stale: reads of a token that was locked for longer than max_stale_age"
@@ -49,6 +52,7 @@ var cases = []Case{
 	caseUnderLock, caseUnderTreeLock, caseAfterUnlock,
 	caseSimultaneousLogin, caseDisabled, caseEnabled,
 	caseQuotaFull, caseQuotaRoom, caseQuotaFreed,
+	caseWorkingKey, caseEndedKey, caseRepeatedRotation,
 	caseStaleOverdue, caseStaleAfterFault, caseStaleUnderLock, caseStaleAllowed,
 	caseCharged, caseFreeRepeat, caseRepeatAfterFailure, caseRepeatOfLastUse, caseRepeatRevoked,
 	caseBudgetLeft, caseBudgetEmpty, caseBudgetRace,

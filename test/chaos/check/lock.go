@@ -121,7 +121,7 @@ func (x *index) lockViolations() []Violation {
 	for i := range x.h.Operations {
 		o := &x.h.Operations[i]
 		switch {
-		case o.Failed(), o.Kind.IsOfPerson(), o.Kind.IsOfBudget():
+		case o.Failed(), o.Kind.IsOfPerson(), o.Kind.IsOfBudget(), o.Kind.IsOfKey():
 		case o.Kind == history.Unlock:
 			found = append(found, x.missingLock(o)...)
 		default:

@@ -86,7 +86,7 @@ func newWorld(run *index, h *branch) *World {
 }
 
 func (w *World) add(o *history.Operation) {
-	if o.Request.Secret.Group != 0 || o.Kind.IsOfPerson() || o.Kind.IsOfBudget() {
+	if o.Request.Secret.Group != 0 || o.Kind.IsOfPerson() || o.Kind.IsOfBudget() || o.Kind.IsOfKey() {
 		return // it has a checker of its own
 	}
 	if o.Answer.Locked && o.Outcome == history.Refused {

@@ -90,6 +90,17 @@ const (
 	QuotaRevoke Kind = 31
 	// ManageQuota creates the role before all other operations, or cleans up after them.
 	ManageQuota Kind = 32
+
+	// The following kinds concern the rotated token Request.ID, and have no Token.
+
+	// RotateKey gives the token a new key. It is repeated under its Idempotency-Key until it is answered.
+	RotateKey Kind = 33
+	// KeyUse is a request with the present key, or with the previous one during the overlap.
+	KeyUse Kind = 34
+	// EndedKeyUse is a request with a key whose overlap has ended.
+	EndedKeyUse Kind = 35
+	// ManageKey creates the token, ends an overlap, or cleans up.
+	ManageKey Kind = 36
 )
 
 // IsOfPerson reports whether operations of kind k concern a person.
@@ -98,6 +109,9 @@ func (k Kind) IsOfPerson() bool { return Login <= k && k <= ManagePerson }
 // IsOfBudget reports whether operations of kind k concern a token budget.
 func (k Kind) IsOfBudget() bool { return k == SpendBudget || k == ManageBudget }
 
+// IsOfKey reports whether operations of kind k concern a rotated token.
+func (k Kind) IsOfKey() bool { return RotateKey <= k && k <= ManageKey }
+
 var kinds = []string{
 	"", "create", "use", "lookup", "renew", "revoke", "revoke-prefix", "replay", "attempt", "stale-use", "authorize",
 	"lock", "unlock", "save", "restore",
@@ -105,6 +119,7 @@ var kinds = []string{
 	"login", "entity-use", "stale-entity-use", "disable-entity", "enable-entity", "manage-person",
 	"spend-budget", "manage-budget",
 	"put-quota", "quota-login", "quota-revoke", "manage-quota",
+	"rotate-key", "key-use", "ended-key-use", "manage-key",
 }
 
 // Scope selects the tokens that a lock covers, relative to one token.

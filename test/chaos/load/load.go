@@ -142,6 +142,7 @@ func (l *Load) Run(ctx context.Context) {
 	}
 	start((*client).managePersons)
 	start((*client).fillQuotas)
+	start((*client).rotateKeys)
 	if l.cfg.RestoreInterval > 0 {
 		start((*client).restoreBackups)
 	}
