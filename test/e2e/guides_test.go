@@ -11,6 +11,7 @@ import (
 func TestGuides(t *testing.T) {
 	for name, programs := range map[string][]string{
 		"docs/tokens.md":          nil,
+		"docs/api-keys.md":        nil,
 		"docs/quotas.md":          nil,
 		"docs/budgets.md":         nil,
 		"docs/delegation.md":      nil,
