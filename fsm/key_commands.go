@@ -3,6 +3,7 @@ package fsm
 import (
 	"time"
 
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/token"
@@ -23,7 +24,15 @@ const (
 const (
 	causeSelf   = "self"
 	causeLeaked = "leaked"
+	causeKey    = "key"
 )
+
+// addKeyChange adds an event that changes the end of a key. A renewal follows it, because the caches
+// of clients, those of earlier releases included, drop their decisions about a renewed token.
+func (es *entryEvents) addKeyChange(typ EventType, cause string, t forest.Token) {
+	es.addToken(typ, cause, t)
+	es.addToken(EventTokenRenewed, causeKey, t)
+}
 
 // RotateToken gives a token a new key and empties its cubbyhole, which only the former key can
 // decrypt. The proposer has checked that the caller may hold the token.
@@ -85,7 +94,7 @@ func (c *RotateToken) apply(m *Machine, x *applyContext) Result {
 	if ref == x.caller {
 		cause = causeSelf
 	}
-	m.meta.events.addToken(EventTokenRotated, cause, ts.forest.Token(ref))
+	m.meta.events.addKeyChange(EventTokenRotated, cause, ts.forest.Token(ref))
 	return Result{}
 }
 
@@ -163,7 +172,7 @@ func (c *RevokeKey) apply(m *Machine, x *applyContext) Result {
 		m.rules.epoch++
 		ended.PreviousEnd, ended.Epoch = 0, m.rules.epoch
 		ts.rotations.put(ended)
-		m.meta.events.addToken(EventKeyRevoked, cause, ts.forest.Token(ref))
+		m.meta.events.addKeyChange(EventKeyRevoked, cause, ts.forest.Token(ref))
 	default:
 		ts.endTree(ref, EventTokenRevoked, cause)
 		return Result{Count: 1}

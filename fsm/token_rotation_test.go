@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -23,6 +24,29 @@ func TestKeysNeedTheirClusterVersion(t *testing.T) {
 		&PutRole{Caller: b.as(b.root), Role: role.Role{Name: "keys", KeyMaxTTL: time.Hour}},
 	} {
 		b.wantRefused(Invalid, "cluster version 6", c)
+	}
+}
+
+func TestEventsOfKeys(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	h, key := b.createToken(b.root, nil), nthHash(-1)
+	for _, step := range []struct {
+		command Command
+		want    []string
+	}{
+		{b.rotation(h, key), []string{"token.rotated request", "token.renewed key"}},
+		{&RevokeKey{Key: h, Leaked: true}, []string{"token.key_revoked leaked", "token.renewed key"}},
+		{&RevokeKey{Key: key, Leaked: true}, []string{"token.revoked leaked"}},
+	} {
+		b.mustApply(step.command)
+		var got []string
+		for _, e := range b.m.Events() {
+			got = append(got, string(e.Type)+" "+e.Cause)
+		}
+		if !slices.Equal(got, step.want) {
+			t.Errorf("%T: got the events %q, want %q", step.command, got, step.want)
+		}
 	}
 }
 

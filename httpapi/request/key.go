@@ -76,6 +76,15 @@ func (rq *Context) RevocationOf(id token.ID) fsm.Command {
 	return &fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}}
 }
 
+// WarnIfTokenSurvives reports whether the revocation of id ends only an overlap, and warns if so.
+func (rq *Context) WarnIfTokenSurvives(id token.ID) bool {
+	survives := rq.OverlapEnd(id) != 0 && rq.State.Rotations.OutlivesKey(rq.KeyHash(id), rq.Caller.Hash)
+	if survives {
+		rq.Warn("this key was replaced by a rotation, so revoking it only ends the overlap: to end the new key too, revoke the token by its accessor")
+	}
+	return survives
+}
+
 // ReplayCaller returns the token whose stored answers the request may receive. A key that has
 // replaced itself still gets the answer to that request, which holds the only copy of the new key.
 func (rq *Context) ReplayCaller() token.Hash {

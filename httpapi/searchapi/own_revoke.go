@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -26,7 +27,10 @@ func revokeOwnTokens(rq *request.Context) (*wire.Response, error) {
 	if len(sel.tops) > fsm.MaxOwnTargets {
 		return nil, apierror.BadRequest("the filter selects %d trees, and one request revokes at most %d: narrow the filter, or revoke their parent", len(sel.tops), fsm.MaxOwnTargets)
 	}
-	c := &fsm.RevokeOwn{Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: accessorsOf(sel.tops)}
+	var c fsm.Command = &fsm.RevokeOwn{Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: accessorsOf(sel.tops)}
+	if id := token.ID(rq.Fields.Text("token")); sel.matched == 1 && rq.WarnIfTokenSurvives(id) {
+		c, sel.all = rq.RevocationOf(id), nil
+	}
 	rs, r, err := commitOwn(rq, showOwnRevocation(rq, &sel), c)
 	rq.Outcome.RevokedTokens = r.Count
 	return rs, err

@@ -86,6 +86,8 @@ func nameOwnToken(rq *request.Context) (*ownSet, []*ownToken, error) {
 	accessor := token.Accessor(rq.Fields.Text("accessor"))
 	if id := token.ID(rq.Fields.Text("token")); request.IsBatchToken(id) {
 		return nil, nil, apierror.BadRequest("a batch token cannot be revoked alone: revoke its parent")
+	} else if rq.IsMistypedKey(id) {
+		return nil, nil, apierror.BadRequest("field token: %s", request.MistypedKey)
 	} else if id != "" {
 		rec, _ := rq.FindToken(fsm.Target{Token: rq.Hash(id)})
 		accessor = rec.Accessor

@@ -21,7 +21,7 @@ func revokeToken(rq *request.Context) (*wire.Response, error) {
 	if err := rq.AdoptForRevocation(id); err != nil {
 		return nil, err
 	}
-	warnOfSurvivingToken(rq, id)
+	rq.WarnIfTokenSurvives(id)
 	r, err := rq.Propose(rq.RevocationOf(id))
 	return showRevoked(rq, &r, err)
 }
@@ -88,7 +88,7 @@ func tokenScope(rq *request.Context) (fsm.Scope, error) {
 	if err != nil {
 		return fsm.Scope{}, err
 	}
-	if warnOfSurvivingToken(rq, id); outlivesKey(rq, id) {
+	if rq.WarnIfTokenSurvives(id) {
 		return fsm.Scope{}, nil
 	}
 	rec, _ := rq.FindToken(fsm.Target{Token: rq.Hash(id)})
@@ -100,7 +100,7 @@ func selfScope(rq *request.Context) (fsm.Scope, error) {
 	if rq.Caller.Type == token.Batch {
 		return fsm.Scope{}, errBatchRevoked
 	}
-	if warnOfSurvivingToken(rq, rq.Input.Token); rq.UsesPreviousKey() {
+	if rq.WarnIfTokenSurvives(rq.Input.Token) {
 		return fsm.Scope{}, nil
 	}
 	return fsm.Scope{Accessor: rq.Caller.Accessor}, nil

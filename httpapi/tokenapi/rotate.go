@@ -148,15 +148,3 @@ func showRotation(rq *request.Context, id token.ID, rec token.Record, c *fsm.Rot
 	ttl := max(0, rec.Deadline.Sub(rq.State.Now))
 	return &wire.Response{Auth: rq.NewAuth(id, &rec, ttl), Data: data, MountType: "system"}
 }
-
-// outlivesKey reports whether the revocation of id ends only an overlap.
-func outlivesKey(rq *request.Context, id token.ID) bool {
-	return rq.OverlapEnd(id) != 0 && rq.State.Rotations.OutlivesKey(rq.KeyHash(id), rq.Caller.Hash)
-}
-
-// warnOfSurvivingToken warns if the revocation of id leaves its token alive.
-func warnOfSurvivingToken(rq *request.Context, id token.ID) {
-	if outlivesKey(rq, id) {
-		rq.Warn("this key was replaced by a rotation, so revoking it only ends the overlap: to end the new key too, revoke the token by its accessor")
-	}
-}

@@ -36,6 +36,8 @@ func (s Session) endedBy(err error) error {
 	switch {
 	case locked:
 		return &sessionEnded{"Your token is locked" + lock}
+	case strings.HasPrefix(err.Error(), "permission denied: invalid token: the checksum"):
+		return &sessionEnded{"This key has a typing error. Copy it again."}
 	case err.Error() != "permission denied: invalid token":
 		return nil
 	case s.Name == "":
