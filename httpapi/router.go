@@ -80,6 +80,7 @@ func New(cfg Config) (http.Handler, error) {
 	}
 	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
 	ro.clusterAPI = cluster
+	node.RateLimits = ro.rates
 	migration := migrationapi.New()
 	node.Adopter = migration
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) {

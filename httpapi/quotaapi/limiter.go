@@ -6,12 +6,14 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -114,6 +116,23 @@ func (l *Limiter) Count(rq *request.Context, r *Request) (counted bool, err erro
 		setHeaders(rq, tightestLimit, tightest)
 	}
 	return counted, nil
+}
+
+// Exhausted implements request.RateLimits.
+func (l *Limiter) Exhausted(asked *request.Context, rt *request.Route) (name string, retryAfter time.Duration) {
+	if l.node.Store.View(asked.ReadClock); asked.State.RateTable == nil || NeverLimited(asked, rt) {
+		return "", 0
+	}
+	r := &Request{Path: asked.Path, Authenticated: !asked.Caller.Hash.IsZero() && (rt == nil || !rt.Unauthenticated && !rt.Login)}
+	if asked.Mount == nil && strings.HasPrefix(r.Path, quota.Applications) {
+		r.Path, r.Applications = gatewayapi.Path, []string{r.Path}
+	}
+	for _, m := range r.appendMatches(nil, asked.State.RateTable) {
+		if v := l.windows.Peek(l.groupOf(asked, r, m.rule)); !v.Allowed {
+			return m.rule.Name, time.Duration(wholeSeconds(v.Reset)) * time.Second
+		}
+	}
+	return "", 0
 }
 
 // groupOf returns the group of a request under a quota, and the allowance of that group.

@@ -109,6 +109,9 @@ func updatedRate(rq *request.Context, old quota.Rate) (q quota.Rate, err error) 
 	if !f.Has("path") {
 		q = old
 	}
+	if q.Secondary == q.Rate {
+		q.Secondary = "" // it keeps following the rate
+	}
 	var ok bool
 	if q.Rate, ok = quota.ParseRequests(textOr(f, "rate", string(q.Rate))); !ok {
 		return q, apierror.BadRequest("'rate' is invalid: want a number above 0 and at most %.0f", quota.MaxRate)

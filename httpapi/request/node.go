@@ -58,6 +58,7 @@ type Node struct {
 	DefaultTTL, MaxTTL time.Duration
 	Engines            Engines
 	Adopter            Adopter
+	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
 	BodyMemory         *limit.BodyMemory // also holds large responses
 	KeyCounts          KeyCounts
