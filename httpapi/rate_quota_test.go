@@ -223,6 +223,19 @@ func TestLockedTokenDoesNotUseItsOwnersCount(t *testing.T) {
 	wantAdmitted(s, 1, kept, ownLookup)
 }
 
+func TestExplainNamesRateQuota(t *testing.T) {
+	s := newRateServer(t).OpenShop()
+	key := s.ShopToken()
+	limitPath(s, "shop", "app/shop/*", 1, apitest.Obj{"group_by": "token_then_ip"})
+	explain := func(id string) *apitest.Response {
+		return s.Post(apitest.RootID, "sys/grove/explain", apitest.Obj{"token": id, "path": "app/shop/orders/7", "capability": "read"})
+	}
+	explain(key).Is("data.allowed", true)
+	wantAdmitted(s, 1, key, apitest.ReadOrder)
+	explain(key).Is("data.allowed", false).Is("data.reason", "rate_limit").Is("data.refused_by.name", "shop")
+	explain(s.ShopToken()).Is("data.allowed", true)
+}
+
 func TestRateLimitHeaders(t *testing.T) {
 	s := newRateServer(t)
 	limitPath(s, "q", ownLookup, 1)

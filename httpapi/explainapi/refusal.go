@@ -38,6 +38,7 @@ type question struct {
 var obstacles = []func(*question) *Refusal{
 	inlineRuleObstacle,
 	ancestorObstacle,
+	rateLimitObstacle,
 	depthObstacle,
 	leaseQuotaObstacle,
 }

@@ -134,17 +134,13 @@ func newQuotaConfig(env *process.Env) *cobra.Command {
 	return c
 }
 
-// writeQuotaFields writes KEY=VALUE arguments, and prints the warnings of the server before success.
+// writeQuotaFields writes KEY=VALUE arguments, and prints a message of success.
 func (s *session) writeQuotaFields(path string, args []string, success string) error {
 	fields, err := s.parseFields(args)
 	if err != nil {
 		return err
 	}
-	a, err := s.put("writing "+path, path, fields)
-	if err != nil {
-		return err
-	}
-	if err := s.print.Warnings(a.Fields); err != nil {
+	if _, err := s.put("writing "+path, path, fields); err != nil {
 		return err
 	}
 	return s.printLine("%s", success)
