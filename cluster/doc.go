@@ -29,6 +29,7 @@
 //	backup         operators' snapshots: save, restore, schedules
 //	consistency    comparison of the replicas
 //	lastuse        the last use of tokens, replicated in batches
+//	usagecount     the request counts of tokens, replicated in batches
 //	preselect      the scan for a revocation by filter, on all members before it is proposed
 //	propose        the write path: forwarding, group commit, sessions
 //	leadership     the current leader, and waiting for one

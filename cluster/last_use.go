@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/tokengrove/grove/cluster/rpc"
@@ -12,8 +13,11 @@ import (
 // called inside View.
 func (n *Node) RecordUse(h token.Hash, at token.Instant) { n.uses.Record(h, at) }
 
-// FlushUses replicates the collected uses now. Called before a shutdown, it prevents their loss.
-func (n *Node) FlushUses(ctx context.Context) error { return n.uses.Flush(ctx) }
+// FlushUses replicates the collected uses and request counts now. Called before a shutdown, it
+// prevents their loss.
+func (n *Node) FlushUses(ctx context.Context) error {
+	return errors.Join(n.usage.Flush(ctx), n.uses.Flush(ctx))
+}
 
 // gatherUses makes the other members report their uses. A failure needs no handling: members also
 // report without being asked.

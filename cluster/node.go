@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/cluster/usagecount"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -47,6 +48,7 @@ type Node struct {
 	preselect *preselect.Service
 	uses      *lastuse.Collector
 	rates     rateCountReceiver
+	usage     *usagecount.Counter
 
 	// Reads.
 	replica   *replica.Replica

@@ -28,6 +28,7 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/cluster/usagecount"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -79,6 +80,7 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(func() { n.sealKeys.followRotation(n.tasks.Context()) })
 	n.tasks.Go(func() { n.sealMigration.run(n.tasks.Context(), n.replica) })
 	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
+	n.tasks.Go(func() { n.usage.Run(n.tasks.Context()) })
 	if !n.cfg.Tune.NoGossip {
 		n.peers.gossip.Start(n.identity.current.ClusterID)
 	}
@@ -162,6 +164,7 @@ func (n *Node) wireServices() {
 		proposer: n.proposer,
 	}
 	n.uses = n.newUseCollector()
+	n.usage = usagecount.New(n.Propose)
 	n.preselect = preselect.New(preselect.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft, RPC: n.peers.rpc, Now: n.Now,
 	})

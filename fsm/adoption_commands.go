@@ -86,7 +86,7 @@ func (c *AdoptToken) check(m *Machine, rec *token.Record) (r Result, ok bool) {
 	case !a.Active(now):
 		r = refuse(Forbidden, refusal.AdoptionEnded)
 	case rec.HasPolicy(policy.Root) || rec.Limited() || rec.Deadline <= now || rec.Deadline.Sub(now) > MaxLife ||
-		!rec.Orphan() || rec.Login != token.Login{Entity: rec.Login.Entity} || rec.Inherited != nil || rec.Hint != "":
+		!rec.Orphan() || rec.Login != token.Login{Entity: rec.Login.Entity} || rec.Inherited != nil || rec.Hint != "" || rec.TrackUsage:
 		r = refuse(Forbidden, refusal.NotAdoptable)
 	case a.Has(rec.Accessor) || a.Has(hashAsAccessor(rec.Hash)) || rec.Created <= a.Floor ||
 		a.revocations.revokes(m.tokens.detach(rec, "", now), rec.Created):

@@ -22,6 +22,8 @@ func (m *Machine) listAreas() []area {
 		&m.tokens.rotations,
 		&m.adoptions,
 		new(Notices),
+		new(Usage),
+		&m.imported,
 		&m.rules,
 		&m.settings,
 		&m.mounts,

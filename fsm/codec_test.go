@@ -70,7 +70,7 @@ func fill(v reflect.Value, n *int) {
 // laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec,
 // TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
-	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Limits", "Budget", "Hint"},
+	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage"},
 	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited", "Limits", "Elevated", "Budget"},
 
 	reflect.TypeFor[token.Login]():   {"Creators"},
@@ -82,7 +82,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[RevokeByFilter](): {"Dialect"},
 
 	reflect.TypeFor[CreateToken](): {"Budgets"},
-	reflect.TypeFor[role.Role]():   {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports"},
+	reflect.TypeFor[role.Role]():   {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TrackUsage"},
 }
 
 // firstKindWith maps types that were added to records to the first command kind that carries them.

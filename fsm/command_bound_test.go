@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/usage"
 )
 
 // Bounds of the work of one command, for any size of the state. Allocations and the number of
@@ -208,6 +209,21 @@ var workCases = append(mfaWorkCases(), []workCase{
 		c := new(RecordUses)
 		for i := range MaxUses {
 			c.Uses = append(c.Uses, Use{Token: nthHash(i * (million / MaxUses)), At: 1})
+		}
+		return c
+	}},
+	{KindImportKeys, func(c *largeState) Command {
+		keys := make([]ImportedKey, MaxImportedKeys)
+		for i := range keys {
+			keys[i] = ImportedKey{Hash: nthHash(3*million + i), Accessor: token.Accessor(fmt.Sprintf("key%021d", i)), DisplayName: fmt.Sprint(i)}
+		}
+		rec := token.Record{Type: token.Service, Path: "auth/token/create/keys", Role: "keys", TTL: time.Hour}
+		return &ImportKeys{Template: CreateToken{Caller: c.as(c.root), Token: rec}, Keys: keys}
+	}},
+	{KindRecordUsage, func(*largeState) Command {
+		c := new(RecordUsage)
+		for i := range MaxUsageReports {
+			c.Reports = append(c.Reports, usage.Report{Token: nthHash(i * (million / MaxUsageReports)), Last: 1})
 		}
 		return c
 	}},

@@ -83,6 +83,9 @@ const (
 	KindDeleteLock     Kind = 153
 	KindRecordUses     Kind = 154
 
+	KindRecordUsage Kind = 350
+	KindImportKeys  Kind = 351
+
 	KindPutNotice     Kind = 156
 	KindDeleteNotice  Kind = 157
 	KindRecordNotices Kind = 158
@@ -239,6 +242,9 @@ var commandTypes = map[Kind]func() Command{
 	KindPutLock:        func() Command { return new(PutLock) },
 	KindDeleteLock:     func() Command { return new(DeleteLock) },
 	KindRecordUses:     func() Command { return new(RecordUses) },
+
+	KindRecordUsage: func() Command { return new(RecordUsage) },
+	KindImportKeys:  func() Command { return new(ImportKeys) },
 
 	KindPutNotice:     func() Command { return new(PutNotice) },
 	KindDeleteNotice:  func() Command { return new(DeleteNotice) },

@@ -26,6 +26,7 @@ type Machine struct {
 	// These areas are also in the table. A field saves the search in areaOf for frequent requests.
 	tokens       Tokens
 	adoptions    Adoptions
+	imported     importedKeys
 	rules        Rules
 	settings     settingTable
 	mounts       MountTable

@@ -22,6 +22,12 @@ func (m *Machine) MemoryUsed() (n int64) {
 	return n
 }
 
+// memoryFull reports whether the memory budget refuses growth. Commands that add many objects ask
+// between them.
+func (m *Machine) memoryFull() bool {
+	return m.budget.Limit() > 0 && m.MemoryUsed() >= m.budget.Limit()
+}
+
 // MemoryByArea returns the parts of MemoryUsed by the name of their area.
 func (m *Machine) MemoryByArea() map[string]int64 {
 	areas := make(map[string]int64, len(m.areas.memory))

@@ -90,6 +90,9 @@ func (c *PutRole) apply(m *Machine, _ *applyContext) Result {
 	if r, ok := m.meta.checkKeyFields(&c.Role); !ok {
 		return r
 	}
+	if c.Role.TrackUsage != role.UsageAuto && m.meta.version < UsageVersion {
+		return refuse(Invalid, refusal.UsageUnsupported, UsageVersion)
+	}
 	putCounted(&m.rules.roles, c.Role.Name, c.Role, roleFootprint)
 	return m.rules.bumpEpoch(roleKey(c.Role.Name))
 }

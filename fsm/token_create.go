@@ -83,6 +83,9 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	if r, ok := m.tokens.checkLimits(&rec, x); !ok {
 		return r
 	}
+	if rec.TrackUsage && m.meta.version < UsageVersion {
+		return refuse(Invalid, refusal.UsageUnsupported, UsageVersion)
+	}
 	if r, ok := m.tokens.checkPrivileges(c, x); !ok {
 		return r
 	}

@@ -13,6 +13,9 @@ import (
 // respond sends the result of serve and returns the HTTP status.
 func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) int {
 	rq := p.rq
+	if rq.Caller.TrackUsage {
+		p.countUsage(err)
+	}
 	writeHeaders(w, rq)
 	if err == nil {
 		rq.WarnOfLowMemory(rs)

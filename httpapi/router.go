@@ -32,6 +32,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/sysapi"
 	"github.com/tokengrove/grove/httpapi/tokenapi"
+	"github.com/tokengrove/grove/httpapi/usageapi"
 )
 
 // router is the http.Handler of the API. It finds the route of a request and starts its pipeline.
@@ -88,6 +89,7 @@ func New(cfg Config) (http.Handler, error) {
 		migration.CollectMetrics(node, yield)
 		ro.rates.CollectMetrics(yield)
 		quotaapi.CollectLeaseCountMetrics(node, yield)
+		usageapi.CollectMetrics(node, yield)
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots
@@ -120,6 +122,7 @@ func routeTable(cluster *clusterapi.API, search *searchapi.API, migration *migra
 	routes = append(routes, quotaapi.Routes()...)
 	routes = append(routes, tokenapi.BudgetRoutes()...)
 	routes = append(routes, ownerapi.Routes()...)
+	routes = append(routes, usageapi.Routes()...)
 	routes = append(routes, mfaapi.Routes()...)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
 	routes = append(routes, helpapi.Routes(describe, cluster.Version, slots)...)

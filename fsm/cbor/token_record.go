@@ -41,6 +41,7 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 	w.Text(28, string(rec.Limits))
 	w.Uint(30, uint64(rec.Budget))
 	w.Text(32, string(rec.Hint))
+	w.Bool(34, rec.TrackUsage)
 	w.EndMap(outer)
 }
 
@@ -100,6 +101,8 @@ func (r *Reader) Record(rec *token.Record) {
 			rec.Budget = token.BudgetID(r.Uint(math.MaxUint64))
 		case 32:
 			rec.Hint = token.Hint(r.Text())
+		case 34:
+			rec.TrackUsage = r.Bool()
 		default:
 			r.ok = false
 		}

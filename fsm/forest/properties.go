@@ -35,6 +35,8 @@ const (
 	flagInherited = 1 << 2
 	flagLimits    = 1 << 3
 	flagHint      = 1 << 5
+
+	flagTrackUsage = 1 << 6
 )
 
 // LargeProperties is the size in bytes above which the properties of a token count as large.
@@ -109,6 +111,7 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	flags := bit(rec.Renewable)*flagRenewable | bit(rec.Settled)*flagSettled | bit(rec.Inherited != nil)*flagInherited
 	flags |= bit(rec.Limits != "") * flagLimits
 	flags |= bit(rec.Hint != "") * flagHint
+	flags |= bit(rec.TrackUsage) * flagTrackUsage
 	b = append(b, byte(flags), byte(rec.Type))
 	long := ""
 	if len(rec.Accessor) > token.AccessorLength {
@@ -172,6 +175,7 @@ func (p *properties) copyTo(rec *token.Record) {
 	d := decoder{data: p.withoutBudget()}
 	flags := d.byte()
 	rec.Renewable, rec.Settled = flags&flagRenewable != 0, flags&flagSettled != 0
+	rec.TrackUsage = flags&flagTrackUsage != 0
 	rec.Type = token.Type(d.byte())
 	if long := d.text(); long != "" {
 		rec.Accessor = token.Accessor(long)

@@ -21,6 +21,11 @@ func (t Token) Deadline() token.Instant { return t.forest.nodes.get(t.ref).deadl
 // Limited reports whether the token was created with a number of uses.
 func (t Token) Limited() bool { return t.forest.nodes.get(t.ref).flags.limited }
 
+// TracksUsage reports whether the token's requests are counted by day.
+func (t Token) TracksUsage() bool {
+	return t.forest.properties.at(t.forest.nodes.get(t.ref).properties).text[0]&flagTrackUsage != 0
+}
+
 // UsesLeft returns how many uses a limited token has left.
 func (t Token) UsesLeft() uint32 { return t.forest.nodes.detail(t.ref).usesLeft }
 

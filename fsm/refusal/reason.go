@@ -341,6 +341,14 @@ const (
 	OverlapRunning        Reason = 1405
 )
 
+// The usage and the import of keys.
+const (
+	UsageUnsupported    Reason = 1425
+	TooManyUsageReports Reason = 1426
+	ImportUnsupported   Reason = 1427
+	InvalidImport       Reason = 1428
+)
+
 // Multi-factor authentication.
 const (
 	MFAUnsupported              Reason = 1200

@@ -311,6 +311,11 @@ var texts = map[Reason]string{
 	ReissueWithoutOverlap: "reissue needs a rotation whose overlap is running: rotate the token without it",
 	OverlapRunning:        "the token was rotated already, and its previous key works until %s: wait or revoke that key; if the new key is lost, replace it with reissue; an overlap of 0 ends both keys now",
 
+	UsageUnsupported:    "tracking the usage of tokens needs cluster version %d: finish the upgrade of all servers first",
+	TooManyUsageReports: "one command records the usage of at most %d tokens",
+	ImportUnsupported:   "the import of keys needs cluster version %d: finish the upgrade of all servers first",
+	InvalidImport:       "one command imports at most %d keys, as orphans of a role and without the policy root",
+
 	MFAUnsupported:              "multi-factor authentication needs cluster version %d: finish the upgrade of all servers first",
 	MFAChoice:                   "%s must be one of %s",
 	MFARange:                    "%s must be between %s and %s",

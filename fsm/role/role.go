@@ -38,10 +38,21 @@ type Role struct {
 	KeyDisableLeakReports bool          `cbor:"23,keyasint,omitempty"`
 
 	// Budget is opened for each token of the role.
-	Budget budget.Limits `cbor:"30,keyasint,omitzero"`
+	Budget     budget.Limits `cbor:"30,keyasint,omitzero"`
+	TrackUsage UsageTracking `cbor:"34,keyasint,omitempty"`
 }
 
 // HasKeyFields reports whether one of the fields for API keys is set.
 func (r *Role) HasKeyFields() bool {
 	return r.KeyPrefix != "" || r.KeyTTL != 0 || r.KeyMaxTTL != 0 || r.KeyDisableLeakReports
 }
+
+// UsageTracking says whether the tokens of a role count their requests. The numbers are on disk.
+type UsageTracking uint8
+
+// With UsageAuto, the tokens count their requests if the role has a key prefix.
+const (
+	UsageAuto UsageTracking = 0
+	UsageOn   UsageTracking = 1
+	UsageOff  UsageTracking = 2
+)

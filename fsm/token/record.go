@@ -38,6 +38,8 @@ type Record struct {
 	Budget BudgetID `cbor:"30,keyasint,omitempty"` // the nearest one
 	// Hint is set for a key with a prefix. A rotation replaces it, and leaves Hash as it is.
 	Hint Hint `cbor:"32,keyasint,omitempty"`
+	// TrackUsage makes the nodes count the token's requests by day.
+	TrackUsage bool `cbor:"34,keyasint,omitempty"`
 }
 
 // Orphan reports whether the token has no parent.

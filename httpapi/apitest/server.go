@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/usagecount"
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/userpass"
@@ -39,6 +40,7 @@ func NewBareServer(t *testing.T, change ...func(*httpapi.Config)) *Server {
 	t.Helper()
 	s := &Server{T: t, Clock: time.Unix(1_800_000_000, 0).UTC(), Remote: "192.0.2.1:4711"}
 	s.Store = &Store{t: t, Leader: fsm.New(), Replica: fsm.New(), Now: func() time.Time { return s.Clock }}
+	s.Store.usage = usagecount.New(s.Store.Propose)
 	s.Cluster = &Cluster{Store: s.Store, State: fsm.ClusterStatus{NodeID: "n1"}}
 	s.Keys = seal.New(s.Store.View, func() seal.Key { return seal.Key{1} }, rand.Reader)
 	s.Configure(change...)

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/usagecount"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/usage"
 )
 
 // Store is a cluster in memory: a leader's machine and the replica of the node under test.
@@ -33,6 +35,7 @@ type Store struct {
 	Log      []fsm.Command
 	Barriers int
 	Events   *event.Buffer // receives the events of the replica; may be nil
+	usage    *usagecount.Counter
 }
 
 // Propose applies a command to the leader, and to the replica unless that lags.
@@ -143,3 +146,12 @@ func (s *Store) Freeze() (*fsm.Frozen, error) {
 	defer s.Mu.Unlock()
 	return s.Replica.Freeze(), nil
 }
+
+// CountUsage counts requests, as a node does.
+func (s *Store) CountUsage(r usage.Report) { s.usage.Add(r) }
+
+// LostUsage returns the number of requests that FlushUsage may not have written.
+func (s *Store) LostUsage() uint64 { return s.usage.Lost() }
+
+// FlushUsage writes the counted requests, which a node does after some seconds.
+func (s *Store) FlushUsage() error { return s.usage.Flush(context.Background()) }

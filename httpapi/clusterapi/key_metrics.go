@@ -1,11 +1,15 @@
 package clusterapi
 
 import (
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 func collectKeyMetrics(n *request.Node, yield func(metric.Metric)) {
+	var imported int
+	n.Store.View(func(m *fsm.Machine) { imported = m.ImportedKeys().Len() })
+	yield(metric.Metric{ID: metric.ImportedKeys, Value: float64(imported)})
 	c := &n.KeyCounts
 	yield(metric.Metric{ID: metric.KeyRotations, Value: float64(c.Rotations.Load())})
 	yield(metric.Metric{ID: metric.MistypedKeys, Value: float64(c.Mistyped.Load())})

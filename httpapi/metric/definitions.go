@@ -43,6 +43,9 @@ const (
 	LeaseQuotaCounter
 	LeaseQuotaMax
 	LeaseQuotaRefusals
+	UsageTokens
+	UsageLost
+	ImportedKeys
 	RaftLeader
 	RaftTerm
 	RaftCommitIndex
@@ -226,6 +229,21 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_blocking_scans_total", Type: Counter,
 		Help:    "Revocations by filter during whose scan other requests had to wait.",
 		Details: "It includes those that a starting node has replayed.",
+	},
+	ImportedKeys: {
+		Name: "grove_imported_keys", Type: Gauge,
+		Help:    "Keys that were ever imported, including those that have ended.",
+		Details: "It shows the progress of an [import](../key-import.md).",
+	},
+	UsageTokens: {
+		Name: "grove_usage_tokens", Type: Gauge,
+		Help:    "Tokens with recorded usage.",
+		Details: "A token that [tracks its usage](../usage.md) counts from its first request on.",
+	},
+	UsageLost: {
+		Name: "grove_usage_lost_requests_total", Type: Counter,
+		Help:    "Requests to this node that may be missing in the usage of their tokens.",
+		Details: "It rises if the node could not write its counts, or if the memory budget is full.",
 	},
 	MFASecrets: {
 		Name: "grove_mfa_secrets", Type: Gauge,

@@ -47,7 +47,8 @@ func looksLikeJWT(text string) bool {
 // scope of the field "scope" is inactive, because some gateways leave that check to the server.
 func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	address := rq.Fields.Text("client_address")
-	if _, err := netip.ParseAddr(address); err != nil && address != "" {
+	client, err := netip.ParseAddr(address)
+	if err != nil && address != "" {
 		return nil, apierror.BadRequest("client_address must be an IP address")
 	}
 	required, err := requiredScopes(rq)
@@ -66,7 +67,11 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
-	if claims == nil || !hasScopes(claims, required) {
+	active := claims != nil && hasScopes(claims, required)
+	if t != nil {
+		rq.CountRequest(&t.Record, active, rq.ReportedOrigin(client))
+	}
+	if !active {
 		return &wire.Response{PlainBody: map[string]any{"active": false}}, nil
 	}
 	claims["active"] = true
@@ -124,6 +129,9 @@ func revoke(rq *request.Context) (*wire.Response, error) {
 	}
 	if request.IsBatchToken(id) || t == nil && looksLikeJWT(string(id)) {
 		return nil, newError(http.StatusBadRequest, "unsupported_token_type", "batch and identity tokens cannot be revoked: revoke the token that issued them")
+	}
+	if err := rq.RequireCurrentHash(id); err != nil {
+		return nil, err
 	}
 	rs, err := rq.Prerender(&wire.Response{PlainBody: struct{}{}})
 	if err != nil {

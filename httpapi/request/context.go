@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/imported"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -87,6 +88,8 @@ type State struct {
 	AuditTable *table.Table
 	RateTable  *quota.RateTable // nil without rate limit quotas
 	Rotations  fsm.Rotations
+	// ImportedKeys decides under which hash a key is stored.
+	ImportedKeys imported.Set
 	// BarrierPassed reports that the replica has passed a read barrier since the request arrived.
 	BarrierPassed bool
 	// Staleness is the maximum age of the state that served a stale read, and -1 otherwise.
@@ -138,6 +141,9 @@ func (rq *Context) ReadClock(m *fsm.Machine) {
 	rq.State.Identity, rq.State.Now = m.Identity(), m.Now(rq.Node.LocalInstant())
 	rq.State.RateTable = m.RateTable()
 	rq.State.Rotations = m.Rotations()
+	if keys := m.ImportedKeys(); keys != rq.State.ImportedKeys {
+		rq.State.ImportedKeys, rq.Auth.hash = keys, token.Hash{} // the caller may be among the new ones
+	}
 }
 
 // Barrier waits until the local replica has applied every write that was committed before the call.

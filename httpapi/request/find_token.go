@@ -8,6 +8,9 @@ import (
 
 // KeyHash returns the hash under which id is stored. To find a token, use Hash.
 func (rq *Context) KeyHash(id token.ID) token.Hash {
+	if h, found := rq.findImported(id); found {
+		return h
+	}
 	return rq.Node.tokenHasher(rq.State.Identity.Salt).Hash(id)
 }
 

@@ -21,7 +21,7 @@ var createFields = engine.Fields{
 	"no_parent": engine.Boolean, "no_default_policy": engine.Boolean,
 	"renewable": engine.Boolean, "ttl": engine.Text, "lease": engine.Text, "explicit_max_ttl": engine.Text,
 	"period": engine.Text, "type": engine.Text, "num_uses": engine.Integer,
-	"entity_alias": engine.Text,
+	"entity_alias": engine.Text, "track_usage": engine.Boolean,
 }.With(narrowingFields)
 
 func createToken(rq *request.Context) (*wire.Response, error) { return create(rq, nil, false) }
@@ -50,19 +50,28 @@ type tokenDraft struct {
 	budgets []budget.Limits // to open, the outermost first
 }
 
-// create issues a child of the caller. The checks run in Vault's order, so a request with several
-// faults gets the same error as from Vault.
-func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, error) {
+// draftToken describes the token that a request to path asks for, without its ID. The checks run in
+// Vault's order, so a request with several faults gets the same error as from Vault.
+func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*tokenDraft, error) {
 	d := &tokenDraft{rq: rq, role: ro, orphan: orphan, elevated: rq.Auth.Decision.Sudo, rec: token.Record{
-		Type: token.Service, Parent: rq.Caller.Hash, DisplayName: "token", Path: rq.Path,
+		Type: token.Service, Parent: rq.Caller.Hash, Path: path,
 	}}
 	for _, step := range []func() error{
 		d.checkKind, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
-		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.inheritLimits,
+		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.inheritLimits, d.chooseUsageTracking,
 	} {
 		if err := step(); err != nil {
 			return nil, err
 		}
+	}
+	return d, nil
+}
+
+// create issues a child of the caller.
+func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, error) {
+	d, err := draftToken(rq, rq.Path, ro, orphan)
+	if err != nil {
+		return nil, err
 	}
 	if d.rec.Type == token.Batch {
 		return d.issueBatch()
@@ -86,7 +95,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	return showToken(rq, d.id, &r), nil
 }
 
-func (d *tokenDraft) command() fsm.Command {
+func (d *tokenDraft) command() *fsm.CreateToken {
 	return &fsm.CreateToken{Caller: d.rq.CommandCaller(), Token: d.rec, Elevated: d.elevated, Budgets: d.budgets}
 }
 
@@ -223,15 +232,21 @@ func (d *tokenDraft) applyRole() error {
 
 var notInDisplayNames = regexp.MustCompile(`[^a-zA-Z0-9-]`)
 
+// displayNameOf returns the display name of a token for which its creator has chosen a name.
+func displayNameOf(name string) string {
+	if name == "" {
+		return "token"
+	}
+	return strings.TrimSuffix(notInDisplayNames.ReplaceAllString("token-"+name, "-"), "-")
+}
+
 // applyNames sets metadata, display name and custom ID. A custom ID requires sudo.
 func (d *tokenDraft) applyNames() error {
 	rq, rec := d.rq, &d.rec
 	if meta := rq.Fields.Pairs("meta"); len(meta) > 0 {
 		rec.Meta = maps.Clone(meta)
 	}
-	if n := rq.Fields.Text("display_name"); n != "" {
-		rec.DisplayName = strings.TrimSuffix(notInDisplayNames.ReplaceAllString("token-"+n, "-"), "-")
-	}
+	rec.DisplayName = displayNameOf(rq.Fields.Text("display_name"))
 	if d.id = token.ID(rq.Fields.Text("id")); d.id != "" && !rq.Auth.Decision.Sudo {
 		return apierror.BadRequest("root or sudo privileges required to specify token id")
 	}

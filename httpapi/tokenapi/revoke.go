@@ -18,6 +18,9 @@ func revokeToken(rq *request.Context) (*wire.Response, error) {
 	if err := refuseLiveBatchToken(rq, id); err != nil {
 		return nil, err
 	}
+	if err := rq.RequireCurrentHash(id); err != nil {
+		return nil, err
+	}
 	if err := rq.AdoptForRevocation(id); err != nil {
 		return nil, err
 	}
@@ -63,6 +66,9 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if err := refuseLiveBatchToken(rq, id); err != nil {
+		return nil, err
+	}
+	if err := rq.RequireCurrentHash(id); err != nil {
 		return nil, err
 	}
 	if err := rq.AdoptForRevocation(id); err != nil {

@@ -46,6 +46,7 @@ var RoleSchema = &engine.Schema{
 		engine.TokenGroup.Only("token_period", "token_explicit_max_ttl", "token_num_uses", "token_bound_cidrs", "token_no_default_policy"),
 		keyGroup,
 		roleBudgetGroup,
+		usageGroup,
 		{Title: "Compatibility", Advanced: true, Fields: []engine.Field{
 			{Name: "allowed_entity_aliases", Kind: engine.Strings,
 				Help: "The names that entity_alias may have, with * as a wildcard. The token then belongs to the entity of that alias."},
@@ -113,6 +114,7 @@ func (ro *tokenRole) show() map[string]any {
 		"token_type": ro.TokenType, "allowed_entity_aliases": ro.AllowedEntityAliases, "token_no_default_policy": ro.TokenNoDefaultPolicy,
 	}
 	ro.showBudget(data)
+	ro.showUsageTracking(data)
 	if cidrs := ro.cidrs(); len(cidrs) > 0 {
 		data["token_bound_cidrs"] = cidrs
 	}
@@ -133,7 +135,7 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		ro.Role = role.Role{Name: rq.Fields.Text("role_name"), Renewable: true, TokenType: "default-service"}
 	}
-	for _, step := range []func(*request.Context, *tokenRole) error{setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setKeyFields, setTimes, setRoleBudget} {
+	for _, step := range []func(*request.Context, *tokenRole) error{setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setKeyFields, setTimes, setRoleBudget, setUsageTracking} {
 		if err := step(rq, ro); err != nil {
 			return nil, err
 		}

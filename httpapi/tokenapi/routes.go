@@ -54,6 +54,7 @@ func Routes() []request.Route {
 			acl.Update: request.Write(roleFields, writeRole),
 			acl.Delete: request.Write(roleFields, deleteRole),
 		}},
+		importRoute(),
 		{Path: "auth/token/tidy", Ops: request.Ops{acl.Update: request.Query(nil, Tidy)}},
 		{Path: "cubbyhole/{_:.*}", Exists: cubbyholeEntryExists, Ops: request.Ops{
 			acl.Read:   request.ReadThenCharge(readCubbyhole),

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/ui/backups"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
+	"github.com/tokengrove/grove/httpapi/ui/importui"
 	"github.com/tokengrove/grove/httpapi/ui/leaseui"
 	"github.com/tokengrove/grove/httpapi/ui/mfaui"
 	"github.com/tokengrove/grove/httpapi/ui/migration"
@@ -41,6 +42,7 @@ func families() []page.Family {
 		quotaui.Family(),
 		backups.Family(),
 		migration.Family(),
+		importui.Family(),
 		mfaui.Family(),
 		signin.Family(),
 	}

@@ -338,6 +338,10 @@ func (w *jsonWriter) token(d *TokenData) {
 		w.name("rotation_time")
 		w.time(&d.RotationTime)
 	}
+	if d.TrackUsage {
+		w.name("track_usage")
+		w.bool(true)
+	}
 	w.name("ttl")
 	w.int(d.TTL)
 	w.name("type")

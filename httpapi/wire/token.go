@@ -84,6 +84,7 @@ type TokenData struct {
 	Renewable        *bool             `json:"renewable,omitempty"`
 	Role             string            `json:"role,omitempty"`
 	RotationTime     time.Time         `json:"rotation_time,omitzero"`
+	TrackUsage       bool              `json:"track_usage,omitempty"`
 	TTL              int64             `json:"ttl"`
 	Type             string            `json:"type"`
 }
@@ -100,6 +101,7 @@ func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData 
 		Orphan: rec.Orphan(), Path: rec.Path, Period: Seconds(rec.Period), Policies: OrEmpty(rec.Policies), Role: rec.Role,
 		TTL: RemainingSeconds(rec.Deadline, now), Type: rec.Type.String(),
 	}
+	d.TrackUsage = rec.TrackUsage
 	if rec.Path != RootTokenPath {
 		issued := rec.Created.Time()
 		d.IssueTime, d.Renewable = &issued, &rec.Renewable

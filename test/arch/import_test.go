@@ -130,7 +130,7 @@ var libraries = map[string][]string{
 	// StartTLS before go-ldap has the connection.
 	"github.com/go-asn1-ber/asn1-ber": {"engine/ldap"},
 	// File encodings; names as directories fold them; decomposed accents in policies.
-	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl"},
+	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport"},
 	// The timer slack.
 	"golang.org/x/sys": {"cmd/grove/tuning"},
 	// A password that is typed is not shown.

@@ -24,6 +24,8 @@ func TestGuides(t *testing.T) {
 		"docs/operations.md":      {"openssl"},
 		"docs/troubleshooting.md": {"jq"},
 		"docs/ui.md":              nil,
+		"docs/usage.md":           nil,
+		"docs/key-import.md":      nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -41,6 +41,7 @@ var experiments = []experiment{
 	{"delegation", performancePage, measureDelegation},
 	{"budgets", performancePage, measureBudgets},
 	{"identities", performancePage, measureIdentities},
+	{"keys", performancePage, measureKeys},
 	{"idle", performancePage, measureIdle},
 	{"peer", "README.md", measurePeer},
 	{"previous", "", measurePrevious},

@@ -17,6 +17,7 @@ import (
 var fixtures = map[string]func(*lab){
 	"mfa":    prepareMFA,
 	"tokens": prepareTokens, "wrapping": prepareWrapping, "leases": prepareLeases, "mounts": prepareMounts, "audit": prepareAudit,
+	"usage":    prepareUsage,
 	"identity": prepareIdentity, "search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
@@ -85,6 +86,13 @@ func prepareTokens(l *lab) {
 	l.before["POST auth/token/revoke-accessor"] = func() { l.caller = "" } // it has revoked itself
 	l.undo("POST sys/leases/revoke-prefix/auth/token/create-orphan", nil)
 	l.undo("POST sys/leases/revoke-prefix/auth/token/create/api-key", nil)
+}
+
+func prepareUsage(l *lab) {
+	l.asRoot("POST auth/token/roles/keys", object{"allowed_policies": "web", "orphan": true, "track_usage": "on"})
+	l.undo("DELETE auth/token/roles/keys", nil)
+	l.undo("POST sys/leases/revoke-prefix/auth/token/create/keys", nil)
+	l.values["<accessor>"] = func() string { return l.asRoot("POST auth/token/create/keys", nil).at("auth", "accessor") }
 }
 
 func prepareWrapping(l *lab) {

@@ -62,6 +62,8 @@ func (r *run) compareState() error {
 		r.model.compareBatches(r.machine),
 		r.model.compareFilter(state, filterTexts[int(r.index)%len(filters)]),
 		r.model.compareNotice(state, r.machine.Notices()),
+		r.model.compareUsage(r.machine),
+		r.model.compareImported(r.machine.ImportedKeys()),
 		r.compareReplica(),
 	)
 }

@@ -146,6 +146,12 @@ func (g *generator) plain() fsm.Command {
 	if g.r.IntN(300) == 0 || g.raised && g.r.IntN(30) == 0 {
 		return g.leaseQuotaCommand()
 	}
+	if g.raised && g.r.IntN(25) == 0 {
+		return g.recordUsage()
+	}
+	if g.raised && g.r.IntN(25) == 0 {
+		return g.importKeys()
+	}
 	switch n := g.r.IntN(108); {
 	case n < 4:
 		return g.wrapCommand()
@@ -232,6 +238,7 @@ func (g *generator) create() fsm.Command {
 	g.addOptionalFields(&c.Token)
 	g.addInheritance(&c.Token)
 	g.addNarrowing(&c.Token)
+	g.addUsageTracking(&c.Token)
 	return c
 }
 

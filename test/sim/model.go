@@ -31,6 +31,7 @@ type model struct {
 
 	holderLocks      []modelHolderLock
 	enforcesCeilings bool
+	imported         map[token.Hash]bool
 }
 
 // stage is the lifecycle stage of the cluster.
@@ -48,6 +49,8 @@ func newModel() *model {
 		audits: newAuditModel(), mounts: newMountModel(),
 		secrets: secretModel{mounts: map[string]*modelKV{}, selections: map[kv.Digest]string{}},
 		filters: filterModel{locks: map[string]fsm.Lock{}},
+
+		imported: map[token.Hash]bool{},
 	}
 }
 
@@ -134,6 +137,8 @@ func callerOf(c fsm.Command) fsm.Caller {
 		switch f := v.Field(i); f.Type() {
 		case reflect.TypeFor[fsm.Caller]():
 			return f.Interface().(fsm.Caller)
+		case reflect.TypeFor[fsm.CreateToken]():
+			return f.Interface().(fsm.CreateToken).Caller
 		case reflect.TypeFor[fsm.Transact]():
 			return f.Interface().(fsm.Transact).Caller
 		}
@@ -230,6 +235,10 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.mounts.applyLockout(c, m.at), nil
 	case *fsm.RevokeByFilter, *fsm.PutLock, *fsm.DeleteLock, *fsm.RecordUses, *fsm.PutNotice, *fsm.RecordNotices, *fsm.DeleteNotice:
 		return m.applyFilterCommand(c), nil
+	case *fsm.ImportKeys:
+		return m.importKeys(c, caller), nil
+	case *fsm.RecordUsage:
+		return m.recordUsage(c), nil
 	case *fsm.DeriveMemoryBudget:
 		return m.setBudget(c.Bytes), nil
 	case *fsm.PutMemoryBudget:

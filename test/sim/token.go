@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/usage"
 )
 
 // modelToken is a token of the model. Links are pointers, so that a hash can be used again
@@ -17,6 +18,7 @@ type modelToken struct {
 	revoked   bool
 	usedUp    bool // the token ended with its last use
 	lastUsed  token.Instant
+	reports   []usage.Report
 	epoch     uint64 // at its creation
 	cubbyhole map[string]string
 	keys      modelKeys

@@ -8,6 +8,8 @@ var descriptions = map[string]string{
 		"TYPE is file, socket or syslog, and KEY=VALUE are its options, such as file_path or address. " +
 		"Requests fail while no enabled device accepts their records.",
 	"audit list": "List the audit devices with their paths and types.",
+	"audit who": "Find the records of a token in audit files, which may be compressed with gzip, and print them in the order of time. " +
+		"The server hashes the accessor as its devices do; the token need not be alive. The file - is standard input.",
 
 	"auth disable": "Disable a login method. All its tokens are revoked, with their descendants and leases, and its users and roles are deleted.",
 	"auth enable": "Enable a login method, which exchanges credentials for tokens. TYPE is approle, cert, github, jwt, kubernetes, ldap, oidc or userpass. " +
@@ -130,6 +132,10 @@ var descriptions = map[string]string{
 	"token locks":  "List the locks with their filters, reasons and ends.",
 	"token unlock": "Remove a lock, so that its tokens work again. A locked token can do this too, if its policies allow it.",
 	"token lookup": "Show the policies, the metadata, the lifetime and the remaining uses of a token. Without an argument, show the current token.",
+	"token import": "Import API keys by value or by SHA-256, so that their holders keep them. The file is CSV or JSON lines; - is standard input. " +
+		"Running the command again continues an interrupted import, and does not bring back revoked keys. It needs sudo.",
+	"token usage": "Show the allowed and refused requests of a token by day, and its last address. " +
+		"The token must track its usage. Without sudo, you see your own token and those below it.",
 	"token renew": "Extend the lifetime of a token, or of the current one if there is no argument. " +
 		"The new lifetime counts from now, so a short -increment shortens the token.",
 	"token rotate": "Give a token a new key and print it, which is the only time that it is shown. The previous key works until the overlap ends. " +

@@ -68,6 +68,7 @@ var examples = map[string]string{
 	"audit disable": "grove audit disable file",
 	"audit enable":  "grove audit enable file file_path=/var/log/grove/audit.log",
 	"audit list":    "grove audit list -detailed",
+	"audit who":     "grove audit who fSFDDbwrfN8BL0mbLMd8Evxl /var/log/grove/audit.log*",
 
 	"migrate":        "grove migrate -from=https://vault.example.com:8200 -from-token-file=reader.token -dry-run",
 	"migrate adopt":  "grove migrate adopt -from=https://vault.example.com:8200 -from-token-file=adoption.token -for=168h",
@@ -202,6 +203,8 @@ var examples = map[string]string{
 	"token locks":        "grove token locks",
 	"token unlock":       "grove token unlock team-a",
 	"token lookup":       "grove token lookup -accessor fSFDDbwrfN8BL0mbLMd8Evxl",
+	"token import":       "grove token import -role=customer -dry-run keys.csv",
+	"token usage":        "grove token usage fSFDDbwrfN8BL0mbLMd8Evxl",
 	"token renew":        "grove token renew -increment=1h",
 	"token revoke":       "grove token revoke -accessor fSFDDbwrfN8BL0mbLMd8Evxl",
 	"token rotate":       "grove token rotate -overlap=24h -accessor fSFDDbwrfN8BL0mbLMd8Evxl",

@@ -169,6 +169,7 @@ type createFlags struct {
 	policies, metadata []string
 	orphan, noDefault  bool
 	renewable          bool
+	trackUsage         bool
 	uses               int
 	budget             *budgetFlags
 	narrow             *narrowFlags
@@ -196,6 +197,7 @@ func newTokenCreate(env *process.Env) *cobra.Command {
 	fl.BoolVar(&f.orphan, "orphan", false, "create the token without a parent (needs sudo)")
 	fl.BoolVar(&f.noDefault, "no-default-policy", false, "do not attach the default policy")
 	fl.BoolVar(&f.renewable, "renewable", true, "allow renewal of the token")
+	fl.BoolVar(&f.trackUsage, "track-usage", false, "count the token's requests by day")
 	fl.IntVar(&f.uses, "use-limit", 0, "number of uses; 0: unlimited")
 	f.budget = addBudgetFlags(fl, "budget-")
 	f.narrow = addNarrowFlags(fl)
@@ -250,6 +252,9 @@ func (f *createFlags) body() (map[string]any, error) {
 	}
 	if f.orphan {
 		body["no_parent"] = true
+	}
+	if f.trackUsage {
+		body["track_usage"] = true
 	}
 	if f.noDefault {
 		body["no_default_policy"] = true

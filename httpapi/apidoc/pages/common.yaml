@@ -2,6 +2,7 @@
 pages:
   - api
   - tokens
+  - usage
   - wrapping
   - policies
   - identity

@@ -36,6 +36,11 @@ routes:
     errors:
       404: None of your tokens has this accessor.
 
+  - route: GET sys/grove/own/tokens/{accessor}/usage
+    summary: Counts the requests of one of your tokens by day.
+    data:
+      +: usage
+
   - route: GET sys/grove/own/forest
     summary: Measures the trees of your tokens, and lists their largest branches.
     parameters:

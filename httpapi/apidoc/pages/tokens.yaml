@@ -56,6 +56,8 @@ routes:
         request has `sudo` or uses a role.
       type: (default service) Either `service` or `batch`.
       no_parent: Makes the token an orphan.
+      track_usage: Counts the token's [requests by day](../usage.md). A token also does so if its role
+        asks for it or, without a role, if its creator does.
       id: The token itself, instead of a random one. It must not contain a dot.
       lease: (type duration; compat) The deprecated name of `ttl`.
       entity_alias: Gives the token the entity of this alias of `auth/token`, instead of its parent's.
@@ -201,6 +203,7 @@ routes:
       key_ttl: (seconds; optional) The default lifetime of the keys, or 0.
       key_max_ttl: (seconds; optional) The longest lifetime of the keys, or 0.
       key_disable_leak_reports: (boolean; optional) Whether reports of leaked keys are ignored.
+      track_usage: (string; optional) Whether new tokens count their requests, unless it is `auto`.
 
   - route: LIST auth/token/roles
     summary: Lists the token roles.
@@ -272,6 +275,7 @@ objects:
       last_renewal: (time; optional) The time of the last renewal.
       last_renewal_time: (integer; optional) The same time in seconds since 1970.
       last_used: (time; optional) The time of the last use, accurate to five minutes.
+      track_usage: (boolean; optional) Whether the token counts its requests by day.
       locks: (list of string; optional) The [locks](search.md#post-sysgrovelocksname) that suspend
         the token.
       entity_id: (string) The [entity](identity.md) that owns the token, or an empty text.

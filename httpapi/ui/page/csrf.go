@@ -11,8 +11,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
-// The largest forms with and without a live token.
+// The largest forms with a file, with a live token, and without one.
 const (
+	maxUploadBytes     = 16 << 20
 	maxFormBytes       = 1 << 20
 	maxPublicFormBytes = limit.SmallBody
 )
@@ -24,8 +25,13 @@ func (c *Context) readForm(route Route) error {
 	if route.needsLiveToken() {
 		most = maxFormBytes
 	}
+	parse := r.ParseForm
+	if route.Upload {
+		// No part exceeds the limit of the whole body, so none is written to a temporary file.
+		most, parse = maxUploadBytes, func() error { return r.ParseMultipartForm(maxUploadBytes) }
+	}
 	r.Body = http.MaxBytesReader(c.writer, counted, most)
-	switch err := r.ParseForm(); {
+	switch err := parse(); {
 	case limit.ReadError(counted) != nil:
 		return limitError(limit.ReadError(counted))
 	case err != nil:

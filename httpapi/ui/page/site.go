@@ -47,6 +47,7 @@ type Route struct {
 	WithoutQuorum bool // also runs while the node is cut off from its cluster
 	EndsSession   bool // also runs if the token is dead, within the limits of a public route
 	CrossSite     bool // accepts forms from other sites, so it must verify them itself
+	Upload        bool // its form has a file
 }
 
 // needsLiveToken reports whether the token is checked before anything else.

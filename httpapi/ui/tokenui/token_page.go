@@ -11,7 +11,7 @@ import (
 
 const leasesPerPage = "20"
 
-var tokenAssets = slices.Concat([]string{"tokens.css"}, treeAssets)
+var tokenAssets = slices.Concat([]string{"tokens.css", "usage.css"}, treeAssets)
 
 // tokenPage is the content of the pages about one token.
 type tokenPage struct {
@@ -21,7 +21,8 @@ type tokenPage struct {
 	Locks   []lock
 	Budgets []budgetView
 	Offers  offers
-	Own     bool // the user has signed in with the token
+	Usage   *tokenUsage // nil if the token does not track it
+	Own     bool        // the user has signed in with the token
 	// These errors explain the parts that the user may not read.
 	SubtreeDenied, LeasesDenied error
 }
@@ -57,6 +58,9 @@ func showToken(c *page.Context) (err error) {
 func (p *tokenPage) readRelations(c *page.Context) error {
 	t := p.Lineage.Token
 	p.Offers, p.Locks = offersFor(c, target{Token: &t}), describeLocks(c, t.Locks)
+	if t.TrackUsage {
+		p.Usage = readUsage(c, t.Accessor)
+	}
 	p.Subtree, p.SubtreeDenied = readOutline(c, t)
 	query := parameters("limit", leasesPerPage, "after", c.Query("leases"))
 	p.LeasesDenied = c.Read(page.Path(tokensPath, t.Accessor, "leases").Sudo(), query, &p.Leases)

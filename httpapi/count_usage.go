@@ -1,0 +1,25 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// countUsage adds a finished request to the usage of its caller. A request is refused if the
+// token's rights or limits stopped it; other errors of the client count as allowed. A failure of
+// the server is neither.
+func (p *pipeline) countUsage(err error) {
+	rq, status := p.rq, http.StatusOK
+	if err != nil {
+		status = apierror.From(err).Status
+	}
+	switch {
+	case status >= http.StatusInternalServerError:
+	case p.audit.check != nil: // the denial of a POST has the status 200
+		rq.CountRequest(&rq.Caller, err == nil && rq.Auth.Decision.Allowed, rq.ReportedOrigin(rq.Auth.ReportedClient))
+	default:
+		refused := status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusTooManyRequests
+		rq.CountRequest(&rq.Caller, !refused, rq.DirectOrigin())
+	}
+}

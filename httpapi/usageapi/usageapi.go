@@ -1,0 +1,86 @@
+// Package usageapi shows how often a token was used.
+//
+// Contract: a response comes from the replicated state, so every node gives the same one. It lacks
+// the requests that the nodes have not written yet; see package cluster/usagecount.
+package usageapi
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/usage"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// Routes returns the routes of this package.
+func Routes() []request.Route {
+	return []request.Route{
+		// API keys often lack the policy default, and their usage tells a holder nothing about others.
+		{Path: "sys/grove/usage", ChecksOwnRights: true, Ops: request.Ops{acl.Read: {Run: showCaller, Free: true}}},
+		{Path: "sys/grove/own/tokens/{accessor}/usage", Ops: request.Ops{acl.Read: request.Read(showHeld)}},
+		{Path: "sys/grove/tokens/{accessor}/usage", Sudo: true, Ops: request.Ops{acl.Read: request.Read(showByAccessor)}},
+	}
+}
+
+var errUnknownAccessor = fsm.Errorf(fsm.NotFound, "no live token has this accessor")
+
+func showCaller(rq *request.Context) (*wire.Response, error) { return show(rq, &rq.Caller), nil }
+
+func showHeld(rq *request.Context) (*wire.Response, error) {
+	rec, found := rq.FindOwnToken(token.Accessor(rq.Fields.Text("accessor")))
+	if !found {
+		return nil, errUnknownAccessor
+	}
+	return show(rq, &rec), nil
+}
+
+func showByAccessor(rq *request.Context) (*wire.Response, error) {
+	rec, found := rq.FindToken(fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))})
+	if !found {
+		return nil, errUnknownAccessor
+	}
+	return show(rq, &rec), nil
+}
+
+// show describes the usage of a token. The caller has checked the right to see it.
+func show(rq *request.Context, rec *token.Record) *wire.Response {
+	d := &wire.Usage{Accessor: rec.Accessor, Tracked: rec.TrackUsage, Days: []wire.UsageDay{}}
+	if !rec.TrackUsage {
+		return &wire.Response{Data: d}
+	}
+	var h usage.History
+	rq.Node.Store.View(func(m *fsm.Machine) { h = m.Usage().Of(rec.Hash) })
+	d.Allowed, d.Refused = h.Total.Allowed, h.Total.Refused
+	today := usage.DayOf(max(rq.State.Now, h.Last))
+	for day := today - usage.Days + 1; day <= today; day++ {
+		c := h.On(day)
+		d.Days = append(d.Days, wire.UsageDay{Date: day.String(), Allowed: c.Allowed, Refused: c.Refused})
+	}
+	if h.Last != 0 {
+		d.LastRequest = new(h.Last.Time().Truncate(time.Second))
+	}
+	d.LastAddress, d.LastVia = addressText(h.Origin.Client), addressText(h.Origin.Via)
+	return &wire.Response{Data: d}
+}
+
+func addressText(a usage.Address) string {
+	if a == (usage.Address{}) {
+		return ""
+	}
+	return netip.AddrFrom16(a).Unmap().String()
+}
+
+// CollectMetrics yields the metrics of usage.
+func CollectMetrics(n *request.Node, yield func(metric.Metric)) {
+	var tokens int
+	n.Store.View(func(m *fsm.Machine) { tokens = m.Usage().Len() })
+	yield(metric.Metric{ID: metric.UsageTokens, Value: float64(tokens)})
+	if counter, ok := n.Store.(request.UsageCounter); ok {
+		yield(metric.Metric{ID: metric.UsageLost, Value: float64(counter.LostUsage())})
+	}
+}
