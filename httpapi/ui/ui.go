@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/httpapi/ui/backups"
+	"github.com/tokengrove/grove/httpapi/ui/holderui"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/importui"
 	"github.com/tokengrove/grove/httpapi/ui/leaseui"
@@ -33,6 +34,7 @@ import (
 func families() []page.Family {
 	return []page.Family{
 		overview.Family(),
+		holderui.Family(),
 		tokenui.Family(),
 		leaseui.Family(),
 		secrets.Family(),

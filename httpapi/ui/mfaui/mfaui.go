@@ -32,7 +32,9 @@ func Family() page.Family {
 	return page.Family{
 		Name: "mfaui", Files: files,
 		// The page has parts for users and parts for operators, so its link needs no permission.
-		Links: []page.Link{{Group: "Access", Label: homeCrumb.Label, URL: home, Icon: "check"}},
+		Links: []page.Link{{Group: "Access", Label: homeCrumb.Label, URL: home, Icon: "check", Needs: page.Need("identity/mfa/self", "read"), Or: []page.Permission{
+			page.Need(totpPath+"/", "list"), page.Need(enforcementPath+"/", "list"), page.Need(totpPath+"/generate", "update"),
+		}}},
 		Routes: []page.Route{
 			{Pattern: "GET " + home, Handle: showOverview},
 			{Pattern: "POST " + home + "/enroll", Handle: enrollSelf},

@@ -24,9 +24,15 @@ var files embed.FS
 func Family() page.Family {
 	return page.Family{
 		Name: "overview", Files: files,
-		Links:  []page.Link{{Label: "Cluster", URL: page.Home, Icon: "cluster"}},
+		Links:  []page.Link{{Label: "Cluster", URL: page.Home, Icon: "cluster", Needs: partNeeds[0], Or: partNeeds[1:]}},
 		Routes: []page.Route{{Pattern: "GET /ui/{$}", Handle: showCluster, WithoutQuorum: true}},
 	}
+}
+
+// partNeeds are the permissions of the parts of the page. A user without any starts at page.HolderHome.
+var partNeeds = []page.Permission{
+	page.Need("sys/grove/stats", "read", "sudo"), page.Need("sys/grove/events", "read", "sudo"),
+	page.Need("sys/ha-status", "read"), page.Need("sys/storage/raft/autopilot/state", "read"),
 }
 
 var errNoQuorum = page.Errorf(http.StatusServiceUnavailable, "This needs a quorum.")
@@ -53,6 +59,9 @@ type cluster struct {
 }
 
 func showCluster(c *page.Context) error {
+	if c.Node.Leader != "" && !slices.Contains(c.CanEach(partNeeds...), true) {
+		return c.Redirect(page.HolderHome)
+	}
 	d := &cluster{Node: c.Node, Period: findPeriod(c.Query("period"))}
 	d.Stats.read(c, page.Path("sys/grove/stats").Sudo(), url.Values{"history": {d.Period.Name}})
 	d.Members.read(c, page.Path("sys/ha-status"), nil)

@@ -20,6 +20,7 @@ type Context struct {
 	site      *site
 	templates *templates
 	start     time.Time
+	access    *Access            // nil until Access has read it
 	slots     *limit.Concurrency // nil unless the page holds one
 }
 

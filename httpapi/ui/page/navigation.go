@@ -9,6 +9,15 @@ import (
 type Link struct {
 	Group, Label, URL, Icon string
 	Needs                   Permission
+	// Or lists other permissions, each of which shows the link.
+	Or []Permission
+	// OrIf, if it is set, decides for users without these permissions. Needs may then be zero.
+	OrIf func(c *Context) bool
+}
+
+func (l Link) isShown(c *Context, granted grants) bool {
+	hasNeeds := granted.allow(l.Needs) && (l.Needs.Path != "" || l.OrIf == nil)
+	return hasNeeds || slices.ContainsFunc(l.Or, granted.allow) || l.OrIf != nil && l.OrIf(c)
 }
 
 // Crumb links to a page above the current one.
@@ -29,7 +38,7 @@ type linkGroup struct {
 func (c *Context) navigation() (*navigation, error) {
 	var needs []Permission
 	for _, link := range c.site.links {
-		needs = append(needs, link.Needs)
+		needs = append(append(needs, link.Needs), link.Or...)
 	}
 	granted, err := c.readGrants(needs)
 	if ended := c.Session.endedBy(err); ended != nil {
@@ -37,7 +46,7 @@ func (c *Context) navigation() (*navigation, error) {
 	}
 	nav := new(navigation)
 	for _, link := range c.site.links {
-		if granted.allow(link.Needs) {
+		if link.isShown(c, granted) {
 			nav.add(link, c.Request.URL.Path)
 		}
 	}

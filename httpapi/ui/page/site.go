@@ -25,6 +25,8 @@ var files embed.FS
 const (
 	Home   = "/ui/"
 	SignIn = "/ui/sign-in"
+	// HolderHome is the start page of users who may not watch the cluster.
+	HolderHome = "/ui/home"
 )
 
 // Family is a group of pages with their files.

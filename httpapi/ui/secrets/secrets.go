@@ -27,8 +27,7 @@ var assets = []string{"secrets.css", "values.js"}
 func Family() page.Family {
 	return page.Family{
 		Name: "secrets", Files: files,
-		// Every token can list the mounts that it may use, so the link needs no permission.
-		Links: []page.Link{{Group: "Data", Label: "Secrets", URL: homeURL, Icon: "secret"}},
+		Links: []page.Link{{Group: "Data", Label: "Secrets", URL: homeURL, Icon: "secret", Needs: page.Need("sys/mounts", "read"), OrIf: seesKVMount}},
 		Routes: []page.Route{
 			{Pattern: "GET " + homeURL, Handle: showPath},
 			route("GET", "/value", sendValue),
@@ -40,6 +39,10 @@ func Family() page.Family {
 			route("GET", "/action", confirmAction), route("POST", "/action", runAction),
 		},
 	}
+}
+
+func seesKVMount(c *page.Context) bool {
+	return slices.ContainsFunc(c.Access().Mounts, page.Mount.IsKV)
 }
 
 func route(method, verb string, handle func(*page.Context, location) error) page.Route {

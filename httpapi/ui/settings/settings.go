@@ -33,12 +33,11 @@ var (
 	tokenRoles = &area{table: "auth", prefix: "auth/", Link: page.Link{
 		Group: "Access", Label: "Token roles", URL: "/ui/token-roles", Icon: "role", Needs: page.Need("auth/token/roles/", "list"),
 	}}
-	// Every token can list the mounts that it may use, so these two links need no permission.
 	loginMethods = &area{table: "auth", prefix: "auth/", Link: page.Link{
-		Group: "Access", Label: "Login methods", URL: "/ui/login-methods", Icon: "login",
+		Group: "Access", Label: "Login methods", URL: "/ui/login-methods", Icon: "login", Needs: page.Need("sys/auth", "read"), OrIf: managesLoginMethod,
 	}}
 	secretsEngines = &area{table: "mounts", Link: page.Link{
-		Group: "Access", Label: "Secrets engines", URL: "/ui/lease-engines", Icon: "engine",
+		Group: "Access", Label: "Secrets engines", URL: "/ui/lease-engines", Icon: "engine", Needs: page.Need("sys/mounts", "read"), OrIf: managesEngine,
 	}}
 	auditDevices = &area{table: "audit", Link: page.Link{
 		Group: "Access", Label: "Audit devices", URL: "/ui/audit-devices", Icon: "audit", Needs: page.Need("sys/audit", "read", "sudo"),

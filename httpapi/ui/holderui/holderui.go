@@ -1,0 +1,76 @@
+// Package holderui has the pages of people who hold tokens: their home page, and the pages that
+// create tokens and issue credentials.
+//
+// Contract: the pages need no sudo, and offer only what the user's token may do. A new secret
+// appears once, in the answer to the form that has issued it, and never in an address.
+package holderui
+
+import (
+	"embed"
+	"html/template"
+	"net/url"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Addresses of pages.
+const (
+	createURL      = "/ui/new-token"
+	credentialsURL = "/ui/credentials"
+)
+
+// ownTokensPath is the path of the API that lists the user's tokens.
+const ownTokensPath = "sys/grove/own/tokens"
+
+var (
+	needCreate = page.Need(createPath, "update")
+	homeCrumbs = []page.Crumb{{Label: "Home", URL: page.HolderHome}}
+	styles     = []string{"holder.css"}
+)
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	return page.Family{
+		Name: "holder", Files: files,
+		Funcs: template.FuncMap{"seconds": seconds, "deref": func(n *uint64) uint64 { return *n }},
+		Links: []page.Link{
+			{Label: "Home", URL: page.HolderHome, Icon: "entity"},
+			{Label: "Create a token", URL: createURL, Icon: "plus", Needs: needCreate, OrIf: mayUseRole},
+			{Group: "Data", Label: "Credentials", URL: credentialsURL, Icon: "engine", OrIf: hasCredentials},
+		},
+		Routes: []page.Route{
+			{Pattern: "GET " + page.HolderHome, Handle: showHome},
+			{Pattern: "POST " + page.HolderHome, Handle: searchHome},
+			{Pattern: "GET " + page.HolderHome + "/lock", Handle: serveLock},
+			{Pattern: "POST " + page.HolderHome + "/lock", Handle: serveLock},
+			{Pattern: "POST " + page.HolderHome + "/unlock", Handle: unlock},
+			{Pattern: "GET " + createURL, Handle: showTokenForm},
+			{Pattern: "POST " + createURL, Handle: submitTokenForm},
+			{Pattern: "GET " + credentialsURL, Handle: showCredentials},
+			{Pattern: "GET " + credentialsURL + "/new", Handle: confirmCredential},
+			{Pattern: "POST " + credentialsURL + "/new", Handle: issueCredential},
+		},
+	}
+}
+
+func seconds(n int64) string { return page.Duration(time.Duration(n) * time.Second) }
+
+// link returns the address of a page with parameters, given as names and values in turn. It omits
+// empty values.
+func link(path string, pairs ...string) string {
+	return (&url.URL{Path: path, RawQuery: parameters(pairs...).Encode()}).String()
+}
+
+func parameters(pairs ...string) url.Values {
+	query := url.Values{}
+	for i := 0; i < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			query.Set(pairs[i], pairs[i+1])
+		}
+	}
+	return query
+}

@@ -1,0 +1,88 @@
+package holderui
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// tokensPerPage is small, because each row takes calls for its usage.
+const tokensPerPage = "25"
+
+// home is the dot of home.html.
+type home struct {
+	Self          wire.TokenData
+	EndsAtSignOut bool
+	Search, Below string
+	Tokens        *tokenTable // nil if the user may not list tokens
+	Secrets       []readableSecret
+	Credentials   []credential
+	CanCreate     bool
+}
+
+// tokenTable is one page of the user's tokens.
+type tokenTable struct {
+	Rows     []*tokenRow
+	Count    int
+	Complete bool
+	Next     string // the address of the next page, if any
+}
+
+func showHome(c *page.Context) (err error) {
+	h := &home{Search: c.Query("search"), Below: c.Query("below"), EndsAtSignOut: c.Session.Issued}
+	if err := c.Read(page.Path("auth/token/lookup-self"), nil, &h.Self); err != nil {
+		return err
+	}
+	h.Self.ID = "" // must never reach a page
+	can := c.CanEach(page.Need(ownTokensPath, "read"), needCreate)
+	if can[0] && h.Self.Accessor != "" {
+		if h.Tokens, err = readTokenTable(c, h.Search, h.Below); err != nil {
+			return err
+		}
+	}
+	h.CanCreate, h.Secrets, h.Credentials = can[1] || mayUseRole(c), readableSecrets(c), offeredCredentials(c)
+	return c.Render(page.View{Template: "home", Title: "Home", Data: h, Assets: styles})
+}
+
+// searchHome moves the text of a search into the address, unless it may be a token.
+func searchHome(c *page.Context) error {
+	text := strings.TrimSpace(c.Form("search"))
+	if filter.LooksSecret(text) || len(text) > 200 {
+		return c.RedirectWithFlash(page.HolderHome, "Nothing was searched.", "The text may be a token, which must not appear in an address. Search by a name, or by the first characters of an accessor")
+	}
+	return c.Redirect(link(page.HolderHome, "search", text, "below", c.Form("below")))
+}
+
+// searchFilter selects the tokens whose name or accessor contains a text.
+func searchFilter(text string) string {
+	if text == "" {
+		return ""
+	}
+	return fmt.Sprintf("display_name matches %q or accessor contains %q", "(?i)"+regexp.QuoteMeta(strings.ReplaceAll(text, " ", "-")), text)
+}
+
+func readTokenTable(c *page.Context, search, below string) (*tokenTable, error) {
+	var list struct {
+		Tokens   []*tokenRow
+		Count    int
+		Complete bool
+		Next     string
+	}
+	query := parameters("filter", searchFilter(search), "below", below, "sort", "-created", "limit", tokensPerPage, "after", c.Query("after"))
+	if err := c.Read(page.Path(ownTokensPath), query, &list); page.Status(err) == http.StatusNotFound {
+		return nil, page.Errorf(http.StatusNotFound, "None of your live tokens has this accessor.")
+	} else if err != nil {
+		return nil, err
+	}
+	t := &tokenTable{Rows: nestRows(list.Tokens), Count: list.Count, Complete: list.Complete}
+	if list.Next != "" {
+		t.Next = link(page.HolderHome, "search", search, "below", below, "after", list.Next)
+	}
+	completeRows(c, t.Rows)
+	return t, nil
+}

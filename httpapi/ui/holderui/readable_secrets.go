@@ -1,0 +1,44 @@
+package holderui
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+// maxOffers bounds the secrets, roles and credentials that a page offers.
+const maxOffers = 100
+
+// readableSecret is a secret or a folder of secrets that the user's policies name.
+type readableSecret struct {
+	Pattern  string // as users write paths, without the segment "data"
+	URL      string
+	Writable bool
+}
+
+// readableSecrets derives the readable secrets from the user's rules. It reads none of them, so the
+// audit trail records no access.
+func readableSecrets(c *page.Context) (secrets []readableSecret) {
+	for _, m := range c.Access().Mounts {
+		if !m.IsKV() {
+			continue
+		}
+		data := m.Path
+		if m.Options.Version == "2" {
+			data += "data/"
+		}
+		for _, r := range c.Access().RulesBelow(data) {
+			s := readableSecret{Pattern: m.Path + r.Pattern(), Writable: r.Allows("update")}
+			if r.Prefix {
+				r.Path = r.Path[:strings.LastIndex(r.Path, "/")+1]
+			}
+			s.URL = link("/ui/secrets", "path", m.Path+r.Path)
+			known := slices.ContainsFunc(secrets, func(other readableSecret) bool { return other.Pattern == s.Pattern })
+			if r.Allows("read") && !known && len(secrets) < maxOffers {
+				secrets = append(secrets, s)
+			}
+		}
+	}
+	return secrets
+}
