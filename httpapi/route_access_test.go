@@ -247,6 +247,7 @@ var accesses = []access{
 	{"GET sys/grove/stats", ``, 403, 403, 403},
 	{"GET sys/grove/check", ``, 403, 403, 403},
 	{"POST sys/grove/check", ``, 403, 403, 403},
+	{"POST sys/grove/token-preview", `{}`, 403, 403, 200},
 	{"GET sys/grove/own/tokens", ``, 403, 200, 200},
 	{"GET sys/grove/own/forest", ``, 403, 200, 200},
 	{"GET sys/grove/own/tokens/ACCESSOR", ``, 403, 404, 404},

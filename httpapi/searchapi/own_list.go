@@ -50,7 +50,7 @@ func listOwnTokens(rq *request.Context) (*wire.Response, error) {
 	}
 	page, next := ownPage(matches, q)
 	return &wire.Response{MountType: "system", Data: map[string]any{
-		"tokens": tokenRows(s.describe(page), rq.State.Now), "keys": accessorsOf(page), "count": len(matches),
+		"tokens": s.rows(page), "keys": accessorsOf(page), "count": len(matches),
 		"complete": s.complete, "next": encodeCursor(order, next),
 	}}, nil
 }
@@ -114,15 +114,14 @@ func readOwnToken(rq *request.Context) (*wire.Response, error) {
 	if len(s.tokens) == 0 {
 		return nil, errUnknownAccessor
 	}
-	top, listed := s.tokens[0], s.describe(s.tokens[:1])
+	top, row := s.tokens[0], s.rows(s.tokens[:1])[0]
 	if parent, own := rq.FindOwnToken(top.Token.Parent()); own {
-		listed[0].Parent = parent.Accessor
+		row.Parent = parent.Accessor
 	}
-	for _, l := range s.locksOf(top) {
+	for _, l := range s.statusOf(top).Locks {
 		rq.Warn("%s", l.Explain())
 	}
-	row := tokenRows(listed, rq.State.Now)[0]
-	row.Limits = rq.Node.ShownLimits(&listed[0].Record)
+	row.Limits = rq.Node.ShownLimits(&top.record)
 	return &wire.Response{Data: row, MountType: "system"}, nil
 }
 

@@ -49,11 +49,11 @@ func showOwnRevocation(rq *request.Context, sel *ownSelection) *wire.Response {
 		rq.Warn("by_path and by_policy show only the most frequent names")
 	}
 	byEngine, leases := countOwnLeases(rq, sel.all)
-	sample := sel.set.describe(sel.all[:min(len(sel.all), maxOwnReportSample)])
+	sample := sel.set.rows(sel.all[:min(len(sel.all), maxOwnReportSample)])
 	return &wire.Response{MountType: "system", Data: map[string]any{
 		"dry_run": rq.Fields.Boolean("dry_run"), "matched": sel.matched, "tokens": len(sel.all),
 		"by_path": mostFrequent(byPath), "by_policy": mostFrequent(byPolicy),
-		"leases": leases, "leases_by_engine": byEngine, "sample": tokenRows(sample, rq.State.Now),
+		"leases": leases, "leases_by_engine": byEngine, "sample": sample,
 	}}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // ownSet is a copy of a holder's tokens. Filters run on the copy and not under the replica's lock,
@@ -96,7 +97,7 @@ func (s *ownSet) matching(f *filter.Filter) (matches []*ownToken, err error) {
 		subject := filter.Token{
 			Record: &t.record, InheritedDeadline: t.End, LastUsed: t.LastUsed, TrackedSince: s.trackedSince, Owners: owners,
 			HasAncestor: func(a token.Accessor) bool { return t.isBelow(s.byAccessor[a]) },
-			Locked:      readsLocks && len(s.locksOf(t)) > 0,
+			Locked:      readsLocks && len(s.statusOf(t).Locks) > 0,
 		}
 		if t.parent != nil {
 			subject.Ancestors = []token.Accessor{t.parent.record.Accessor}
@@ -125,24 +126,27 @@ func (s *ownSet) treesOf(matches []*ownToken) (tops, all []*ownToken) {
 	return tops, all
 }
 
-func (s *ownSet) locksOf(t *ownToken) (locks []fsm.Lock) {
-	s.rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().Status(t.Hash, s.rq.State.Now).Locks })
-	return locks
+func (s *ownSet) statusOf(t *ownToken) (status fsm.TokenStatus) {
+	s.rq.Node.Store.View(func(m *fsm.Machine) { status = m.Tokens().Status(t.Hash, s.rq.State.Now) })
+	return status
 }
 
-// describe returns the tokens as a search of all tokens lists them.
-func (s *ownSet) describe(tokens []*ownToken) []fsm.ListedToken {
-	listed := make([]fsm.ListedToken, len(tokens))
+// rows returns the tokens as a search of all tokens lists them, and with their budgets.
+func (s *ownSet) rows(tokens []*ownToken) []tokenRow {
+	rows := make([]tokenRow, len(tokens))
 	for i, t := range tokens {
-		listed[i] = fsm.ListedToken{Record: t.record, Children: t.children, LastUsed: t.LastUsed, Locks: fsm.LockNames(s.locksOf(t))}
+		status := s.statusOf(t)
+		listed := fsm.ListedToken{Record: t.record, Children: t.children, LastUsed: t.LastUsed, Locks: fsm.LockNames(status.Locks)}
 		if t.parent != nil {
-			listed[i].Parent = t.parent.record.Accessor
+			listed.Parent = t.parent.record.Accessor
 		}
 		if t.End != t.record.Deadline {
-			listed[i].EarlierEnd = t.End
+			listed.EarlierEnd = t.End
 		}
+		rows[i] = tokenRows([]fsm.ListedToken{listed}, s.rq.State.Now)[0]
+		rows[i].Budget = wire.NewBudget(status.Budgets)
 	}
-	return listed
+	return rows
 }
 
 // cachedOwners implements filter.Owners outside of the replica's lock.

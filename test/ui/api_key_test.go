@@ -1,6 +1,8 @@
 package ui
 
 import (
+	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -8,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/network"
 	cdppage "github.com/chromedp/cdproto/page"
 )
 
@@ -87,7 +90,7 @@ func TestAPIKeyFromSetupToRevocation(t *testing.T) {
 		"a page of the browser's history": b.revisitHistory(),
 	}
 	for place, text := range places {
-		for _, token := range []string{key, rotated, traffic.sessionToken(b)} {
+		for _, token := range []string{key, rotated, b.sessionToken()} {
 			if strings.Contains(text, token) {
 				t.Errorf("%s has the token %s", place, token)
 			}
@@ -158,6 +161,19 @@ func (b *browser) wantHomeWithout(token string) {
 	if strings.Contains(b.html(), token) {
 		b.t.Errorf("the page shows the token %s again", token)
 	}
+}
+
+// sessionToken reads the cookie that scripts cannot see.
+func (b *browser) sessionToken() string {
+	b.t.Helper()
+	var session struct{ ID string }
+	for _, c := range devTools(b, network.GetCookies, obj{}).Cookies {
+		if data, _ := base64.RawURLEncoding.DecodeString(c.Value); c.Name == "grove_session" && json.Unmarshal(data, &session) == nil {
+			return session.ID
+		}
+	}
+	b.t.Fatal("the browser has no session")
+	return ""
 }
 
 func (b *browser) html() string { return evaluate[string](b, `document.documentElement.outerHTML`) }

@@ -120,7 +120,7 @@ func TestClusterPageShowsOnlyWhatTheTokenMayRead(t *testing.T) {
 		want(200, s.URL, "read and sudo on sys/grove/stats", "read and sudo on sys/grove/events", "read on sys/storage/raft/autopilot/state").
 		wantNo("confidential", "token-count", `href="/ui/tokens"`)
 	u := s.signIn(s.tokenWithPolicy(""))
-	u.get("/ui/").want(200, "Your token").wantNo(s.URL)
+	u.get("/ui/").want(200, "My tokens").wantNo(s.URL, "Your token needs")
 	u.get("/ui/live").want(403)
 }
 

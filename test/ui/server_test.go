@@ -30,6 +30,7 @@ type server struct {
 	URL  string // of the last node, which starts as a follower
 	URLs []string
 	Root string
+	log  *cmdtest.Buffer
 	stop func()
 }
 
@@ -72,9 +73,9 @@ func (s *server) waitForFeatures() *server {
 // runServer runs `grove server`. multiplier scales the timeouts of a development cluster.
 func runServer(t *testing.T, multiplier float64, args ...string) *server {
 	t.Helper()
-	s, ready, ended := &server{t: t}, make(chan struct{}), make(chan error, 1)
+	s, ready, ended := &server{t: t, log: new(cmdtest.Buffer)}, make(chan struct{}), make(chan error, 1)
 	env := cmdtest.Env(nil)
-	env.Version, env.DevMultiplier, env.Stderr = "1.0.0", multiplier, new(cmdtest.Buffer)
+	env.Version, env.DevMultiplier, env.Stderr = "1.0.0", multiplier, s.log
 	env.OnReady = func(urls []string, root string) {
 		s.URL, s.URLs, s.Root = urls[len(urls)-1], urls, root
 		close(ready)

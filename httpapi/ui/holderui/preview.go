@@ -29,7 +29,9 @@ type preview struct {
 }
 
 func readPreview(c *page.Context, role string, body map[string]any) (*preview, error) {
+	_, hasAlias := body["entity_alias"]
 	body = maps.Clone(body)
+	delete(body, "entity_alias")
 	if role != "" {
 		body["role_name"] = role
 	}
@@ -40,6 +42,9 @@ func readPreview(c *page.Context, role string, body map[string]any) (*preview, e
 	p := &preview{Warnings: rs.Warnings}
 	if err := rs.Decode(p); err != nil {
 		return nil, err
+	}
+	if hasAlias {
+		p.Warnings = append(p.Warnings, "The token also gets the policies of the alias's entity, which this preview does not show.")
 	}
 	if !p.Orphan {
 		if p.EndsAtSignOut = c.Session.Issued; p.TTL == 0 || time.Until(c.Session.Expires).Seconds() < float64(p.TTL) {

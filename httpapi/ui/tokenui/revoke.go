@@ -19,6 +19,9 @@ func (revocation) route(c *page.Context, t target) (path page.APIPath, body map[
 	if path, body := t.tokenRoute(c, "revoke"); t.Token != nil && c.Can(page.Need(path, "update")) {
 		return page.Path(path), body
 	}
+	if t.Token != nil && usesOwnRoute(c, needRevokeByFilter, needRevokeOwn) {
+		return page.Path(needRevokeOwn.Path), map[string]any{"accessor": t.Token.Accessor}
+	}
 	return page.Path(needRevokeByFilter.Path).Sudo(), map[string]any{"filter": t.Filter.Text}
 }
 
@@ -35,7 +38,7 @@ func (r revocation) apply(c *page.Context, t target, expect *int) error {
 	}
 	next := t.BackURL()
 	if !c.Can(needSearch) {
-		next = selfURL
+		next = page.HolderHome
 	} else if t.Token != nil {
 		next = tokensURL
 	}
@@ -48,7 +51,7 @@ func (r revocation) apply(c *page.Context, t target, expect *int) error {
 
 func (r revocation) revoke(c *page.Context, t target, expect *int) (*effect, error) {
 	path, body := r.route(c, t)
-	if _, byFilter := body["filter"]; byFilter {
+	if _, byFilter := body["filter"]; byFilter || path.String() == needRevokeOwn.Path {
 		if expect != nil {
 			body["expect"] = *expect
 		}

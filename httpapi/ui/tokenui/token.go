@@ -130,6 +130,8 @@ func readLineage(c *page.Context, accessor string) (l lineage, err error) {
 func lookUp(c *page.Context, accessor string) (t token, err error) {
 	if accessor == c.Session.Accessor {
 		err = c.Read(page.Path("auth/token/lookup-self"), nil, &t)
+	} else if usesOwnRoute(c, page.Need("auth/token/lookup-accessor", "update"), page.Need(ownTokensPath+"/"+accessor, "read")) {
+		err = c.Read(page.Path(ownTokensPath, accessor), nil, &t)
 	} else {
 		err = c.Write(page.Path("auth/token/lookup-accessor"), map[string]any{"accessor": accessor}, &t)
 	}

@@ -22,8 +22,9 @@ type tokenPage struct {
 	Budgets []budgetView
 	Offers  offers
 	Usage   *tokenUsage // nil if the token does not track it
-	Own     bool        // the user has signed in with the token
-	// These errors explain the parts that the user may not read.
+	Holder  holderOffers
+	Own     bool // the user has signed in with the token
+	// These errors hide the parts that the user may not read.
 	SubtreeDenied, LeasesDenied error
 }
 
@@ -61,6 +62,7 @@ func (p *tokenPage) readRelations(c *page.Context) error {
 	if t.TrackUsage {
 		p.Usage = readUsage(c, t.Accessor)
 	}
+	p.Holder = holderOffersFor(c, t, p.Offers)
 	p.Subtree, p.SubtreeDenied = readOutline(c, t)
 	query := parameters("limit", leasesPerPage, "after", c.Query("leases"))
 	p.LeasesDenied = c.Read(page.Path(tokensPath, t.Accessor, "leases").Sudo(), query, &p.Leases)
