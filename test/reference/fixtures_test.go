@@ -32,8 +32,9 @@ var fixtures = map[string]func(*lab){
 
 // furtherRules holds the further permissions that the reference states in words, by route.
 var furtherRules = map[string]string{
-	"POST sys/grove/explain": `path "sys/policies/acl/shop" { capabilities = ["read"] }`,
-	"POST sys/grove/kv/copy": folderRights, "POST sys/grove/kv/move": folderRights, "POST sys/grove/kv/delete": folderRights,
+	"POST sys/grove/token-preview": `path "auth/token/create" { capabilities = ["update"] }`,
+	"POST sys/grove/explain":       `path "sys/policies/acl/shop" { capabilities = ["read"] }`,
+	"POST sys/grove/kv/copy":       folderRights, "POST sys/grove/kv/move": folderRights, "POST sys/grove/kv/delete": folderRights,
 }
 
 func newLab(t *testing.T, n *node, root string) *lab {

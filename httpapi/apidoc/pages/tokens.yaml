@@ -212,6 +212,24 @@ routes:
     summary: Deletes a token role.
     description: Its tokens stay valid until they expire, but cannot be renewed.
 
+  - route: POST sys/grove/token-preview
+    like: POST auth/token/create
+    summary: Describes the token that a request would create, and creates nothing.
+    description: It runs the checks of a creation, except for those of quotas and budgets.
+    permission: The token needs `update` on `auth/token/create`, or on `auth/token/create/ROLE` for
+      a role.
+    parameters:
+      role_name: The token role. By default, the token is a child without a role.
+      entity_alias: A preview refuses it, because an alias may create an entity.
+    data:
+      policies: (list of string) The policies of the token.
+      identity_policies: (list of string; optional) Those of its entity.
+      ttl: (seconds) Its lifetime, 0 if it does not expire. A child ends with its parent at the latest.
+      orphan: (boolean) Whether it has no parent.
+      role_budget: (object; optional) The `requests`, `tokens` and `refill` of the role's budget.
+      rights: (object) Its combined rules, as `sys/internal/ui/resultant-acl` would return them.
+    example: {policies: [web], allow: ['read:app/shop/orders/7'], ttl: 1h}
+
   - route: POST auth/token/create/{role_name}
     like: POST auth/token/create
     summary: Creates a token with the settings of a token role.
