@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/httpapi/acl"
+
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp/kb"
 )
@@ -76,9 +78,10 @@ func TestTokenPagesWithoutSudo(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	f := s.createTeams()
+	s.api("PUT", "sys/policies/acl/default", obj{"policy": acl.DefaultPolicyText + `path "sys/grove/own/*" { capabilities = ["deny"] }`})
 	u := s.signIn(f.deploy.id)
-	u.get("/ui/tokens/self").want(200, "checkout", "Renew…", "Revoke…", "needs read and sudo on sys/grove/tokens.").
-		wantNo(f.deploy.id, f.payments.accessor, "token-job", "hook/leases/", "Lock…")
+	u.get("/ui/tokens/self").want(200, "checkout", "Renew…", "Revoke…").
+		wantNo("Your token needs", f.deploy.id, f.payments.accessor, "token-job", "hook/leases/", "Lock…")
 	u.get("/ui/tokens/revoke?accessor="+f.deploy.accessor).want(200, "Revoke 4 tokens").wantNo("token-job")
 	for _, path := range []string{
 		"/ui/tokens", "/ui/trees", "/ui/locks", "/ui/locks/any", "/ui/tokens/" + f.api.accessor, "/ui/trees/" + f.deploy.accessor,
