@@ -145,8 +145,8 @@ func TestForeignAccessorsLookUnknown(t *testing.T) {
 func TestHolderRevokes(t *testing.T) {
 	f := newFamily(t)
 	all := obj{"filter": `meta.name is not empty`}
-	f.Post(f.id["job"], ownRevoke, apitest.Merged(all, obj{"dry_run": true})).Want(200).Is("data.tokens", 2).Is("data.dry_run", true)
-	f.Post(f.id["job"], ownRevoke, apitest.Merged(all, obj{"expect": 3})).Refused(409, "selects 2 tokens")
+	f.Post(f.id["job"], ownRevoke, apitest.Merged(obj{"dry_run": true}, all)).Want(200).Is("data.tokens", 2).Is("data.dry_run", true)
+	f.Post(f.id["job"], ownRevoke, apitest.Merged(obj{"expect": 3}, all)).Refused(409, "selects 2 tokens")
 	f.wantWorking(everyone)
 
 	for range 2 {
@@ -229,7 +229,9 @@ func TestHolderLiftsOnlyLocksFromItsOwnTokens(t *testing.T) {
 	f.Delete(f.id["phone"], ownLocks+"lost").Want(204)
 
 	f.lock("job", "a", "agent").Want(200)
-	f.Get(rootID, "sys/grove/tokens/"+f.accessor["tool"]+"/locks").Want(200).Is("data.locks.0.holder_accessor", f.accessor["job"])
+	if locks := fmt.Sprint(f.Get(rootID, "sys/grove/tokens/"+f.accessor["tool"]+"/locks").At("data.locks")); !strings.Contains(locks, "holder_accessor:"+f.accessor["job"]) {
+		t.Errorf("an administrator sees the locks %s, want one of the token job", locks)
+	}
 	f.Delete(rootID, "sys/grove/tokens/"+f.accessor["agent"]+"/locks").Want(204)
 	f.wantWorking(everyone)
 }

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tokengrove/grove/httpapi/acl"
-
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/tokengrove/grove/httpapi/acl"
 )
 
 func TestTokenTableSortsAndTurnsPages(t *testing.T) {

@@ -20,11 +20,11 @@ func TestTokenCommandsOfAHolder(t *testing.T) {
 		{"token list", `{"count":0}`, "sys/grove/tokens sys/grove/own/tokens", 0},
 		{"token list -own", `{"count":0}`, "sys/grove/own/tokens", 0},
 		{"token tree -own", `{"tokens":0}`, "sys/grove/own/forest", 0},
-		{"token lock a -filter=f -descendants", `{"tokens":1}`, "sys/grove/locks/a sys/grove/own/locks/a", 0},
+		{"token lock a -filter=role==ci -descendants", `{"tokens":1}`, "sys/grove/locks/a sys/grove/own/locks/a", 0},
 		{"token unlock -own a", `{}`, "sys/grove/own/locks/a", 0},
 		{"token lookup -own -accessor " + accessor, `{"ttl":1}`, "sys/grove/own/tokens/" + accessor, 0},
 		{"token lookup -own -accessor hvs.secret", `{}`, "", 1},
-		{"token revoke -filter=f -yes", `{"matched":1}`, "sys/grove/tokens/revoke sys/grove/own/tokens/revoke", 0},
+		{"token revoke -filter=role==ci -yes", `{"matched":1}`, "sys/grove/tokens/revoke sys/grove/own/tokens/revoke", 0},
 		{"token revoke -accessor " + accessor, `{"matched":0}`, "auth/token/revoke-accessor sys/grove/own/tokens/revoke", 2},
 		{"token revoke -own -mode=path auth", `{}`, "", 1},
 	} {
