@@ -48,7 +48,7 @@ func previewToken(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Text("entity_alias") != "" {
 		return nil, apierror.BadRequest("a preview takes no entity_alias, because the alias may create an entity")
 	}
-	d, err := draftToken(creation, ro, false)
+	d, err := draftToken(creation, creation.Path, ro, false)
 	if err != nil {
 		return nil, err
 	}

@@ -55,6 +55,7 @@ func Routes() []request.Route {
 			acl.Delete: request.Write(roleFields, deleteRole),
 		}},
 		importRoute(),
+		previewRoute(),
 		{Path: "auth/token/tidy", Ops: request.Ops{acl.Update: request.Query(nil, Tidy)}},
 		{Path: "cubbyhole/{_:.*}", Exists: cubbyholeEntryExists, Ops: request.Ops{
 			acl.Read:   request.ReadThenCharge(readCubbyhole),

@@ -64,10 +64,14 @@ func TestAPIKeyFromSetupToRevocation(t *testing.T) {
 
 	b.open("/ui/home")
 	b.follow(".rotate")
-	b.submit("", entries{"overlap": "1h"}, "main button.primary")
+	b.submit("", entries{"overlap": "1h"}, "#confirm")
 	rotated := b.copySecret()
 	b.follow(`.brand`)
 	b.goBack()
+	if b.waitText("Last address"); strings.Contains(b.html(), rotated) {
+		t.Error("the button Back shows the new key again")
+	}
+	b.open("/ui/home")
 	b.wantHomeWithout(rotated)
 	shop.want("GET /orders/7", key, http.StatusOK)
 	shop.want("GET /orders/7", rotated, http.StatusOK)

@@ -28,7 +28,13 @@ func (revocation) route(c *page.Context, t target) (path page.APIPath, body map[
 func (r revocation) dryRun(c *page.Context, t target) (*effect, error) {
 	path, body := r.route(c, t)
 	body["dry_run"] = true
-	return postForEffect(c, path, body)
+	e, err := postForEffect(c, path, body)
+	if err == nil && path.String() == needRevokeOwn.Path {
+		for i := range e.Sample {
+			e.Sample[i].Children = 0 // their number would link to a page of administrators
+		}
+	}
+	return e, err
 }
 
 func (r revocation) apply(c *page.Context, t target, expect *int) error {
