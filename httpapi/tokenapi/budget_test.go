@@ -249,6 +249,7 @@ func TestIntrospectionOfAnEmptyBudget(t *testing.T) {
 func TestAuditRecordsNameTheBudget(t *testing.T) {
 	s := apitest.NewAuditedServer(t)
 	s.RaiseClusterVersion()
+	s.Enable("f", s.File)
 	id := budgetedToken(s.Server, obj{"budget_requests": 1})
 	want := s.Get(id, selfPath).Text("data.budget.id")
 	s.Get(id, selfPath).Want(429)

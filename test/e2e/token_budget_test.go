@@ -23,7 +23,7 @@ func TestBudgetIsExactThroughLeaderKills(t *testing.T) {
 		body := map[string]any{"ttl": "1h", "no_parent": len(tokens)%10 == 0}
 		tokens = append(tokens, c.create(c.Nodes[len(tokens)%3], tokens[rand.IntN(len(tokens))], body))
 	}
-	c.expect(429, c.Nodes[0], "POST", "auth/token/create", top, nil)
+	c.expect(429, c.Nodes[0], "POST", "auth/token/create", top, map[string]any{"ttl": "1h"})
 	path := "sys/grove/budgets/" + c.expect(200, c.Nodes[0], "GET", "sys/grove/budgets/self", top, nil).Text("data", "id")
 	c.write(path, map[string]any{"reset": true}) // the creations have spent requests
 

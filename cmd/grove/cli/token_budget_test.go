@@ -23,8 +23,8 @@ func TestBudgetCommandsRefuse(t *testing.T) {
 	f := newFakeServer(t, respondWith(200, `{"auth":{"client_token":"hvs.unlimited"},"warnings":["Endpoint ignored these unrecognized parameters: [budget_requests]"]}`))
 	for args, want := range map[string]string{
 		"token create -budget-requests=5": "does not support budgets",
-		"token budget -requests=5":        "want the ID of a budget",
-		"token budget -accessor":          "want the ID of a budget",
+		"token budget -requests=5":        "the ID of a budget",
+		"token budget -accessor":          "the ID of a budget",
 		"token budget hvs.secret":         "16 hexadecimal digits",
 		"token budget -accessor a":        "has no budget",
 	} {
