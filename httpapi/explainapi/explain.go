@@ -107,7 +107,9 @@ func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
 		a.Allowed, a.Reason, a.RefusedBy = false, Locked, q.lockRefusal()
 	case rt != nil && rt.ChecksOwnRights:
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
-		rq.Warn("this route needs no policy of its own, but rights on each secret that it touches: its dry run names a missing one")
+		if strings.HasPrefix(rt.Path, "sys/grove/kv/") {
+			rq.Warn("this route needs no policy of its own, but rights on each secret that it touches: its dry run names a missing one")
+		}
 	case rt != nil && rt.Sudo && a.Allowed && !x.Sudo:
 		a.Allowed, a.Reason = false, MissingSudo
 	case q.isExternal():

@@ -41,6 +41,7 @@ var obstacles = []func(*question) *Refusal{
 	rateLimitObstacle,
 	depthObstacle,
 	leaseQuotaObstacle,
+	budgetObstacle,
 }
 
 // firstObstacle returns the first refusal of obstacles, or nil.

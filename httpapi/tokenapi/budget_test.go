@@ -257,3 +257,27 @@ func TestAuditRecordsNameTheBudget(t *testing.T) {
 		t.Errorf("budget %v and error %v, want %s and %s", response["auth.budget"], response["error"], want, exhausted)
 	}
 }
+
+func TestExplanationNamesTheBudget(t *testing.T) {
+	s := apitest.NewLockServer(t)
+	id := budgetedToken(s, obj{"budget_requests": 2, "budget_tokens": 1})
+	budget := s.Get(id, selfPath).Text("data.budget.id")
+	explain := func(capability, path string) *apitest.Response {
+		return s.Post(rootID, "sys/grove/explain", obj{"token": id, "capability": capability, "path": path}).Want(200)
+	}
+	explain("read", "app/a").Is("data.allowed", true)
+	explain("update", "auth/token/create").Is("data.reason", "budget").Is("data.refused_by.name", budget)
+	s.Get(id, selfPath).Want(200)
+	explain("read", "app/a").Is("data.allowed", false).Is("data.refused_by.name", budget)
+	explain("read", selfPath).Is("data.reason", "budget")
+	explain("read", ownBudget).Is("data.allowed", true)
+	for _, path := range []string{"auth/token/revoke-self", "auth/token/renew-self", "sys/init"} {
+		explain("update", path).Is("data.allowed", true)
+	}
+}
+
+func TestNarrowedTokenSeesItsBudget(t *testing.T) {
+	s := apitest.NewLockServer(t)
+	id := s.ChildOf(budgetedToken(s, obj{"budget_requests": 3}), obj{"allow": arr{"read:app/a"}})
+	wantRequestsLeft(s, id, 2)
+}

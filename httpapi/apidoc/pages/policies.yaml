@@ -222,7 +222,8 @@ objects:
   - name: refusal
     summary: What refuses a request that the policies of its token may allow.
     fields:
-      kind: (string) For example `inline_rule`, `ancestor`, `max_depth`, `rate_limit`, `lock` or `entity`.
+      kind: (string) For example `inline_rule`, `ancestor`, `max_depth`, `rate_limit`, `budget`,
+        `lock` or `entity`.
       message: (string) The cause in one sentence.
       name: (string; optional) The lock, the quota, or the pattern of an inline deny.
       accessor: (string; optional) The token that has passed the limit down, if it is still an
