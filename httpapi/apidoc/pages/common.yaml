@@ -2,6 +2,7 @@
 pages:
   - api
   - tokens
+  - budgets
   - usage
   - wrapping
   - policies
