@@ -122,6 +122,7 @@ func readOwnToken(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("%s", l.Explain())
 	}
 	row.Limits = rq.Node.ShownLimits(&top.record)
+	rq.ShowRotation(row.TokenData, rq.State.Rotations.Of(top.Hash))
 	return &wire.Response{Data: row, MountType: "system"}, nil
 }
 

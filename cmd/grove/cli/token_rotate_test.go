@@ -25,7 +25,7 @@ func TestTokenRotateChoosesItsRoute(t *testing.T) {
 		{[]string{"-accessor", accessor}, 404, both, "permission denied"},
 		{[]string{"old-key"}, 200, "auth/token/lookup " + both, "new-key"},
 		{nil, 500, "sys/grove/keys/rotate-self", "repeat the command with -idempotency-key="},
-		{[]string{""}, 200, "", "want a token"},
+		{[]string{""}, 200, "", "Want a token"},
 		{[]string{"-accessor", "hvs.secret"}, 200, "", "no accessor"},
 	} {
 		var mu sync.Mutex

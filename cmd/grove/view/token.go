@@ -43,7 +43,7 @@ func Tokens(tokens []Token, now time.Time, width int) []output.Line {
 		const column = 2
 		heads = slices.Insert(heads, column, "Key")
 		for i, t := range tokens {
-			rows[i] = slices.Insert(rows[i], column, cmp.Or(t.KeyHint, "n/a"))
+			rows[i] = slices.Insert(rows[i], column, cmp.Or(keyCell(t.KeyHint, width), "n/a"))
 		}
 	}
 	lines := output.FitTable(width, heads, rows)
@@ -57,6 +57,15 @@ func Tokens(tokens []Token, now time.Time, width int) []output.Line {
 
 // Expiry formats the end of a token like "in 3h". The zero time means that it has none.
 func Expiry(end, now time.Time) string { return relativeTime(end, now, "never") }
+
+// keyCell omits the prefix of a key in a terminal, where a shortened column would lose the last
+// characters, which tell keys apart.
+func keyCell(hint string, width int) string {
+	if width == 0 {
+		return hint
+	}
+	return hint[max(0, strings.Index(hint, "…")):]
+}
 
 // relativeTime formats t like "in 3h" or "40d ago". It returns zero for the zero time.
 func relativeTime(t, now time.Time, zero string) string {

@@ -2,6 +2,7 @@
 pages:
   - api
   - tokens
+  - api-keys
   - budgets
   - usage
   - wrapping

@@ -32,6 +32,9 @@ func (t token) Name() string { return cmp.Or(t.DisplayName, "token") }
 // ShortAccessor returns enough of the accessor to tell tokens of one name apart.
 func (t token) ShortAccessor() string { return t.Accessor[:min(len(t.Accessor), 8)] }
 
+// KeyEnding returns the hint of a key without its prefix, for which a row has no room.
+func (t token) KeyEnding() string { return string(t.KeyHint[len(t.KeyHint.Prefix()):]) }
+
 // Created returns the time of the creation.
 func (t token) Created() time.Time { return time.Unix(t.CreationTime, 0) }
 
