@@ -20,6 +20,7 @@ pages:
   - status
   - cluster
   - backup
+  - quotas
   - migration
   - auth-approle
   - auth-cert
