@@ -47,13 +47,21 @@ func (f *tokenRotateFlags) run(s *session, args []string) error {
 	}
 	key := s.client.EnsureIdempotencyKey()
 	a, err := s.rotate(accessor, body)
-	if refusal, ok := errors.AsType[*client.APIError](err); a == nil && err != nil || ok && refusal.Status >= http.StatusInternalServerError {
+	if mayHaveHappened(a, err) {
 		s.warn("The token may have been rotated. To get its new key, repeat the command with -idempotency-key=%s", key)
 	}
 	if err != nil {
 		return err
 	}
 	return s.print.Response(a)
+}
+
+// mayHaveHappened reports whether a failed write may have happened.
+func mayHaveHappened(a *client.Response, err error) bool {
+	if refusal, ok := errors.AsType[*client.APIError](err); ok {
+		return refusal.Status >= http.StatusInternalServerError
+	}
+	return a == nil && err != nil && !errors.Is(err, client.ErrPrinted)
 }
 
 // target returns the accessor of the token to rotate, "" for the current token.
