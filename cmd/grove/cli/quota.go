@@ -70,6 +70,7 @@ func (t quotaType) newList(env *process.Env) *cobra.Command {
 		}
 		names, _ := a.Data()["keys"].([]any)
 		info, _ := a.Data()["key_info"].(map[string]any)
+		columns := append([]column{{"Name", "name"}, {"Path", "path"}, {"Role", "role"}}, t.columns...)
 		var rows []any
 		for _, name := range names {
 			row, readable := info[fmt.Sprint(name)].(map[string]any)
@@ -79,9 +80,14 @@ func (t quotaType) newList(env *process.Env) *cobra.Command {
 			case row["path"] == "":
 				row["path"] = "(global)"
 			}
+			for _, col := range columns {
+				if row[col.key] == nil {
+					row[col.key] = ""
+				}
+			}
 			rows = append(rows, row)
 		}
-		return s.printColumns(rows, append([]column{{"Name", "name"}, {"Path", "path"}, {"Role", "role"}}, t.columns...))
+		return s.printColumns(rows, columns)
 	})
 	c.Long = "List the " + t.noun + "s with their paths and limits. A quota that you may not read shows only its name."
 	return c
