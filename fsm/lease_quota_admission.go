@@ -86,7 +86,7 @@ func (qs *LeaseQuotas) countOfEntity(c *leasecount.Counter, id identity.ID) int 
 
 // admitToken returns a refusal and false if a quota has no room for rec.
 func (qs *LeaseQuotas) admitToken(rec *token.Record) (Result, bool) {
-	if !qs.Enforced() || rec.HasPolicy(policy.Root) {
+	if !qs.Enforced() || rec.HasPolicy(policy.Root) && rec.Limits == "" {
 		return Result{}, true
 	}
 	return qs.admit(leasecount.OfToken(rec.Path, rec.Role, rec.Login))

@@ -143,9 +143,10 @@ func (c *quotaCounts) OwnerRemoved(number uint64) {
 	}
 }
 
-// countToken ignores root tokens, with which an operator recovers from a full quota.
+// countToken ignores root tokens, with which an operator recovers from a full quota. A narrowed one
+// counts: it is meant for a job or an agent.
 func countToken(tally *leasecount.Tally, t forest.Token, n int) {
-	if !t.HasPolicy(policy.Root) {
+	if !t.HasPolicy(policy.Root) || t.Limits() != "" {
 		path, role := t.Source()
 		tally.AddToken(leasecount.OfToken(path, role, t.Login()), n)
 	}

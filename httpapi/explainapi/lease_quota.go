@@ -44,7 +44,7 @@ func (q *question) madeByRequest() []leasecount.Subject {
 
 func (q *question) madeByTokenStore() []leasecount.Subject {
 	path, caller := q.asked.Path, &q.subject.Record
-	if caller.HasPolicy(policy.Root) && !strings.HasPrefix(path, "auth/token/create/") && q.asked.Input.Data["policies"] == nil {
+	if caller.HasPolicy(policy.Root) && caller.Limits == "" && !strings.HasPrefix(path, "auth/token/create/") && q.asked.Input.Data["policies"] == nil {
 		return nil // a root token
 	}
 	return []leasecount.Subject{leasecount.OfToken(path, "", caller.Login.ForChild(""))}

@@ -165,6 +165,15 @@ func TestLimitsAreBounded(t *testing.T) {
 	s.Post(rootID, "sys/grove/delegation", obj{"enforce": true}).Refused(400, deep+" cannot be limited")
 }
 
+func TestQuotasCountANarrowedRootToken(t *testing.T) {
+	t.Parallel()
+	s := newDelegationServer(t)
+	s.Post(rootID, "sys/quotas/lease-count/one", obj{"path": "auth/token/create", "max_leases": 1}).Want(204)
+	agent := s.Token(obj{"allow": "update:auth/token/create"})
+	s.Post(agent, "auth/token/create", nil).Refused(429, "lease count quota exceeded")
+	s.Post(rootID, "auth/token/create", nil).Want(200)
+}
+
 func TestEqualChildrenStoreNoLimits(t *testing.T) {
 	t.Parallel()
 	s := newDelegationServer(t)

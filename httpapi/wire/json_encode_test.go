@@ -29,6 +29,8 @@ func fillRandom(v reflect.Value, r *rand.Rand) {
 		v.SetBool(r.IntN(2) == 0)
 	case reflect.Int64:
 		v.SetInt([]int64{0, 1, -1, math.MaxInt64, math.MinInt64, r.Int64()}[r.IntN(6)])
+	case reflect.Int:
+		v.SetInt(int64(r.IntN(3)))
 	case reflect.Uint32:
 		v.SetUint([]uint64{0, 1, math.MaxUint32}[r.IntN(3)])
 	case reflect.Slice:

@@ -155,7 +155,7 @@ func (m *leaseQuotaModel) quotaOf(c counted, perEntity bool) (found *leasecount.
 // allCounted yields the tokens and leases that the machine may still count.
 func (m *model) allCounted(yield func(counted) bool) {
 	for _, n := range m.all {
-		if c := countedToken(&n.rec); !m.quotas.gone[n] && !n.rec.HasPolicy("root") {
+		if c := countedToken(&n.rec); !m.quotas.gone[n] && (!n.rec.HasPolicy("root") || n.rec.Limits != "") {
 			if c.living = n.alive(m.at); !yield(c) {
 				return
 			}
@@ -191,7 +191,7 @@ func (s *identityModel) sameEntity(a, b string) bool {
 }
 
 func (m *model) quotaRefusesToken(rec *token.Record) bool {
-	return !rec.HasPolicy("root") && m.quotaRefuses(countedToken(rec))
+	return (!rec.HasPolicy("root") || rec.Limits != "") && m.quotaRefuses(countedToken(rec))
 }
 
 func (m *model) quotaRefuses(c counted) bool {

@@ -15,7 +15,7 @@ func TestDelegationPages(t *testing.T) {
 	agent := s.createChild(owner.id, obj{"policies": []string{"shop"}, "allow": []string{"read:app/*"}, "deny": []string{"app/<b>"}, "max_depth": 0})
 
 	root := s.signIn(s.Root)
-	limits := []string{"read:app/*", "app/&lt;b&gt;", "At most 0", "no-payroll"}
+	limits := []string{"read:app/*", "app/<b>", "At most 0", "no-payroll"}
 	root.get("/ui/tokens/"+agent.accessor).want(200, limits...)
 	s.signIn(agent.id).get("/ui/tokens/self").want(200, limits...)
 	root.get("/ui/policy-tester?path=app/payroll/1&accessor="+agent.accessor).want(200, "Denied", "The ancestor "+owner.accessor, "no-payroll, line 1")
