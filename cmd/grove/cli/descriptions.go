@@ -102,6 +102,11 @@ var descriptions = map[string]string{
 	"lease revoke": "Revoke a lease. With -prefix, revoke all leases and tokens that were issued at or below a path. " +
 		"They are dead on every node at once, and their resources are removed in the background.",
 
+	"operator delegation affected": "List the stored tokens whose policies grant more than an ancestor has, each with one right that it loses when ancestors limit their descendants.",
+	"operator delegation disable":  "Let a child do all that its own policies allow, as earlier releases do. Inline rules, addresses and depths still apply.",
+	"operator delegation enable": "Let a child do only what its ancestors may. This covers the existing tokens, so run `grove operator delegation affected` first. " +
+		"If the command fails, nothing has changed, and a repeat continues its work.",
+	"operator delegation status": "Show whether a child may do only what its ancestors may. That is so in a new cluster, and after an upgrade once an operator enables it.",
 	"operator init": "Create a new cluster on the node that the command addresses, and print its first root token and its unseal keys, which admit nodes. " +
 		"Run it once, against one node, and keep the output: it cannot be shown again.",
 	"operator join-token": "Create a token that admits one new node to the cluster. " +
