@@ -16,7 +16,7 @@ const maxTitleLines = 100
 var separators = []rune{',', ';', '\t', '|'}
 
 var errNoHeader = errors.New("no header names a column key or sha256, with commas, semicolons or tabs between the columns: " +
-	"add such a line, or name your column with the column mapping key=HEADER or sha256=HEADER")
+	"add such a line, or name your column with the column mapping key=HEADER or sha256=HEADER; a file of JSON lines must start with an object")
 
 // csvHeader is a line that names a column of keys or hashes.
 type csvHeader struct {
