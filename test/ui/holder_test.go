@@ -33,7 +33,7 @@ func TestHomeShowsOnlyWhatTheHolderCanUse(t *testing.T) {
 	s, holder := startServerWithHolder(t)
 	stranger := s.api("POST", "auth/token/create", obj{"display_name": "stranger"}).Text("auth", "accessor")
 	u := s.signIn(holder)
-	home := u.get("/ui/").want(200, "team/shop/*", "deploy", "Another role", `href="/ui/secrets"`, `href="/ui/credentials"`).
+	home := u.get("/ui/").want(200, "team/shop/*", "deploy", "Type a role", `href="/ui/secrets"`, `href="/ui/credentials"`).
 		wantNo("stranger", "forbidden", "shop/admin", "Your token needs", "/ui/login-methods", "/ui/lease-engines", "/ui/mfa", "Cluster")
 	if home.Path != "/ui/home" {
 		t.Errorf("the start page is %s, want /ui/home", home.Path)

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"net/url"
+	"strings"
 	"testing"
 )
 
@@ -20,7 +21,11 @@ func TestActionsNeedTheNumberOfTheDryRun(t *testing.T) {
 		form.Set("expect", "2")
 		u.post(path, form).want(409, "nothing was done", "any_number")
 		form.Set("any_number", "on")
-		unprivileged.post(path, form).want(403)
+		if strings.Contains(path, "accessor=") {
+			unprivileged.post(path, form).want(404) // a holder cannot tell foreign tokens from unknown ones
+		} else {
+			unprivileged.post(path, form).want(403)
+		}
 	}
 	u.post("/ui/tokens/renew", url.Values{"expect": {"8"}}).want(200, "Enter a filter")
 	u.post(withFilter("/ui/tokens/renew", `ttl > 1) or (ttl > 1`), url.Values{"expect": {"8"}}).want(400, "unmatched")

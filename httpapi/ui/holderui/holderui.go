@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 //go:embed templates assets
@@ -36,7 +37,10 @@ var (
 func Family() page.Family {
 	return page.Family{
 		Name: "holder", Files: files,
-		Funcs: template.FuncMap{"seconds": seconds, "deref": func(n *uint64) uint64 { return *n }},
+		Funcs: template.FuncMap{
+			"seconds": seconds, "deref": func(n *uint64) uint64 { return *n },
+			"spent": func(b *wire.Budget) uint64 { return b.Requests - *b.RequestsLeft },
+		},
 		Links: []page.Link{
 			{Label: "Home", URL: page.HolderHome, Icon: "entity"},
 			{Label: "Create a token", URL: createURL, Icon: "plus", Needs: needCreate, OrIf: mayUseRole},

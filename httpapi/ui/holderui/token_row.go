@@ -20,10 +20,11 @@ type tokenRow struct {
 	Parent   string `json:"parent"`
 	Children int    `json:"children"`
 
-	Level     int         `json:"-"` // below its topmost ancestor on the page
-	IsSession bool        `json:"-"`
-	Usage     *wire.Usage `json:"-"` // nil if it is not tracked
-	Can       rowActions  `json:"-"`
+	Level        int         `json:"-"` // below its topmost ancestor on the page
+	SharesBudget bool        `json:"-"` // with its parent, whose row shows it
+	IsSession    bool        `json:"-"`
+	Usage        *wire.Usage `json:"-"` // nil if it is not tracked
+	Can          rowActions  `json:"-"`
 }
 
 // rowActions are the buttons of a row.
@@ -45,6 +46,7 @@ func nestRows(rows []*tokenRow) (nested []*tokenRow) {
 		t.Level, nested = min(level, maxIndent), append(nested, t)
 		for _, child := range rows {
 			if child.Parent == t.Accessor {
+				child.SharesBudget = child.Budget != nil && t.Budget != nil && child.Budget.ID == t.Budget.ID
 				addTree(child, level+1)
 			}
 		}
