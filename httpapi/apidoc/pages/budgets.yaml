@@ -10,7 +10,6 @@ routes:
   - route: GET sys/grove/budgets/self
     summary: Reads the budget of the calling token.
     description: The request is free, and works while the budget is empty.
-    access: token
     permission: It needs no policy.
     data:
       +: token_budget
