@@ -168,8 +168,7 @@ func TestDisabledEntityRefusesItsTree(t *testing.T) {
 	b, mt := newIdentityFixture(t)
 	login, id := b.logIn(mt, "bob")
 	child := b.createToken(login, nil)
-	bound := b.createToken(child, func(r *token.Record) { r.Parent = token.Hash{} })
-	orphan := b.createToken(child, func(r *token.Record) { r.Parent, r.Role = token.Hash{}, "r" })
+	orphan := b.createToken(child, func(r *token.Record) { r.Parent = token.Hash{} })
 	b.mustApply(b.newEntity(1))
 	other := b.createToken(child, func(r *token.Record) { r.Role, r.Login.Entity = "r", nthID(1).String() })
 	belowOther := b.createToken(other, nil)
@@ -178,7 +177,7 @@ func TestDisabledEntityRefusesItsTree(t *testing.T) {
 
 	b.setDisabled(id, true)
 	b.snapshotAndRestore()
-	b.wantStanding(identity.Disabled, login, child, other, belowOther, bound)
+	b.wantStanding(identity.Disabled, login, child, other, belowOther)
 	b.wantStanding(identity.Active, orphan)
 	b.wantRefused(Forbidden, "permission denied", again)
 	b.wantStorage(mt)

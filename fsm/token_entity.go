@@ -10,7 +10,11 @@ import (
 )
 
 // standing returns the standing of the first entity of a token that is not active, if there is one.
+// As in Vault, an orphan without an entity survives the disabling of its creator.
 func (a *identityArea) standing(l token.Login) identity.Standing {
+	if l.Entity == "" {
+		return identity.Active
+	}
 	for id := range l.Entities {
 		if s := a.store.Standing(id); s != identity.Active {
 			return s

@@ -66,7 +66,7 @@ func packWithinBounds(l token.Limits) (token.PackedLimits, error) {
 }
 
 // BindsOrphan reports whether rec is an orphan that stays bound to the entities of its creator. It
-// has no entity, as in Vault, but it ends when one of them is disabled or offboarded.
+// has no entity, as in Vault, but it ends when one of them is offboarded.
 func (d Delegation) BindsOrphan(rec *token.Record) bool {
 	return d.Enforced && !d.Elevated && rec.Orphan() && rec.Role == ""
 }

@@ -63,7 +63,8 @@ func (l Login) ForChild(entity string) Login {
 	return Login{Entity: entity, Creators: strings.Join(others, " ")}
 }
 
-// ForOrphan returns the Login of an orphan that has no entity, but ends with those of l.
+// ForOrphan returns the Login of an orphan that has no entity, but counts as a token of those of l
+// for filters, quotas and offboarding.
 func (l Login) ForOrphan() Login {
 	return Login{Creators: strings.Join(slices.Collect(l.Entities), " ")}
 }

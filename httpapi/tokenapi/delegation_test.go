@@ -67,7 +67,7 @@ func TestChangeOfAnAncestorsPolicyMakesADecisionStale(t *testing.T) {
 	}
 }
 
-func TestOrphanEndsWithTheEntityOfItsCreator(t *testing.T) {
+func TestOrphanEndsWithTheOffboardingOfItsCreator(t *testing.T) {
 	t.Parallel()
 	s := newDelegationServer(t)
 	s.Post(rootID, "auth/token/roles/people", obj{"allowed_policies": arr{"shop"}, "allowed_entity_aliases": arr{"*"}, "orphan": true}).Want(204)
@@ -86,7 +86,7 @@ func TestOrphanEndsWithTheEntityOfItsCreator(t *testing.T) {
 		allowed bool
 	}{
 		{obj{"policies": arr{"no-payroll"}}, "app/payroll/1", false},
-		{obj{"disabled": true}, "app/a", false},
+		{obj{"disabled": true}, "app/a", true}, // as in Vault
 		{obj{"disabled": false}, "app/a", true},
 	} {
 		s.Post(rootID, "identity/entity/id/"+entity, step.change)

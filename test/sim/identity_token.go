@@ -25,7 +25,7 @@ func (s *identityModel) refuses(name string) bool {
 // keeps the entities of its former ancestors.
 func (s *identityModel) refusesToken(n *modelToken) bool {
 	for ; n != nil; n = n.parent {
-		if s.refuses(n.rec.Login.Entity) || slices.ContainsFunc(strings.Fields(n.rec.Login.Creators), s.refuses) {
+		if l := n.rec.Login; l.Entity != "" && (s.refuses(l.Entity) || slices.ContainsFunc(strings.Fields(l.Creators), s.refuses)) {
 			return true
 		}
 	}
