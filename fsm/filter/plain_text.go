@@ -15,8 +15,8 @@ const (
 	MaxTextWords  = 8
 )
 
-// minAccessorPrefix keeps short words from matching accessors by chance.
-const minAccessorPrefix = 4
+// minRandomMatch keeps short words from matching accessors and keys by chance.
+const minRandomMatch = 4
 
 // Text is a search for words in the names and metadata of tokens. It is no part of the filter
 // language: it is never stored, and no lock or revocation accepts it, so its meaning may change.
@@ -105,10 +105,20 @@ func (t *Text) In(s string) (found WordSet) {
 	return found
 }
 
+// InKeyHint returns the words that the prefix and the last characters of a key contain.
+func (t *Text) InKeyHint(hint string) (found WordSet) {
+	for i, word := range t.words {
+		if len(word) >= minRandomMatch && strings.Contains(hint, word) {
+			found |= 1 << i
+		}
+	}
+	return found
+}
+
 // Starting returns the words with which an accessor starts.
 func (t *Text) Starting(accessor []byte) (found WordSet) {
 	for i, word := range t.words {
-		if len(word) >= minAccessorPrefix && len(word) <= len(accessor) && string(accessor[:len(word)]) == word {
+		if len(word) >= minRandomMatch && len(word) <= len(accessor) && string(accessor[:len(word)]) == word {
 			found |= 1 << i
 		}
 	}

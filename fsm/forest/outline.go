@@ -5,8 +5,9 @@ import (
 	"math/bits"
 )
 
-// maxOutline is the number of tokens beyond which an outline gets no further level.
-const maxOutline = 100
+// maxOutline is the number of tokens beyond which an outline gets no further level. In a larger
+// drawing, the leaves of the first branch would push the other large branches out of view.
+const maxOutline = 40
 
 // outlineWidths holds the number of children that an outline has of each token, for each level.
 var outlineWidths = [MaxOutlineDepth]int{6, 3, 3}

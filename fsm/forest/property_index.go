@@ -120,15 +120,21 @@ func (p *properties) login() decoder {
 	if p.index != nil {
 		return decoder{p.withoutBudget(), p.index.login}
 	}
+	d := p.afterInherited()
+	if p.text[0]&flagHint != 0 {
+		d.text()
+	}
+	return d
+}
+
+// afterInherited returns a decoder whose next text is the hint, if there is one.
+func (p *properties) afterInherited() decoder {
 	d := p.afterUses()
 	if p.text[0]&flagLimits != 0 {
 		d.text()
 	}
 	if p.text[0]&flagInherited != 0 {
 		d.offset = listAt(p.text, skipTexts(p.text, d.offset, 1), 1).end()
-	}
-	if p.text[0]&flagHint != 0 {
-		d.text()
 	}
 	return d
 }

@@ -31,13 +31,15 @@ func TestSearchFindsPlainText(t *testing.T) {
 	s.RaiseClusterVersion()
 	s.Token(obj{"display_name": "Acme-prod", "meta": obj{"plan": "gold"}})
 	s.Token(obj{"display_name": "key", "meta": obj{"customer": "ACME Größe", "plan": "free"}})
-	s.Post(rootID, "auth/token/roles/partner", obj{}).Want(204)
-	accessor := s.Post(rootID, "auth/token/create/partner", obj{"display_name": "other"}).Want(200).Text("auth.accessor")
+	s.Post(rootID, "auth/token/roles/partner", obj{"key_prefix": "shop_live_"}).Want(204)
+	created := s.Post(rootID, "auth/token/create/partner", obj{"display_name": "other"}).Want(200)
+	accessor, key := created.Text("auth.accessor"), created.Text("auth.client_token")
 	logInBob(s, "staff", "Robert Acmeson")
 	for text, want := range map[string]string{
 		"acme": "token-Acme-prod token-key staff-bob", " GOLD  acme ": "token-Acme-prod", "GRÖ": "token-key", "robert": "staff-bob",
 		`"acme größe"`: "token-key", `"größe acme"`: "", "partner": "token-other", "customer": "", "gold free": "",
 		accessor[:8]: "token-other", accessor[:8] + " other": "token-other", accessor[1:9]: "",
+		"shop_live_": "token-other", "…" + key[len(key)-4:]: "token-other",
 	} {
 		if got := listed(s.Get(rootID, "sys/grove/tokens?search="+url.QueryEscape(text)), "display_name"); got != want {
 			t.Errorf("%q finds %q, want %q", text, got, want)

@@ -37,7 +37,8 @@ func TestPicturesOfTheManual(t *testing.T) {
 	b.savePicture("ui-dry-run.png")
 	b.open("/ui/")
 	b.setTheme("dark")
-	s.sendSampleTraffic(40 * time.Second)
+	b.do(chromedp.EmulateViewport(1280, 990))
+	s.sendSampleTraffic(5 * time.Minute) // the period of the charts
 	b.savePicture("ui-cluster.png")
 }
 
@@ -71,7 +72,7 @@ func (s *server) sendSampleTraffic(length time.Duration) {
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	for start := time.Now(); time.Since(start) < length; <-tick.C {
-		phase := time.Since(start).Seconds()
+		phase := time.Since(start).Seconds() / 5
 		for range int(7 + 3*math.Sin(phase/4)) {
 			job := s.withToken(s.issueToken(obj{"display_name": "job", "ttl": "8s", "num_uses": 9}))
 			for range int(2.5 + math.Cos(phase/2)) {

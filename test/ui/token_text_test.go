@@ -50,6 +50,17 @@ func TestPastedTokenDoesNotBecomeAText(t *testing.T) {
 	}
 }
 
+func TestRowOfAKeyShowsOnlyItsEnd(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("POST", "auth/token/roles/customer", obj{"key_prefix": "acme_live_"})
+	key := s.api("POST", "auth/token/create/customer", obj{}).Text("auth", "client_token")
+	u := s.signIn(s.Root)
+	for _, text := range []string{key, key[len(key)-4:], `parent == "` + key + `" or role == "customer"`} {
+		u.post("/ui/tokens", url.Values{"filter": {text}}).want(200, "1 token matches", "…"+key[len(key)-4:]).wantNo(key[10:20])
+	}
+}
+
 func TestExportHasAllPages(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)

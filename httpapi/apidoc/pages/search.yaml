@@ -23,13 +23,14 @@ routes:
       before: The `previous` of the following page, to go back.
       search: Up to eight words, or one phrase in double quotes. A token must have each word in its
         display name, its role, a value of its metadata or the name of its owner, in any letter case,
-        or at the start of its accessor. A text that is or looks like a token is refused.
+        in its `key_hint`, or at the start of its accessor. A text that is or looks like a token is
+        refused.
       single: Selects only the tokens that have neither a parent nor children.
       trees: Lists the trees of the matches, largest first. Each match that is below no other match
         is the top of a tree. `limit` counts trees. `sort`, `after` and `before` are refused.
       offset: With `trees`, the number of larger trees to skip.
       depth: (default 0) With `trees`, adds the largest branches of up to three levels below the
-        tops, as long as the page has at most 100 tokens.
+        tops, as long as the page has at most 40 tokens.
       group_by: (default path) With `trees`, groups the single tokens by `path` or by `owner`.
     data:
       +: token_page

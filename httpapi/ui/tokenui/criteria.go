@@ -43,7 +43,7 @@ func (cr criteria) and(condition string) criteria {
 	return cr
 }
 
-const maxExactFilters = 5
+const maxExactFilters = 3
 
 // exactFilters returns conditions for the most frequent values in which a text was found. They lead
 // from a text to the actions on all matches.

@@ -83,6 +83,7 @@ type exportColumn struct {
 var exportColumns = []exportColumn{
 	{name: "accessor", value: func(t token) string { return t.Accessor }},
 	{name: "display_name", value: func(t token) string { return t.DisplayName }},
+	{name: "key_hint", value: func(t token) string { return string(t.KeyHint) }},
 	{name: "owner", value: func(t token) string { return t.Owner }},
 	{name: "entity_id", value: func(t token) string { return t.EntityID }},
 	{name: "role", value: func(t token) string { return t.Role }},

@@ -72,6 +72,14 @@ type row struct {
 	PolicyLine, MetaLine string
 }
 
+// ShortPath omits the start that the paths of most tokens share.
+func (r row) ShortPath() string {
+	if role, found := strings.CutPrefix(r.Path, "auth/token/create/"); found {
+		return "…/" + role
+	}
+	return strings.TrimPrefix(r.Path, "auth/")
+}
+
 // Row puts the metadata in which the text was found first, because a cell shows only its start.
 func (s *search) Row(t token) row {
 	text, _ := filter.ParseText(s.Criteria.Text) // the API has accepted it
