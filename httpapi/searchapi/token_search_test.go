@@ -60,7 +60,7 @@ func TestListTokens(t *testing.T) {
 		s.Get(rootID, "sys/grove/tokens/none"+below).Refused(404, "no live token")
 	}
 	for query, want := range map[string]string{
-		"filter=realm==a": "unknown field", "filtre=x": "allowed: after, before, filter, limit, sort", "filter=a;b": "not URL-encoded",
+		"filter=realm==a": "unknown field", "filtre=x": "allowed: after, before, depth, filter", "filter=a;b": "not URL-encoded",
 		"sort=size": "want created", "limit=1001": "0 to 1000", "limit=-1": "0 to 1000", "after=x": "value of next",
 		"before=x": "value of previous",
 	} {

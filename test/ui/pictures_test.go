@@ -101,7 +101,10 @@ func frequentColors(picture image.Image) color.Palette {
 	counts := map[color.Color]int{}
 	for y := range picture.Bounds().Dy() {
 		for x := range picture.Bounds().Dx() {
-			counts[picture.At(x, y)]++
+			c := picture.At(x, y)
+			if counts[c]++; c == picture.At(x-2, y) && c == picture.At(x, y-2) {
+				counts[c] += 50 // a small area, such as the mark of a legend, matters more than the edges of letters
+			}
 		}
 	}
 	colors := slices.SortedFunc(maps.Keys(counts), func(a, b color.Color) int { return cmp.Compare(counts[b], counts[a]) })

@@ -159,7 +159,7 @@ const measureScript = `(async () => {
 		const response = await fetch(location.href);
 		times.push(Number(response.headers.get("Server-Timing").split("dur=")[1]));
 	}
-	const links = [...document.links].filter((a) => a.origin === origin).map((a) => a.pathname + a.search);
+	const links = [...document.links].filter((a) => a.origin === origin && a.id !== "export").map((a) => a.pathname + a.search);
 	const status = performance.getEntriesByType("navigation")[0].responseStatus;
 	return {Status: status, Bytes: bytes, Times: times, Links: links};
 })()`
