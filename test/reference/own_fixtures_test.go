@@ -11,6 +11,7 @@ func prepareOwnTokens(l *lab) {
 	}
 	child := newChild()
 	l.values["<accessor>"] = func() string { return child }
+	l.values["<accessor of a finished job>"] = newChild
 	l.values["<accessor of a locked token>"] = func() string {
 		locked := newChild()
 		l.call(l.T, l.caller, "POST sys/grove/own/locks/review", object{"accessor": locked})

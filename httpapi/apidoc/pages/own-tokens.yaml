@@ -127,7 +127,7 @@ routes:
       sample: (list of listed_token) The ten oldest tokens.
     errors:
       409: The number of tokens differs from `expect`. Nothing was revoked.
-    example: {accessor: <accessor>}
+    example: {accessor: <accessor of a finished job>}
 
 objects:
   - name: holder_lock
