@@ -20,8 +20,8 @@ import (
 type takeover struct {
 	rq     *request.Context
 	target *token.Record
-	// descendant reports that the caller is an ancestor of the target. The target then is within the
-	// caller's limits, and has its vouched metadata.
+	// descendant reports that the caller is an ancestor of the target. The target then has the caller's
+	// narrowing and budget. It lacks the caller's ceilings if sudo or a role made a token between them.
 	descendant bool
 }
 
@@ -92,6 +92,8 @@ func (t *takeover) obstacleOfRole() string {
 		return fmt.Sprintf("the role %q now limits addresses, uses or the budget, and this token is older than that limit", ro.Name)
 	case !t.callerHasEntity() && (alias == "" || !matchesAny(alias, ro.AllowedEntityAliases, ro.AllowedEntityAliases)):
 		return "it belongs to another entity"
+	case !ro.restricts() && !decision.Sudo && t.callerHasEntity() && t.escapesCeilings():
+		return outsideOfCeilings
 	}
 	return ""
 }
@@ -121,8 +123,18 @@ func (t *takeover) obstacleWithoutRole() string {
 		return "a periodic token needs sudo"
 	case !t.descendant && !t.derivesFromEqual():
 		return "its creator had other policies, addresses or metadata than your token"
+	case t.escapesCeilings():
+		return outsideOfCeilings
 	}
 	return ""
+}
+
+const outsideOfCeilings = "your policies would limit such a token, and they do not limit this one"
+
+// escapesCeilings reports whether the target lacks a ceiling that a token gets if it derives its
+// rights from the caller.
+func (t *takeover) escapesCeilings() bool {
+	return t.rq.Node.EnforcesCeilings() && !t.hasCeilingsOfCaller()
 }
 
 // derivesFromEqual reports whether the target has the limits and the vouched metadata of a token that
