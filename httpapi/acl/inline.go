@@ -56,6 +56,9 @@ func ParseDeny(text string) (string, error) {
 	if _, err := parseAllow(text); err == nil || strings.HasPrefix(text, "deny:") {
 		return "", errors.New("a deny has only a path, without capabilities")
 	}
+	if _, rest, _ := strings.Cut(text, ","); strings.Contains(rest, "/") {
+		return "", errors.New("a comma does not separate paths: send each path as a rule of its own, or write + for a segment with a comma")
+	}
 	r, err := parseInlinePattern(text)
 	return patternText(&r), err
 }

@@ -1,6 +1,7 @@
 package tokenapi
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // maxBoundCIDRs is the number of address blocks that a creator may name.
@@ -26,7 +28,7 @@ func (d *tokenDraft) narrow() (err error) {
 	if rules.Allow, err = d.parseRules("allow", acl.ParseAllow); err != nil {
 		return err
 	}
-	if rules.Deny, err = d.parseRules("deny", acl.ParseDeny); err != nil {
+	if rules.Deny, err = d.parseRules("deny", d.parseDeny); err != nil {
 		return err
 	}
 	if len(rules.Allow)+len(rules.Deny) > 0 {
@@ -59,6 +61,36 @@ func (d *tokenDraft) parseRules(name string, parse func(string) (string, error))
 	}
 	slices.Sort(rules)
 	return slices.Compact(rules), nil
+}
+
+// parseDeny is acl.ParseDeny, and also refuses the name that `grove kv` uses for a secret of KV version
+// 2. No request has that path, so the secret would stay readable. A creator without rights in the
+// mount does not learn that it exists.
+func (d *tokenDraft) parseDeny(text string) (string, error) {
+	pattern, err := acl.ParseDeny(text)
+	if err != nil {
+		return "", err
+	}
+	n := d.rq.Node
+	mt := n.MountOf(pattern)
+	if n.Engines.TypeName(&mt) != request.VersionedKVType {
+		return pattern, nil
+	}
+	name := pattern[len(mt.Path):]
+	if mayMatchRoute(name, n.Engines.Of(&mt).Paths) || !n.TokenACL(&d.rq.Caller, 0).GrantsBelow(mt.Path) {
+		return pattern, nil
+	}
+	return "", fmt.Errorf("the path never matches, because %[1]s has KV version 2: deny %[1]s+/%.100[2]s instead", mt.Path, name)
+}
+
+// mayMatchRoute compares the literal starts of a pattern and of the routes of a KV mount.
+func mayMatchRoute(pattern string, paths []request.EnginePath) bool {
+	wildcard := strings.IndexAny(pattern, "+*")
+	return slices.ContainsFunc(paths, func(p request.EnginePath) bool {
+		section, _, hasName := strings.Cut(p.Route.Path, "{")
+		within := pattern == section || hasName && strings.HasPrefix(pattern+"/", section)
+		return within || wildcard >= 0 && strings.HasPrefix(section, pattern[:wildcard])
+	})
 }
 
 // parseDepth returns token.Limits.Generations for the field max_depth.

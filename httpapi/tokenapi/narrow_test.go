@@ -76,6 +76,7 @@ func TestNarrowingRefusesBadInput(t *testing.T) {
 		"field allow":           {{"allow": ""}, {"allow": "app/*"}, {"allow": "write:app"}, {"allow": "deny:app"}, {"allow": "read:"}},
 		"never matches":         {{"deny": "app/*/x"}, {"deny": "/v1/app"}, {"allow": "read:a//b"}},
 		"without capabilities":  {{"deny": "read:app/x"}},
+		"does not separate":     {{"deny": "app/a,app/b"}},
 		"have no templates":     {{"deny": "app/{{identity.entity.id}}"}},
 		"control character":     {{"allow": "read:a\x1b[2J"}},
 		"more than 1024 bytes":  {{"deny": strings.Repeat("x", 1025)}},
@@ -87,6 +88,46 @@ func TestNarrowingRefusesBadInput(t *testing.T) {
 		}
 	}
 	apitest.NewServer(t).Post(rootID, "auth/token/create", obj{"max_depth": 0}).Refused(400, "need cluster version 6")
+}
+
+func TestDenyNamesAPathOfVersionedKV(t *testing.T) {
+	t.Parallel()
+	s := newDelegationServer(t)
+	s.Post(rootID, "sys/mounts/team", obj{"type": "kv-v2"}).Want(204)
+	for _, name := range []string{"prod/*", "prod/db", "prod*", "database/+", "config/*"} {
+		s.Post(rootID, "auth/token/create", obj{"deny": "team/" + name}).Refused(400, "deny team/+/"+name+" instead")
+	}
+	for _, name := range []string{"*", "data/prod/*", "de*", "metadata", "config"} {
+		createBy(s, rootID, "create", obj{"deny": "team/" + name})
+	}
+	stranger := s.Token(obj{"policies": arr{"shop"}})
+	createBy(s, stranger, "create", obj{"deny": "team/prod/*"})
+
+	s.Post(rootID, "team/data/prod/db", obj{"data": obj{"password": "x"}}).Want(200)
+	id := createBy(s, rootID, "create", obj{"deny": "team/+/prod/*"})
+	for _, section := range []string{"data", "metadata", "subkeys"} {
+		s.Get(id, "team/"+section+"/prod/db").Want(403)
+	}
+}
+
+func TestRotationShedsNoCeiling(t *testing.T) {
+	t.Parallel()
+	s := newDelegationServer(t)
+	putPolicy(s, "rotate", `path "sys/grove/keys/rotate" { capabilities = ["update", "sudo"] }`)
+	s.Post(rootID, "auth/token/roles/plain", obj{"orphan": true}).Want(204)
+	s.Post(rootID, "auth/token/roles/wide", obj{"allowed_policies": arr{"shop"}}).Want(204)
+	owner, shop := s.Token(obj{"policies": arr{"shop", "no-payroll", "rotate"}}), obj{"policies": arr{"shop"}}
+	belowRole := createBy(s, createBy(s, owner, "create/wide", nil), "create", nil)
+	s.Post(rootID, "auth/token/roles/wide", obj{"allowed_policies": arr{"rotate"}}).Want(204)
+
+	for _, id := range []string{createBy(s, rootID, "create/plain", shop), belowRole} {
+		wantRead(s, id, "app/payroll/1", 200)
+		s.Post(owner, rotateAccessor, obj{"accessor": accessorOf(s, id)}).Refused(403, "do not limit this one")
+	}
+	for _, id := range []string{createBy(s, owner, "create/plain", shop), createBy(s, createBy(s, owner, "create", shop), "create", nil)} {
+		key := s.Post(owner, rotateAccessor, obj{"accessor": accessorOf(s, id)}).Want(200).Text("auth.client_token")
+		wantRead(s, key, "app/payroll/1", 403)
+	}
 }
 
 func TestNoWayOfMakingATokenShedsNarrowing(t *testing.T) {
