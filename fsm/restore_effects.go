@@ -111,6 +111,7 @@ func (m *Machine) DescribeRestore(report *RestoreReport, present *Frozen, now to
 			comparer.compare(&c)
 		}
 	}
+	m.compareKeys(&c)
 	slices.SortFunc(c.changes, func(a, b RestoreChange) int {
 		return cmp.Or(strings.Compare(a.Kind, b.Kind), cmp.Compare(a.Effect, b.Effect))
 	})

@@ -169,6 +169,24 @@ func (a *rotationArea) check(m *Machine) error {
 // merge keeps the keys of the snapshot, which belong to its tokens.
 func (*rotationArea) merge(*restoreMerge) {}
 
+// changeOfTokenKey is the kind of the RestoreChange that names tokens by their accessors.
+const changeOfTokenKey = "token_key"
+
+// compareKeys adds the tokens for which the restored state m undoes a rotation or the early end of an
+// overlap. The key that works again has often been replaced because it leaked.
+func (m *Machine) compareKeys(c *restoreComparison) {
+	for present := range frozenOf[Rotations](c.present).all {
+		rec, alive := m.Lookup(present.Token, c.now)
+		if !alive || present.KeptUntil != 0 {
+			continue
+		}
+		restored := m.tokens.rotations.Of(present.Token)
+		if restored == nil || restored.Key != present.Key || restored.Overlaps(c.now) && !present.Overlaps(c.now) {
+			c.changes.add(changeOfTokenKey, RestoreReverts, string(rec.Accessor))
+		}
+	}
+}
+
 func (a *rotationArea) memory() []memoryCount {
 	return []memoryCount{{"rotated_keys", func() int { return a.byHash.Weight() }}}
 }

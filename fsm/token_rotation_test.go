@@ -81,3 +81,30 @@ func TestNoTokenTakesTheKeyOfAnother(t *testing.T) {
 	}
 	b.check()
 }
+
+func TestRestoreNamesTheTokensWhoseKeysReturn(t *testing.T) {
+	for name, c := range map[string]struct{ before, after int }{
+		"first rotation": {0, 1}, "early end of the overlap": {1, 2}, "second rotation": {2, 3}, "no change": {1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newFixture(t)
+			b.upgradeCluster()
+			h := b.createToken(b.root, nil)
+			steps := []func() Command{
+				func() Command { return b.rotation(h, nthHash(-1)) },
+				func() Command { return &RevokeKey{Key: h, Leaked: true} },
+				func() Command { return b.rotation(h, nthHash(-2)) },
+			}
+			for _, step := range steps[:c.before] {
+				b.mustApply(step())
+			}
+			past := b.clone()
+			var want []string
+			for _, step := range steps[c.before:c.after] {
+				b.mustApply(step())
+				want = []string{"token_key reverts " + string(mustLookup(b, h).Accessor)}
+			}
+			wantChanges(t, b.restore(past, 10), want...)
+		})
+	}
+}

@@ -46,7 +46,8 @@ routes:
         their `count`, up to 200 `names`, and the `effect`. That is `returns` for deleted objects,
         `reverts` for changed ones, `removed` for new ones, `kept` for those that stay as they are,
         or `omitted` for those that do not come back. The kind `batch_tokens_of_path` names revoked
-        paths, and offboarded entities as `:owner/ID`, whose earlier batch tokens work again.
+        paths, and offboarded entities as `:owner/ID`, whose earlier batch tokens work again. The kind
+        `token_key` names the accessors of tokens whose replaced keys work again.
       dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.
       index: (integer; optional) The log index of the restore.
       state_hash: (string; optional) The hash of the restored state.
