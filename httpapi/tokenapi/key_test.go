@@ -170,6 +170,12 @@ func TestAuditRecordsOfKeysHoldNoKey(t *testing.T) {
 	}
 	s.Call("POST", old, rotateSelf, nil, apitest.KeyHeader, "k").Want(200)
 	s.Get(mistype(key), lookupSelf).Want(403)
+	for _, path := range []string{"sys/grove/tokens/KEY/usage", "sys/grove/own/tokens/KEY/rotate", reportLeak + "/KEY"} {
+		s.Post(rootID, strings.Replace(path, "KEY", key, 1), nil)
+		if request, _ := s.Last(); request["request.path"] != strings.Replace(path, "KEY", "(token)", 1) {
+			t.Errorf("got the path %v in the record of %s, want it without the key", request["request.path"], path)
+		}
+	}
 	s.Post("", reportLeak, obj{"token": key}).Want(204)
 	if request, _ := s.Last(); request["request.path"] != reportLeak || request["request.data.token"] == nil {
 		t.Errorf("the report has no record: %v", request)
