@@ -31,8 +31,18 @@ var usualHeaders = map[field][]string{
 	fieldOwner:   {"owner", "entity", "entityid", "entityname"},
 	fieldExpires: {"expires", "expiresat", "expireson", "expiry", "expirydate", "expiration", "expirationdate", "expirationtime", "expiretime", "validuntil"},
 	fieldMeta:    {"meta", "metadata"},
-	fieldActive:  {"active", "isactive", "enabled", "isenabled", "status"},
-	fieldRevoked: {"revoked", "isrevoked", "revokedat", "disabled", "isdisabled", "disabledat", "deleted", "isdeleted", "deletedat"},
+	fieldActive:  {"active", "isactive", "enabled", "isenabled", "status", "state", "keystatus", "keystate"},
+	fieldRevoked: endHeaders("revoked", "disabled", "deleted", "deactivated", "inactive", "suspended", "blocked", "archived"),
+}
+
+// endHeaders returns the usual headers of a flag or a time that marks a key as ended. Ignoring such a
+// column would import keys that no longer work in the old system.
+func endHeaders(words ...string) []string {
+	headers := []string{"revocationdate", "revocationtime"}
+	for _, w := range words {
+		headers = append(headers, w, "is"+w, w+"at", w+"on", w+"date", w+"time", "date"+w)
+	}
+	return headers
 }
 
 // simplify keeps the letters and digits of a header, in lower case.

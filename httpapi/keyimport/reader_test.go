@@ -92,6 +92,9 @@ func TestBadRowsNameTheirLineAndSpareTheOthers(t *testing.T) {
 		{replaced("meta.plan", "meta"), "line 2: the metadata is not a JSON object"},
 		{replaced("meta.plan", "status"), "line 2: the status is unknown"},
 		{replaced("meta.plan", "status", "gold", "Revoked"), "inactive"},
+		{replaced("meta.plan", "State", "gold", "revoked"), "inactive"},
+		{replaced("meta.plan", "revoked_on", "gold", "2020-01-01"), "inactive"},
+		{replaced("meta.plan", "is_suspended", "gold", "1"), "inactive"},
 		{replaced("meta.plan", "deleted_at", "gold", "2020-01-01"), "inactive"},
 		{`{"key":"sk_li` + "\n" + `{"key":"sk_live_9Xb71KmQp0Zt","name":"b"}`, "line 1: the line is not one complete JSON object"},
 	} {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -123,9 +124,17 @@ func (im *keyImport) hashOf(in *wire.ImportKey) (h token.Hash, err error) {
 		if _, alive := im.rq.FindToken(fsm.Target{Token: present}); alive {
 			return h, errors.New("a token that was not imported has this value")
 		}
+		// Grove forgets the keys that it has issued when they end, so only the form can tell.
+		if _, intact := token.ID(in.Key).KeyPrefix(); intact {
+			return h, errors.New("the key has the checksum of a key that Grove has issued, and may have been revoked or replaced: issue a new one")
+		}
 	}
 	return h, nil
 }
+
+// passwordHash matches the start of a salted hash in the formats of crypt, Django and Werkzeug. As a
+// key, it would work for everyone who has seen the old database.
+var passwordHash = regexp.MustCompile(`^(\$(2[abxy]?|[156y]|argon2(i|d|id)|scrypt|pbkdf2[\w-]*)\$|(pbkdf2_\w+|bcrypt\w*|argon2|scrypt)\$|(pbkdf2|scrypt):)`)
 
 func checkImportedValue(key string) error {
 	var seen [128]bool
@@ -143,6 +152,8 @@ func checkImportedValue(key string) error {
 		return fmt.Errorf("the key has %d characters: want %d to %d", len(key), minImportedKey, request.MaxNameBytes)
 	case alphabet < minKeyAlphabet || key[0] == '#' || strings.Contains(key, "***") || strings.Contains(key, "..."):
 		return errors.New("the key looks like a placeholder, a comment or a masked key")
+	case passwordHash.MatchString(key):
+		return errors.New("the key looks like a salted hash, such as bcrypt, which cannot be imported: export the keys or their SHA-256")
 	case !request.MayBeImported(token.ID(key)):
 		return errors.New("the prefixes hvs. and hvb. are reserved: `grove migrate adopt` takes over the tokens of Vault and OpenBao")
 	}

@@ -199,3 +199,22 @@ func TestALeaseCountQuotaEndsTheImport(t *testing.T) {
 	wantImport(s, nil, keys, "new", "new", "deferred")
 	s.Post(root, importPath, obj{"keys": keys}).Refused(429, "lease count quota exceeded")
 }
+
+func TestImportRevivesNoKeyThatGroveHasIssued(t *testing.T) {
+	s := withKeyRole(apitest.NewServer(t), obj{"key_prefix": "acme_live_"})
+	issued := s.Post(root, "auth/token/create/keys", nil).Want(200)
+	replaced := issued.Text("auth.client_token")
+	leaked := s.Post(root, "sys/grove/keys/rotate", obj{"accessor": issued.Text("auth.accessor"), "overlap": 0}).Want(200).Text("auth.client_token")
+	s.Post("", "sys/grove/keys/report-leak", obj{"token": leaked}).Want(204)
+	for _, key := range []string{replaced, leaked} {
+		wantImport(s, obj{"revive": true}, []obj{{"key": key}}, "invalid: the key has the checksum")
+		s.Get(key, "auth/token/lookup-self").Want(403)
+	}
+}
+
+func TestASaltedHashIsNoKey(t *testing.T) {
+	s := withKeyRole(apitest.NewServer(t))
+	for _, start := range []string{"$2b$12$", "$argon2id$v=19$", "$6$", "pbkdf2_sha256$600000$", "scrypt:32768:8:1$"} {
+		wantImport(s, nil, []obj{{"key": start + "c2FsdHNhbHQ$0123456789abcdef"}}, "invalid: the key looks like a salted hash")
+	}
+}
