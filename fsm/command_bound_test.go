@@ -201,7 +201,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindUnlockOwn, func(c *largeState) Command { return &UnlockOwn{Caller: c.as(c.root), Name: "own"} }},
 	{KindDeleteHolderLocks, func(c *largeState) Command {
 		targets := c.ownChains(1, 1)
-		c.mustApply(&LockOwn{Caller: c.as(c.root), Name: "own", Targets: targets})
+		c.applyEntry(&LockOwn{Caller: c.as(c.root), Name: "own", Targets: targets})
 		return &DeleteHolderLocks{Caller: c.as(c.root), Target: targets[0]}
 	}},
 	{KindDeleteLock, func(c *largeState) Command { return &DeleteLock{Caller: c.as(c.root), Name: "l"} }},

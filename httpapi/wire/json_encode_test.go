@@ -31,7 +31,7 @@ func fillRandom(v reflect.Value, r *rand.Rand) {
 		v.SetInt([]int64{0, 1, -1, math.MaxInt64, math.MinInt64, r.Int64()}[r.IntN(6)])
 	case reflect.Int:
 		v.SetInt(int64(r.IntN(3)))
-	case reflect.Uint32:
+	case reflect.Uint32, reflect.Uint64:
 		v.SetUint([]uint64{0, 1, math.MaxUint32}[r.IntN(3)])
 	case reflect.Slice:
 		switch n := r.IntN(5); n {
