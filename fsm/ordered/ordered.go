@@ -27,13 +27,13 @@ func (m Map[V]) Len() int { return m.root.size() }
 // Weight returns the sum of all weights.
 func (m Map[V]) Weight() int { return m.root.total() }
 
-// Get returns the value at key.
+// Get returns the value at key. It avoids strings.Compare, which would move the key to the heap.
 func (m Map[V]) Get(key string) (v V, ok bool) {
 	for n := m.root; n != nil; {
-		switch c := strings.Compare(key, n.key); {
-		case c == 0:
+		switch {
+		case key == n.key:
 			return n.value, true
-		case c < 0:
+		case key < n.key:
 			n = n.left
 		default:
 			n = n.right

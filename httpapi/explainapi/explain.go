@@ -105,6 +105,12 @@ func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
 	case s.Status.Locked() && !rt.Exempts(asked.Op, &s.Status):
 		a.Allowed, a.Reason, a.RefusedBy = false, Locked, q.lockRefusal()
+	case rt != nil && rt.Path == "sys/grove/token-preview":
+		creation := asked.ACLRequest()
+		creation.Path = "auth/token/create"
+		x = s.policies.Explain(0, creation)
+		a.Allowed, a.Reason, a.Rules = x.Allowed, x.Reason, x.Rules
+		rq.Warn("a preview needs the right to create the token: this answer is for auth/token/create without a role")
 	case rt != nil && rt.ChecksOwnRights:
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
 		if strings.HasPrefix(rt.Path, "sys/grove/kv/") {

@@ -31,7 +31,7 @@ func KeyRoutes() []request.Route {
 		}},
 		{Path: request.OwnPrefix + "tokens/{accessor:[^/]+}/rotate", Ops: request.Ops{acl.Update: request.Write(rotateFields, rotateOwn)}},
 		{Path: "sys/grove/keys/report-leak", Unauthenticated: true, TakesReport: true, Ops: request.Ops{
-			acl.Update: request.Write(tokenField, reportLeak),
+			acl.Update: request.Query(tokenField, reportLeak), // it has no caller to charge
 		}},
 	}
 }
