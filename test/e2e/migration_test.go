@@ -48,7 +48,7 @@ func testMigration(t *testing.T, size migrationSize) {
 	m.killDuringSecrets(size.secrets / 3)
 	report := m.run("-yes")
 	stopClients()
-	secrets := report.Counts[len(report.Counts)-1]
+	secrets := report.Counts[slices.IndexFunc(report.Counts, func(c migrate.Count) bool { return c.Kind == migrate.Secrets })]
 	if secrets.Unchanged == 0 || secrets.Created == 0 || secrets.Created+secrets.Updated+secrets.Unchanged != size.secrets+2 {
 		t.Errorf("the run after the kill: got %+v, want %d secrets, of which some were copied before", secrets, size.secrets+2)
 	}
@@ -171,6 +171,10 @@ func (c *cluster) fillForMigration(size migrationSize) []string {
 	c.write("kv/destroy/history", fields{"versions": []int{4}})
 	c.write("kv/delete/history", fields{"versions": []int{5}})
 
+	c.write("sys/quotas/config", fields{"enable_rate_limit_response_headers": true})
+	c.write("sys/quotas/rate-limit/plain", fields{"path": "plain/a/*", "rate": 897.3, "interval": "2m", "block_interval": "5s"})
+	c.write("sys/quotas/rate-limit/ci", fields{"path": "auth/approle", "role": "ci", "rate": 100})
+
 	forEachIndex(size.policies, func(i int) {
 		c.post(fmt.Sprint("sys/policies/acl/team-", i), fields{"policy": `path "kv/data/{{identity.entity.aliases.` + tokenStore + `.name}}/*" { capabilities = ["read"] }`})
 	})
@@ -237,6 +241,9 @@ func (c *cluster) checkCopy(old *cluster) {
 		"kv/metadata/history":          {"current_version", "max_versions", "custom_metadata"},
 		"kv/data/history?version=3":    {"data"},
 		"kv/data/history":              {"data"},
+		"sys/quotas/config":            {"enable_rate_limit_response_headers"},
+		"sys/quotas/rate-limit/plain":  {"path", "rate", "interval", "block_interval"},
+		"sys/quotas/rate-limit/ci":     {"path", "role"},
 	} {
 		got, want := dataOf(c.expect(200, c.Nodes[1], "GET", path, c.Root, nil)), dataOf(old.expect(200, old.Nodes[0], "GET", path, old.Root, nil))
 		for _, key := range keys {

@@ -43,9 +43,10 @@ const (
 	Groups       Kind = "groups"
 	KVMounts     Kind = "KV mounts"
 	Secrets      Kind = "secrets"
+	Quotas       Kind = "quotas"
 )
 
-var kinds = []Kind{LoginMethods, Policies, TokenRoles, LoginEntries, Entities, Groups, KVMounts, Secrets}
+var kinds = []Kind{LoginMethods, Policies, TokenRoles, LoginEntries, Entities, Groups, KVMounts, Secrets, Quotas}
 
 // outcome is what happens to an object. An object with several parts has their largest outcome.
 type outcome int
@@ -119,7 +120,8 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	c.Old.KeepConnections(workers)
 	c.New.KeepConnections(workers)
 	for _, step := range []func() error{
-		m.checkServers, m.copyLoginMethods, m.copyPolicies, m.copyTokenRoles, m.copyLoginEntries, m.copyIdentities, m.copyKV, m.listRemainder,
+		m.checkServers, m.copyLoginMethods, m.copyPolicies, m.copyTokenRoles, m.copyLoginEntries, m.copyIdentities, m.copyKV,
+		m.copyQuotas, m.listRemainder,
 	} {
 		if err := step(); err != nil || ctx.Err() != nil {
 			return nil, cmp.Or(context.Cause(ctx), err)
