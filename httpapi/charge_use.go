@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/idempotency"
@@ -96,6 +97,9 @@ func chargeIfUncharged(rq *request.Context, err error) error {
 	}
 	if err != nil && apierror.From(err).Status >= http.StatusInternalServerError {
 		return err
+	}
+	if rq.Caller.Budget != 0 && !engine.AddressAllowed(rq.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr) {
+		return err // the token may be stolen, and must not empty the budget of its whole tree
 	}
 	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.TooMany {
 		return err // the refusal of a quota is free, as it is in Apply

@@ -186,3 +186,12 @@ func TestAuditRecordNamesTheLeaseQuota(t *testing.T) {
 		t.Errorf("got the record %v, want an error that names the quota", response)
 	}
 }
+
+func TestFullQuotaBlocksNoWrappedRevocationOfAHolder(t *testing.T) {
+	s := newCountServer(t)
+	holder := s.TokenWithPolicy(`path "*" { capabilities = ["read", "update"] }`)
+	child := s.ChildOf(holder, nil)
+	putCount(s, obj{"max_leases": 1})
+	s.Call("POST", holder, "sys/grove/own/tokens/revoke", obj{"token": child}, "X-Vault-Wrap-TTL", "1m").Refused(500, "the request succeeded")
+	s.Get(child, "auth/token/lookup-self").Want(403)
+}

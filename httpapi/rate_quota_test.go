@@ -301,3 +301,20 @@ func TestRateRefusalIsAuditedOnRequest(t *testing.T) {
 		t.Errorf("got the record %v, want the error and the name of the quota", response)
 	}
 }
+
+func TestRateQuotaIgnoresTheCaseOfNames(t *testing.T) {
+	s := newRateServer(t)
+	s.CreateBob("up")
+	for i, path := range []string{"auth/up/users/Bob", "sys/policies/acl/Default", "kv/A"} {
+		limitPath(s, fmt.Sprint("q", i), path, 1)
+		wantAdmitted(s, 1, apitest.RootID, path)
+	}
+	s.Get(apitest.RootID, "auth/up/users/BOB").Refused(429, rateRefusal)
+	s.Get(apitest.RootID, "kv/a").Want(404)
+}
+
+func TestQuotaFoldersCanOnlyBeListed(t *testing.T) {
+	s := newRateServer(t)
+	s.Get(apitest.RootID, "sys/quotas/rate-limit").Want(405)
+	s.Get(apitest.RootID, "sys/quotas/lease-count").Want(405)
+}

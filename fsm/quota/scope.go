@@ -55,10 +55,10 @@ func (s Scope) Valid() bool {
 // Same reports whether two scopes select the same requests.
 func (s Scope) Same(other Scope) bool { return s.normalized() == other.normalized() }
 
-// normalized drops the letter case of roles, which login methods ignore, and of the paths of
-// applications, which their servers may ignore.
+// normalized drops the letter case of roles and of the names in the paths of login methods, sys and
+// identity, which Grove ignores, and of the paths of applications, which their servers may ignore.
 func (s Scope) normalized() Scope {
-	if s.Mount == Applications {
+	if s.Mount == Applications || s.Mount == "sys/" || s.Mount == "identity/" || strings.HasPrefix(s.Mount, "auth/") {
 		s.Suffix = foldCase(s.Suffix)
 	}
 	s.Role = foldCase(s.Role)

@@ -23,7 +23,7 @@ const recountWait = 10 * time.Second
 func countRoutes() []request.Route {
 	fields := scopeFields.With(engine.Fields{"max_leases": engine.Integer, "max_leases_per_entity": engine.Integer})
 	return []request.Route{
-		{Path: basePath + quota.LeaseCount + "/", Ops: request.Ops{acl.List: request.Read(listCounts)}},
+		{Path: basePath + quota.LeaseCount + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listCounts)}},
 		{Path: basePath + quota.LeaseCount + "/{name}", Ops: request.Ops{
 			acl.Read:   request.Query(engine.Fields{"entity_id": engine.Text}, readCount),
 			acl.Update: request.Write(fields, writeCount), acl.Delete: request.Write(nil, deleteCount),

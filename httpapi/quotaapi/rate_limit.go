@@ -26,7 +26,7 @@ func rateRoutes() []request.Route {
 		"group_by": engine.Text, "secondary_rate": engine.Text, "meta_key": engine.Text,
 	})
 	return []request.Route{
-		{Path: basePath + quota.RateLimit + "/", Ops: request.Ops{acl.List: request.Read(listRates)}},
+		{Path: basePath + quota.RateLimit + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listRates)}},
 		{Path: basePath + quota.RateLimit + "/{name}", Ops: request.Ops{
 			acl.Read: request.Read(readRate), acl.Update: request.Write(fields, writeRate), acl.Delete: request.Write(nil, deleteRate),
 		}},
@@ -147,11 +147,11 @@ func updateGrouping(f engine.Values, q *quota.Rate) error {
 	text := cmp.Or(textOr(f, "secondary_rate", string(q.Secondary)), "0")
 	switch secondary, ok := quota.ParseRequests(text); {
 	case holder == "" && ok:
-		return apierror.BadRequest("secondary rate is only supported when using entity-based grouping, or grouping by token, tree or meta: 'secondary_rate' must be 0 for 'group_by' %s", q.GroupBy)
+		return apierror.BadRequest("secondary rate is only valid when using entity-based grouping, or grouping by token, tree or meta: 'secondary_rate' must be 0 for 'group_by' %s", q.GroupBy)
 	case ok:
 		q.Secondary = secondary
 	case strings.Trim(text, "0.") != "":
-		return apierror.BadRequest("'secondary_rate' is invalid: want a number from 0 to %.0f", quota.MaxRate)
+		return apierror.BadRequest("'secondary_rate' is invalid: the secondary rate must be greater than or equal to 0, and at most %.0f", quota.MaxRate)
 	case holder != "":
 		q.Secondary = q.Rate
 	}

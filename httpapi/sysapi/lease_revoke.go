@@ -36,6 +36,7 @@ func revokeLease(rq *request.Context) (*wire.Response, error) {
 	case !rq.State.BarrierPassed:
 		return nil, apierror.ErrStale
 	}
+	rq.Outcome.Free = !rq.Caller.Limited() // a revocation costs no unit of a budget, but it costs a use
 	return nil, nil
 }
 

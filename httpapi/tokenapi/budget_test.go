@@ -281,3 +281,20 @@ func TestNarrowedTokenSeesItsBudget(t *testing.T) {
 	id := s.ChildOf(budgetedToken(s, obj{"budget_requests": 3}), obj{"allow": arr{"read:app/a"}})
 	wantRequestsLeft(s, id, 2)
 }
+
+func TestMisplacedTokenSpendsNoBudget(t *testing.T) {
+	s := apitest.NewLockServer(t)
+	id := budgetedToken(s, obj{"budget_requests": 3})
+	bound := s.ChildOf(id, obj{"bound_cidrs": "10.0.0.0/8"})
+	s.Get(bound, selfPath).Want(403)
+	s.Put(bound, "cubbyhole/a", obj{"a": "b"}).Want(403)
+	wantRequestsLeft(s, id, 2)
+}
+
+func TestRevokingAnEndedLeaseIsFree(t *testing.T) {
+	s := apitest.NewLockServer(t)
+	id := budgetedToken(s, obj{"budget_requests": 1})
+	s.Put(id, "sys/leases/revoke", obj{"lease_id": "database/creds/a/b"}).Want(204)
+	s.Get(id, selfPath).Want(200).Is("data.budget.requests_left", 0)
+	s.Put(id, "sys/leases/revoke", obj{"lease_id": "database/creds/a/b"}).Want(204)
+}
