@@ -80,7 +80,7 @@ func (l *lab) importKeys(ctx context.Context, c *grovetest.Cluster) (float64, er
 		return 0, err
 	}
 	return timed(func() error {
-		_, err := output(l.client(ctx, target{addresses: []string{c.Nodes[0].URL}, token: c.Root}, "token", "import", "-role=keys", name))
+		_, err := output(l.client(ctx, targetOf(c), "token", "import", "-role=keys", name))
 		return err
 	})
 }

@@ -117,8 +117,12 @@ type result struct {
 	Failover bench.FailoverFigures `json:"failover"`
 }
 
-// client returns a command of Grove's command line that talks to t.
+// client returns a command of Grove's command line that talks to t. Only grove bench takes several
+// addresses; the other commands get the first.
 func (l *lab) client(ctx context.Context, t target, args ...string) *exec.Cmd {
+	if args[0] != "bench" {
+		t.addresses = t.addresses[:1]
+	}
 	cmd := exec.CommandContext(ctx, l.grove, args...)
 	cmd.Env = append(os.Environ(), "GROVE_ADDR="+strings.Join(t.addresses, ","), "GROVE_TOKEN="+t.token)
 	return cmd

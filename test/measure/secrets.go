@@ -49,7 +49,7 @@ func measureSecrets(ctx context.Context, l *lab) (*table, error) {
 
 // fillSecrets fills a new mount, and returns the growth of the resident memory of one node.
 func (l *lab) fillSecrets(ctx context.Context, c *grovetest.Cluster, flags []string) (int64, error) {
-	if _, err := output(l.client(ctx, target{addresses: []string{c.Nodes[0].URL}, token: c.Root}, "secrets", "enable", "-path="+secretsMount, "kv-v2")); err != nil {
+	if _, err := output(l.client(ctx, targetOf(c), "secrets", "enable", "-path="+secretsMount, "kv-v2")); err != nil {
 		return 0, err
 	}
 	before, err := residentBytes(c.Nodes[0].PID())

@@ -30,7 +30,7 @@ func (l *lab) startAudited(ctx context.Context) (target, error) {
 	}
 	t := targetOf(c)
 	t.auditFile = filepath.Join(dir, "audit.log")
-	_, err = output(l.client(ctx, target{addresses: t.addresses[:1], token: t.token}, "audit", "enable", "file", "file_path="+t.auditFile))
+	_, err = output(l.client(ctx, t, "audit", "enable", "file", "file_path="+t.auditFile))
 	return t, err
 }
 

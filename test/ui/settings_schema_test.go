@@ -75,6 +75,7 @@ func restrictedSamples(t *testing.T) entries {
 	at, _ := url.Parse(stub.URL)
 	ca := testservices.NewAuthority(t, "test", time.Now())
 	samples := entries{
+		"key_prefix": "sample_",
 		"token_type": "service", "token_bound_cidrs": "10.0.0.0/8", "secret_id_bound_cidrs": "10.0.0.0/8",
 		"required_extensions": "1.2.3:x", "crl": ca.Revoke(), "jwt_supported_algs": "ES256", "oidc_response_types": "code",
 		"tls_min_version": "tls13", "tls_max_version": "tls13", "userfilter": "(sample={{.Username}})", "groupfilter": "(a={{.UserDN}})",

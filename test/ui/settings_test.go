@@ -183,7 +183,7 @@ func TestLoginMethodInBrowser(t *testing.T) {
 	b.audit("secret-id")
 	s.api("POST", "auth/approle/login", obj{
 		"role_id":   s.api("GET", "auth/approle/role/deploy/role-id", nil).Text("data", "role_id"),
-		"secret_id": evaluate[string](b, `document.querySelector("dd").innerText`),
+		"secret_id": evaluate[string](b, `document.querySelector("#secrets code").innerText`),
 	})
 
 	b.open("/ui/login-methods/delete?name=approle")
