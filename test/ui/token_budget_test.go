@@ -21,6 +21,23 @@ func TestTokenBudgetPages(t *testing.T) {
 	holder.post(form, url.Values{"requests": {"900"}, "tokens": {"0"}}).want(403)
 }
 
+func TestOpenPageDoesNotSpendABudget(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	b := s.browse(s.issueToken(obj{"policies": []string{"default"}, "budget_requests": 1000}))
+	b.open("/ui/tokens/self")
+	b.waitFor(`document.documentElement.dataset.liveState === "paused"`)
+	// Becoming visible reconnects the stream and checks the session of any other token.
+	requests := evaluate[int](b, `window.requests = 0;
+		window.fetch = window.EventSource = function () { window.requests++; return new Promise(() => {}) };
+		Object.defineProperty(document, "hidden", { value: false });
+		document.dispatchEvent(new Event("visibilitychange"));
+		window.requests`)
+	if requests != 0 {
+		t.Errorf("the page has sent %d requests in the background, want none", requests)
+	}
+}
+
 func TestTokenRoleFormHasABudget(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)

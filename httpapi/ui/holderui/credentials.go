@@ -179,6 +179,9 @@ func issueCredential(c *page.Context) error {
 	if err := json.Unmarshal(rs.Body, &issued); err != nil {
 		return err
 	}
+	if issued.LeaseSeconds > 0 && c.Session.Issued {
+		rs.Warnings = append(rs.Warnings, "These credentials belong to your session. They end when the session expires or you sign out.")
+	}
 	d := issued.Data
 	values := []page.SecretValue{
 		{Label: "Role ID", Value: cr.roleID(c)}, {Label: "Secret ID", Value: d.SecretID},

@@ -36,6 +36,7 @@ type layout struct {
 	Theme           string
 	Styles, Scripts []string
 	Posted          bool // the page answers a form, so it cannot be fetched again
+	Metered         bool // as in Session
 }
 
 // Render answers with a page of the handler's family.
@@ -65,7 +66,7 @@ func (c *Context) render(t *templates, v View) error {
 const formTokenMark = "<form-token>"
 
 func (c *Context) newLayout(family string, v View) (l *layout, err error) {
-	l = &layout{View: v, Node: c.Node, User: c.Session.Name, Posted: c.Request.Method == http.MethodPost}
+	l = &layout{View: v, Node: c.Node, User: c.Session.Name, Metered: c.Session.Metered, Posted: c.Request.Method == http.MethodPost}
 	if c.isLiveUpdate() {
 		return l, nil // only the content is used
 	}

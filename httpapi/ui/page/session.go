@@ -19,6 +19,8 @@ type Session struct {
 	Expires  time.Time `json:"expire_time,omitzero"`
 	// Issued is set if the sign-in has created the token. Signing out then revokes it.
 	Issued bool `json:"issued,omitempty"`
+	// Metered is set if the token has a budget. Pages then send no requests in the background.
+	Metered bool `json:"metered,omitempty"`
 }
 
 // sessionEnded is the error of a request that needs a new sign-in.
@@ -52,7 +54,8 @@ func (s Session) endedBy(err error) error {
 func (c *Context) StartSession(token string, issued bool) error {
 	var self struct {
 		Session
-		Uses int `json:"num_uses"`
+		Uses   int       `json:"num_uses"`
+		Budget *struct{} `json:"budget"`
 	}
 	user := *c
 	user.Session = Session{Token: token}
@@ -68,6 +71,7 @@ func (c *Context) StartSession(token string, issued bool) error {
 		return Errorf(http.StatusForbidden, "This token has a limited number of uses, and every page would consume several. This check has consumed one.")
 	}
 	self.Token, self.Issued, self.Name = token, issued, truncate(self.Name, shortLength)
+	self.Metered = self.Budget != nil
 	return c.Cookies.Set(sessionCookie, self.Session, 0)
 }
 

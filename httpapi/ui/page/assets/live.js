@@ -22,7 +22,8 @@ const pageCost = performance.getEntriesByType("navigation")[0]?.serverTiming?.[0
 const subscribers = [];
 
 let stream = null;
-let state = "";
+// Every update spends requests, so the pages of a token with a budget start paused.
+let state = "metered" in root.dataset ? "paused" : "";
 let position = root.dataset.index;
 let openPages = 1;
 let retryDelay = MIN_RETRY;
@@ -47,7 +48,8 @@ export function onChange(types, update) {
     return Number.isFinite(cost) ? cost : performance.now() - start;
   }, pageCost);
   subscribers.push({ types: types.split(" "), pacer });
-  if (!stream) connect();
+  if (state === "paused") showState(state);
+  else if (!stream) connect();
   return request;
 }
 

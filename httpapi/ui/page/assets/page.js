@@ -10,6 +10,7 @@ import { morph } from "./morph.js";
 import { request, watchSession } from "./session.js";
 
 const CLOCK_INTERVAL = 5000;
+const REPEAT_DELAY = 10_000;
 const THEME_LIFETIME = 365 * 86400;
 
 const root = document.documentElement;
@@ -28,6 +29,24 @@ function startThemeSwitch() {
     button.ariaPressed = dark;
     document.cookie = `grove_theme=${theme}; path=/ui/; max-age=${THEME_LIFETIME}; samesite=lax`;
   });
+}
+
+// ignoreRepeatedSubmits keeps a double click from issuing a second secret, which nobody would see.
+// The form works again after a delay, because the user may have cancelled the first request.
+function ignoreRepeatedSubmits(form) {
+  let last = -Infinity;
+  form.addEventListener("submit", (event) => {
+    if (event.timeStamp - last < REPEAT_DELAY) event.preventDefault();
+    else last = event.timeStamp;
+  });
+}
+
+// revealCurrentLink scrolls a menu that is taller than the window. scrollIntoView would also move
+// the place at which the Tab key starts.
+function revealCurrentLink() {
+  const nav = document.querySelector("#menu nav");
+  const link = nav.querySelector("[aria-current]");
+  if (link) nav.scrollTop += link.getBoundingClientRect().bottom + link.offsetHeight - nav.getBoundingClientRect().bottom;
 }
 
 function startLiveRegions() {
@@ -61,4 +80,6 @@ localize();
 setInterval(() => document.hidden || localize(), CLOCK_INTERVAL);
 startThemeSwitch();
 startLiveRegions();
-watchSession(hasStream);
+revealCurrentLink();
+document.querySelectorAll("form[data-once]").forEach(ignoreRepeatedSubmits);
+if (!("metered" in root.dataset)) watchSession(hasStream);
