@@ -61,7 +61,8 @@
   }
 
   function checkFocusOrder() {
-    let previous;
+    // The links of the menu scroll by themselves, so their places are compared only with each other.
+    const previousIn = new Map();
     for (const e of visible(CONTROLS).filter((e) => e.tabIndex >= 0 && !e.disabled)) {
       if (e.tabIndex > 0) report("positive tabindex", e);
       if (e.closest("[aria-hidden=true]")) report("focusable but hidden from screen readers", e);
@@ -69,10 +70,12 @@
       if (getComputedStyle(e.parentElement).position === "sticky") continue; // has no fixed place
       // The focus may move up only into a column further right.
       const box = e.getBoundingClientRect();
+      const menu = e.closest("#menu nav");
+      const previous = previousIn.get(menu);
       if (previous && box.bottom < previous.top && box.left <= previous.left) {
         report("focus order runs against the layout", e);
       }
-      previous = box;
+      previousIn.set(menu, box);
     }
   }
 
