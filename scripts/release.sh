@@ -11,7 +11,7 @@ export SOURCE_DATE_EPOCH
 
 # A tagged commit is a release. All others sort before the release, by their time: "~" is before "".
 version=$(scripts/version)
-if ! git tag --points-at HEAD | grep -qx "v$version"; then
+if [ -z "$(git tag --points-at HEAD --list "v$version")" ]; then
 	version=$version~$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$(git rev-parse --short=12 HEAD)
 fi
 [ -z "$(git status --porcelain)" ] || version=$version.changed
