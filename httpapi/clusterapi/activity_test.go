@@ -18,8 +18,9 @@ func sampleAfter(s *apitest.Server, d time.Duration) {
 }
 
 // wantLastSteps compares the end of a series of the history.
-func wantLastSteps(s *apitest.Server, period, series string, want ...any) {
+func wantLastSteps(s *apitest.Server, period, series string, steps ...any) {
 	s.Helper()
+	want := arr(steps)
 	all := s.Get(rootID, "sys/grove/stats?history="+period).Want(200).At("data.history." + series).(arr)
 	if got := all[len(all)-len(want):]; fmt.Sprint(got) != fmt.Sprint(want) {
 		s.Errorf("%s of %s ends with %v, want %v", series, period, got, want)
