@@ -116,7 +116,7 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 			f.SetBool(true)
 		case reflect.Int64:
 			f.SetInt(int64(i + 1))
-		case reflect.Uint8, reflect.Uint32:
+		case reflect.Uint8, reflect.Uint32, reflect.Uint64:
 			f.SetUint(uint64(i + 1))
 		case reflect.Struct:
 			f.Set(reflect.ValueOf(token.Login{Mount: "m", Entity: "e", Data: "d", Creators: "c"}))
