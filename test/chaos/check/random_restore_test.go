@@ -205,10 +205,14 @@ func TestRandomWithRestores(t *testing.T) {
 			counts[judged.Case] += judged.Count
 		}
 	}
-	// These histories have no entities, secrets or idle phases, whose rules have tests of their own.
-	entityCases := []Case{caseSimultaneousLogin, caseDisabled, caseEnabled}
+	// These histories have no entities, quotas, rotations, budgets, secrets or idle phases, whose rules
+	// have tests of their own.
+	absent := []Case{
+		caseSimultaneousLogin, caseDisabled, caseEnabled, caseQuotaFull, caseQuotaRoom, caseQuotaFreed,
+		caseWorkingKey, caseEndedKey, caseRepeatedRotation, caseBudgetLeft, caseBudgetEmpty, caseBudgetRace,
+	}
 	for _, c := range cases[:slices.Index(cases, caseSecret)] {
-		if counts[c] == 0 && !slices.Contains(entityCases, c) {
+		if counts[c] == 0 && !slices.Contains(absent, c) {
 			t.Errorf("no history has the case %q", c)
 		}
 	}
