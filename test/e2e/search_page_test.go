@@ -101,6 +101,7 @@ func TestSearchPage(t *testing.T) {
 	p.run("sys/grove/notices")
 
 	for example, want := range map[string][]string{
+		"Tokens with acme in":        {acme1.accessor, acme2.accessor, otherCustomer.accessor},
 		"All tokens of one customer": {acme1.accessor, acme2.accessor},
 		"unused for 30 days":         {unused.accessor},
 		"expiring tomorrow":          {teamA.accessor},
