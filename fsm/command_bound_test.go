@@ -215,7 +215,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindImportKeys, func(c *largeState) Command {
 		keys := make([]ImportedKey, MaxImportedKeys)
 		for i := range keys {
-			keys[i] = ImportedKey{Hash: nthHash(3*million + i), Accessor: token.Accessor(fmt.Sprintf("key%021d", i)), DisplayName: fmt.Sprint(i)}
+			keys[i] = ImportedKey{Hash: nthHash(4*million + i), Accessor: token.Accessor(fmt.Sprintf("key%021d", i)), DisplayName: fmt.Sprint(i)}
 		}
 		rec := token.Record{Type: token.Service, Path: "auth/token/create/keys", Role: "keys", TTL: time.Hour}
 		return &ImportKeys{Template: CreateToken{Caller: c.as(c.root), Token: rec}, Keys: keys}

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -111,9 +113,10 @@ func (c *AddCeilings) apply(m *Machine, _ *applyContext) (r Result) {
 }
 
 // limitsBelow returns the limits of an existing child if it derives its rights from its parent.
-// derives is false if its policies or its entity show that it cannot.
+// derives is false if its policies or its entity show that it cannot, and below the root policy, which
+// needs no ceiling.
 func limitsBelow(parent token.Holder, child *token.Record) (limits token.PackedLimits, derives bool, err error) {
-	if !isSubset(child.Policies, parent.Policies) || child.Login.Entity != parent.Entity || child.HasPolicy(policy.Root) {
+	if !isSubset(child.Policies, parent.Policies) || child.Login.Entity != parent.Entity || slices.Contains(parent.Policies, policy.Root) {
 		return "", false, nil
 	}
 	limits, err = packWithinBounds(child.Limits.Unpack().Below(parent, child.Policies, child.Login.Entity))

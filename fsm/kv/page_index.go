@@ -60,16 +60,21 @@ func (x pageIndex) from(bound string, yield func(bound, page string) bool) {
 	})
 }
 
-// put returns an index with a page at bound.
-func (x pageIndex) put(bound, page string) pageIndex {
-	r, _ := x.runAt(bound)
-	i, found := slices.BinarySearch(r.bounds, bound)
-	if found {
+// put returns an index with the pages at their ascending bounds. Only the first bound may exist, and no
+// other lies between them.
+func (x pageIndex) put(bounds, pages []string) pageIndex {
+	r, _ := x.runAt(bounds[0])
+	i, found := slices.BinarySearch(r.bounds, bounds[0])
+	if found && len(bounds) == 1 {
 		r.pages = slices.Clone(r.pages)
-		r.pages[i] = page
+		r.pages[i] = pages[0]
 		return pageIndex{x.runs.Put(r.bounds[0], &r, 0)}
 	}
-	return x.putRun(slices.Insert(slices.Clip(r.bounds), i, bound), slices.Insert(slices.Clip(r.pages), i, page))
+	rest := i
+	if found {
+		rest++
+	}
+	return x.putRun(slices.Concat(r.bounds[:i], bounds, r.bounds[rest:]), slices.Concat(r.pages[:i], pages, r.pages[rest:]))
 }
 
 // delete returns an index without the pages whose bounds are ≥ first and ≤ last.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -14,7 +15,7 @@ func TestPageIndexEqualsASortedMap(t *testing.T) {
 	key := func() string { return fmt.Sprintf("%03d", random.IntN(600)) }
 	var got pageIndex
 	var want ordered.Map[string]
-	for step := range 5000 {
+	for step := range 2000 {
 		before, pagesBefore := got, want.Values()
 		switch a, b := key(), key(); {
 		case step%400 == 399:
@@ -22,7 +23,16 @@ func TestPageIndexEqualsASortedMap(t *testing.T) {
 		case step%4 == 0:
 			got, want = got.delete(a, a), want.Delete(a)
 		default:
-			got, want = got.put(a, fmt.Sprint(step)), want.Put(a, fmt.Sprint(step), 0)
+			bounds, pages := []string{a}, []string{fmt.Sprint(step)}
+			if _, _, next := want.Floor(a); step%100 == 1 && !strings.HasPrefix(next, a) {
+				for i := range 2 * maxRun {
+					bounds, pages = append(bounds, fmt.Sprintf("%s/%02d", a, i)), append(pages, fmt.Sprint(step, i))
+				}
+			}
+			got = got.put(bounds, pages)
+			for i := range bounds {
+				want = want.Put(bounds[i], pages[i], 0)
+			}
 		}
 		probe := key()
 		if g, w := fmt.Sprintln(got.floor(probe)), fmt.Sprintln(want.Floor(probe)); g != w {

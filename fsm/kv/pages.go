@@ -202,7 +202,9 @@ func (p *pages) release(r Row, isLarge bool) {
 func (p *pages) store(bound string, rows []byte) {
 	if len(rows) == 0 {
 		p.index = p.index.delete(bound, bound)
+		return
 	}
+	bounds, pages := append(make([]string, 0, 2), bound), make([]string, 0, 2)
 	for size := len(rows) / (len(rows)/maxPage + 1); len(rows) > 0; {
 		end := len(rows)
 		if end > maxPage {
@@ -211,12 +213,13 @@ func (p *pages) store(bound string, rows []byte) {
 				end += n
 			}
 		}
-		p.index = p.index.put(bound, string(rows[:end]))
+		pages = append(pages, string(rows[:end]))
 		if rows = rows[end:]; len(rows) > 0 {
 			key, _ := firstRow(rows)
-			bound = string(key)
+			bounds = append(bounds, string(key))
 		}
 	}
+	p.index = p.index.put(bounds, pages)
 }
 
 // firstRow returns the key and the size of the first row of a page under construction.
