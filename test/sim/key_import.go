@@ -34,7 +34,9 @@ func (m *model) importKeys(c *fsm.ImportKeys, caller *modelToken) fsm.Code {
 		return fsm.Invalid
 	}
 	changed := false
-	for _, k := range c.Keys {
+	defer func() { m.quotas.keysDone = 0 }()
+	for i, k := range c.Keys {
+		m.quotas.keysDone = i
 		if m.find(fsm.Target{Token: k.Hash}) != nil || k.Expires != 0 && k.Expires <= m.at || m.imported[k.Hash] && !c.Revive {
 			continue
 		}

@@ -20,8 +20,17 @@ type leaseQuotaModel struct {
 	all []*leasecount.Quota
 	// gone has the dead tokens that the machine has certainly reclaimed.
 	gone map[*modelToken]bool
-	// machineRefuses reports whether the machine answers the current command with fsm.TooMany.
-	machineRefuses func() bool
+	// machineResult returns the machine's answer to the current command.
+	machineResult func() fsm.Result
+	// keysDone is the number of keys that the current command has handled, if it is an import.
+	keysDone int
+}
+
+// machineRefuses reports whether the machine has no room for the token that the model is creating. An
+// import that has created a key succeeds, and its report ends before the refused one.
+func (m *leaseQuotaModel) machineRefuses() bool {
+	r := m.machineResult()
+	return r.Code == fsm.TooMany || m.keysDone > 0 && r.Code == 0 && len(r.Report) == m.keysDone
 }
 
 // counted describes a token or a lease.
@@ -212,14 +221,17 @@ func (m *model) quotaRefuses(c counted) bool {
 	return maybeFull && m.quotas.machineRefuses()
 }
 
-// refusesLast applies the beginning of the next entry to a copy of the machine.
-func (r *run) refusesLast(g fsm.Group) bool {
+// resultOfLast applies the beginning of the next entry to a copy of the machine.
+func (r *run) resultOfLast(g fsm.Group) fsm.Result {
 	replica, err := restore(r.before)
 	if err != nil {
-		return false // compareReplica reports it
+		return fsm.Result{} // compareReplica reports it
 	}
 	results, err := replica.Apply(r.index+1, fsm.AppendEntry(nil, fsm.Entry{At: r.model.at, Groups: []fsm.Group{g}}))
-	return err == nil && results[len(results)-1].Code == fsm.TooMany
+	if err != nil {
+		return fsm.Result{}
+	}
+	return results[len(results)-1]
 }
 
 // compareLeaseQuotas checks the quotas and their counters. These are exact whenever the machine has

@@ -109,7 +109,7 @@ func (r *run) step() error {
 			return err
 		}
 		g.Items = append(g.Items, it)
-		r.model.quotas.machineRefuses = func() bool { return r.refusesLast(g) }
+		r.model.quotas.machineResult = func() fsm.Result { return r.resultOfLast(g) }
 		want = append(want, r.model.step(c).copied())
 		if r.model.identities.loggedIn {
 			break
