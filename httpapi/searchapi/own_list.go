@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
@@ -126,19 +125,6 @@ func readOwnToken(rq *request.Context) (*wire.Response, error) {
 	return &wire.Response{Data: row, MountType: "system"}, nil
 }
 
-// ownBranch describes a token and the size of its tree, as sys/grove/forest does.
-type ownBranch struct {
-	Accessor     token.Accessor `json:"accessor"`
-	Children     uint64         `json:"children"`
-	CreationTime int64          `json:"creation_time"`
-	DisplayName  string         `json:"display_name"`
-	ExpireTime   *time.Time     `json:"expire_time"`
-	Parent       token.Accessor `json:"parent"` // "" at the top of a listed tree
-	Path         string         `json:"path"`
-	Policies     []string       `json:"policies"`
-	Tokens       int            `json:"tokens"`
-}
-
 func readOwnForest(rq *request.Context) (*wire.Response, error) {
 	limit := int64(50)
 	if rq.Fields.Has("limit") {
@@ -153,14 +139,14 @@ func readOwnForest(rq *request.Context) (*wire.Response, error) {
 	}
 	tops, all := s.treesOf(matches)
 	slices.SortStableFunc(all, func(a, b *ownToken) int { return b.size - a.size })
-	branches, listed := []ownBranch{}, map[*ownToken]token.Accessor{}
+	branches, listed := []wire.Subtree{}, map[*ownToken]token.Accessor{}
 	for _, t := range all[:min(len(all), int(limit))] {
 		rec := t.record
 		rec.Deadline, listed[t] = t.End, rec.Accessor
 		d := wire.NewTokenData(&rec, "", rq.State.Now)
-		branches = append(branches, ownBranch{
+		branches = append(branches, wire.Subtree{
 			Accessor: d.Accessor, Children: t.children, CreationTime: d.CreationTime, DisplayName: d.DisplayName,
-			ExpireTime: d.ExpireTime, Parent: listed[t.parent], Path: d.Path, Policies: d.Policies, Tokens: t.size,
+			ExpireTime: d.ExpireTime, Parent: listed[t.parent], Path: d.Path, Policies: d.Policies, Tokens: uint64(t.size),
 		})
 	}
 	return &wire.Response{MountType: "system", Data: map[string]any{

@@ -2,7 +2,6 @@ package sysapi
 
 import (
 	"strings"
-	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -14,19 +13,6 @@ import (
 )
 
 var tokenTreeFields = engine.Fields{"accessor": engine.Text, "path": engine.Text, "filter": engine.Text, "limit": engine.Integer, "depth": engine.Integer}
-
-// subtreeData describes a token and the size of its subtree.
-type subtreeData struct {
-	Accessor     token.Accessor `json:"accessor"`
-	Children     uint64         `json:"children"`
-	CreationTime int64          `json:"creation_time"`
-	DisplayName  string         `json:"display_name"`
-	ExpireTime   *time.Time     `json:"expire_time"`
-	Parent       token.Accessor `json:"parent"` // "" at the top of a listed tree
-	Path         string         `json:"path"`
-	Policies     []string       `json:"policies"`
-	Tokens       uint64         `json:"tokens"`
-}
 
 // ReadTokenTrees reports the sizes and largest branches of token trees: all trees, the tree of one
 // token, or those that revoking a path or a filter would remove.
@@ -49,13 +35,13 @@ func ReadTokenTrees(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	accessors := map[token.Hash]token.Accessor{}
-	branches := make([]subtreeData, len(s.Branches))
+	branches := make([]wire.Subtree, len(s.Branches))
 	for i := range s.Branches {
 		b := &s.Branches[i]
 		b.Record.Deadline = b.End
 		rec := wire.NewTokenData(&b.Record, "", rq.State.Now)
 		accessors[b.Record.Hash] = rec.Accessor
-		branches[i] = subtreeData{
+		branches[i] = wire.Subtree{
 			Accessor: rec.Accessor, Children: b.Children, CreationTime: rec.CreationTime, DisplayName: rec.DisplayName,
 			ExpireTime: rec.ExpireTime,
 			Parent:     accessors[b.Record.Parent], Path: rec.Path, Policies: rec.Policies, Tokens: b.Tokens,
