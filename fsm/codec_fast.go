@@ -340,13 +340,11 @@ func appendRow(dst []byte, kind RowKind, row any) ([]byte, error) {
 }
 
 // DecodeTokenRow decodes the body of a row of kind RowToken into row, whose texts share the memory
-// of body. It needs no Restorer, so that several goroutines can decode rows before
-// Restorer.AddToken adds them in order.
+// of body. It reuses the memory of the metadata and policies that row had. It needs no Restorer, so
+// that several goroutines can decode rows before Restorer.AddTokens adds them in order.
 func DecodeTokenRow(body string, row *forest.TokenRow) error {
 	r := cbor.NewReader(body)
-	*row = forest.TokenRow{}
-	readTokenRow(&r, row)
-	if r.Done() {
+	if hasRecord := readTokenRow(&r, row); hasRecord && r.Done() {
 		return nil
 	}
 	*row = forest.TokenRow{}
@@ -356,13 +354,16 @@ func DecodeTokenRow(body string, row *forest.TokenRow) error {
 	return nil
 }
 
-func readTokenRow(r *cbor.Reader, row *forest.TokenRow) {
+// readTokenRow overwrites row. It leaves row.Record as it is if the input has no record.
+func readTokenRow(r *cbor.Reader, row *forest.TokenRow) (hasRecord bool) {
+	*row = forest.TokenRow{Record: row.Record}
 	for f := r.Fields(); r.Next(&f); {
 		switch f.Key {
 		case 1:
 			row.Seq = r.Uint(math.MaxUint64)
 		case 2:
 			r.Record(&row.Record)
+			hasRecord = true
 		case 3:
 			row.State = forest.State(r.Uint(math.MaxUint8))
 		case 4:
@@ -377,4 +378,5 @@ func readTokenRow(r *cbor.Reader, row *forest.TokenRow) {
 			r.Fail()
 		}
 	}
+	return hasRecord
 }

@@ -37,7 +37,7 @@ func (r *Restorer) Add(kind RowKind, body []byte) error {
 		if err := DecodeTokenRow(string(body), &row); err != nil {
 			return err
 		}
-		return r.AddToken(&row)
+		return r.AddTokens([]forest.TokenRow{row})
 	}
 	if err := r.checkOrder(kind); err != nil {
 		return err
@@ -52,12 +52,12 @@ func (r *Restorer) Add(kind RowKind, body []byte) error {
 	return nil
 }
 
-// AddToken adds a decoded row of kind RowToken. It keeps no reference to row.
-func (r *Restorer) AddToken(row *forest.TokenRow) error {
+// AddTokens adds decoded rows of kind RowToken. It keeps no reference to them.
+func (r *Restorer) AddTokens(rows []forest.TokenRow) error {
 	if err := r.checkOrder(RowToken); err != nil {
 		return err
 	}
-	if err := r.forest.Add(*row); err != nil {
+	if err := r.forest.Add(rows...); err != nil {
 		return fmt.Errorf("snapshot row of kind %d: %w", RowToken, err)
 	}
 	return nil

@@ -3,6 +3,8 @@ package snapshot
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -12,56 +14,85 @@ import (
 
 // block is a decoded block. If its framing is damaged, it holds the preceding rows and the error.
 type block struct {
-	rows []row
-	err  error
+	plain []byte
+	rows  []row
+	err   error
+	// tokens holds the decoded bodies of the token rows, up to the one that tokenErr describes.
+	tokens   []forest.TokenRow
+	tokenErr error
 }
 
 // row is one row of a block.
 type row struct {
-	kind  fsm.RowKind
-	body  string
-	token *forest.TokenRow // the decoded body of a token row; otherwise nil
-	err   error            // why the body cannot be decoded
+	kind fsm.RowKind
+	body string
 }
 
-// decodeBlock decompresses a block and decodes its rows. All rows share the memory of one string.
-func decodeBlock(z *zstd.Decoder, compressed []byte) block {
-	plain, err := z.DecodeAll(compressed, make([]byte, 0, blockSize+blockSize/8))
-	if err != nil {
-		return block{err: fmt.Errorf("%w: block: %w", ErrCorrupt, err)}
+// blockPool recycles blocks, so that decoding a token allocates nothing. Each Read and Write has its
+// own pool, because the blocks hold secrets and megabytes of memory.
+type blockPool struct{ pool sync.Pool }
+
+func (p *blockPool) get() *block {
+	if b, ok := p.pool.Get().(*block); ok {
+		return b
 	}
-	return decodeRows(plain)
+	return new(block)
 }
 
-// decodeRows splits a decompressed block into rows and decodes the token rows.
-func decodeRows(plain []byte) block {
-	b := splitRows(plain)
-	tokens := make([]forest.TokenRow, 0, len(b.rows))
-	for i := range b.rows {
-		r := &b.rows[i]
+func (p *blockPool) put(b *block) { p.pool.Put(b) }
+
+// decode overwrites b with the rows of a compressed block.
+func (b *block) decode(z *zstd.Decoder, compressed []byte) {
+	var err error
+	if b.plain, err = z.DecodeAll(compressed, b.plain[:0]); err != nil {
+		*b = block{err: fmt.Errorf("%w: block: %w", ErrCorrupt, err)}
+		return
+	}
+	b.decodeRows()
+}
+
+// decodeRows splits b.plain into rows and decodes the token rows.
+func (b *block) decodeRows() {
+	b.rows, b.tokens = b.rows[:0], b.tokens[:0]
+	b.err = b.splitRows()
+	b.tokenErr = b.decodeTokens()
+}
+
+// splitRows finds the rows of b.plain. They share the memory of one string.
+func (b *block) splitRows() error {
+	text := string(b.plain)
+	for at := 0; at < len(text); {
+		size, n := binary.Uvarint(b.plain[at+1:])
+		if n <= 0 || size > uint64(len(text)-at-1-n) {
+			return fmt.Errorf("%w: row longer than its block", ErrCorrupt)
+		}
+		end := at + 1 + n + int(size)
+		b.rows = append(b.rows, row{kind: fsm.RowKind(text[at]), body: text[at+1+n : end]})
+		at = end
+	}
+	return nil
+}
+
+func (b *block) decodeTokens() error {
+	for _, r := range b.rows {
 		if r.kind != fsm.RowToken {
 			continue
 		}
-		tokens = append(tokens, forest.TokenRow{})
-		r.token = &tokens[len(tokens)-1]
-		r.err = fsm.DecodeTokenRow(r.body, r.token)
+		n := len(b.tokens)
+		b.tokens = slices.Grow(b.tokens, 1)[:n+1] // keeps the memory of an earlier row
+		if err := fsm.DecodeTokenRow(r.body, &b.tokens[n]); err != nil {
+			b.tokens = b.tokens[:n]
+			return err
+		}
 	}
-	return b
+	return nil
 }
 
-// splitRows finds the rows of a decompressed block.
-func splitRows(plain []byte) block {
-	var b block
-	text := string(plain)
-	for at := 0; at < len(plain); {
-		size, n := binary.Uvarint(plain[at+1:])
-		if n <= 0 || size > uint64(len(plain)-at-1-n) {
-			b.err = fmt.Errorf("%w: row longer than its block", ErrCorrupt)
-			return b
-		}
-		end := at + 1 + n + int(size)
-		b.rows = append(b.rows, row{kind: fsm.RowKind(plain[at]), body: text[at+1+n : end]})
-		at = end
+// newDecoder returns a decompressor of blocks for concurrent use.
+func newDecoder() (*zstd.Decoder, error) {
+	z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxBlock))
+	if err != nil {
+		return nil, fmt.Errorf("opening zstd: %w", err)
 	}
-	return b
+	return z, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/forest"
 )
 
 // ErrCorrupt is wrapped by every error about a file that is damaged, truncated or not a snapshot.
@@ -55,7 +56,7 @@ func Read(r io.Reader) (*fsm.Machine, error) {
 // ReadInfo is like Read, and also returns a summary of the snapshot.
 func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 	restorer := fsm.NewRestorer()
-	info, err := scanRows(r, addTo(restorer))
+	info, err := scanRows(r, restorer)
 	if err != nil {
 		return info, nil, err
 	}
@@ -73,15 +74,17 @@ func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 	return info, m, nil
 }
 
-// addTo returns a function that adds a row to a Restorer.
-func addTo(to *fsm.Restorer) func(*row) error {
-	return func(r *row) error {
-		if r.token != nil {
-			return to.AddToken(r.token)
-		}
-		return to.Add(r.kind, []byte(r.body))
-	}
+// rowSink receives the rows of a snapshot in their order.
+type rowSink interface {
+	Add(kind fsm.RowKind, body []byte) error
+	AddTokens(rows []forest.TokenRow) error
 }
+
+// discardRows is a rowSink that accepts every row.
+type discardRows struct{}
+
+func (discardRows) Add(fsm.RowKind, []byte) error     { return nil }
+func (discardRows) AddTokens([]forest.TokenRow) error { return nil }
 
 // runConcurrently runs checks in parallel and returns the first error in list order.
 func runConcurrently(checks []func() error) error {
@@ -106,18 +109,18 @@ func runConcurrently(checks []func() error) error {
 
 // Inspect verifies a snapshot's checksums without restoring it.
 func Inspect(r io.Reader) (Info, error) {
-	return scanRows(r, func(*row) error { return nil })
+	return scanRows(r, discardRows{})
 }
 
-// scanRows calls use for each row of a snapshot, in order.
-func scanRows(r io.Reader, use func(*row) error) (Info, error) {
-	z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxBlock))
+// scanRows passes the rows of a snapshot to sink.
+func scanRows(r io.Reader, sink rowSink) (Info, error) {
+	z, err := newDecoder()
 	if err != nil {
-		return Info{}, fmt.Errorf("opening zstd: %w", err)
+		return Info{}, err
 	}
 	defer z.Close()
 	r = Unpack(r)
-	s := scanner{file: r, sum: sha256.New(), info: Info{ByKind: map[fsm.RowKind]uint64{}}, use: use}
+	s := scanner{file: r, sum: sha256.New(), info: Info{ByKind: map[fsm.RowKind]uint64{}}, sink: sink}
 	s.in = io.TeeReader(r, s.sum)
 	if err := s.header(); err != nil {
 		return s.info, err
@@ -127,10 +130,12 @@ func scanRows(r io.Reader, use func(*row) error) (Info, error) {
 	stop := make(chan struct{})
 	defer close(stop)
 	blocks := s.blocks(z, &ahead, stop)
-	for b := range blocks {
-		if err := s.useRows(<-b); err != nil {
+	for decoded := range blocks {
+		b := <-decoded
+		if err := s.useRows(b); err != nil {
 			return s.info, err
 		}
+		s.pool.put(b)
 	}
 	return s.info, s.trailer()
 }
@@ -141,14 +146,15 @@ type scanner struct {
 	in   io.Reader // reads file and writes to sum
 	sum  hash.Hash
 	info Info
-	use  func(*row) error
+	sink rowSink
+	pool blockPool
 }
 
 // blocks reads blocks up to the end mark or an error, and decodes each in its own goroutine. It
 // yields one channel per block, in file order. All goroutines are counted in wg and end when stop
 // is closed.
-func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct{}) <-chan chan block {
-	out := make(chan chan block, runtime.GOMAXPROCS(0)) // the buffer bounds the read-ahead
+func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct{}) <-chan chan *block {
+	out := make(chan chan *block, runtime.GOMAXPROCS(0)) // the buffer bounds the read-ahead
 	wg.Go(func() {
 		defer close(out)
 		for more := true; more; {
@@ -157,40 +163,54 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 				return
 			}
 			more = err == nil
-			b := make(chan block, 1)
+			b := make(chan *block, 1)
 			select {
 			case out <- b:
 			case <-stop:
 				return
 			}
 			if err != nil {
-				b <- block{err: err}
+				b <- &block{err: err}
 				continue
 			}
-			wg.Go(func() { b <- decodeBlock(z, compressed) })
+			wg.Go(func() {
+				decoded := s.pool.get()
+				decoded.decode(z, compressed)
+				b <- decoded
+			})
 		}
 	})
 	return out
 }
 
-// useRows passes the rows of a block to s.use and counts them. The rows of a newer release are only
-// counted.
-func (s *scanner) useRows(b block) error {
-	for i := range b.rows {
-		r := &b.rows[i]
-		if s.info.Rows == 0 && r.kind == fsm.RowHeader {
-			s.info.ClusterVersion, r.err = fsm.HeaderVersion([]byte(r.body))
+// useRows passes the rows of a block to the sink and counts them. The rows of a newer release are
+// only counted.
+func (s *scanner) useRows(b *block) error {
+	tokens := b.tokens
+	for rows := b.rows; len(rows) > 0; {
+		kind, n := rows[0].kind, 1
+		for kind == fsm.RowToken && n < len(rows) && rows[n].kind == kind {
+			n++
 		}
-		if !s.info.newer() {
-			if r.err == nil {
-				r.err = s.use(r)
-			}
-			if r.err != nil {
-				return fmt.Errorf("%w: %w", ErrCorrupt, r.err)
-			}
+		var err error
+		if s.info.Rows == 0 && kind == fsm.RowHeader {
+			s.info.ClusterVersion, err = fsm.HeaderVersion([]byte(rows[0].body))
 		}
-		s.info.Rows++
-		s.info.ByKind[r.kind]++
+		switch {
+		case err != nil || s.info.newer():
+		case kind != fsm.RowToken:
+			err = s.sink.Add(kind, []byte(rows[0].body))
+		case n > len(tokens):
+			err = b.tokenErr
+		default:
+			err, tokens = s.sink.AddTokens(tokens[:n]), tokens[n:]
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		s.info.Rows += uint64(n)
+		s.info.ByKind[kind] += uint64(n)
+		rows = rows[n:]
 	}
 	return b.err
 }
@@ -198,7 +218,7 @@ func (s *scanner) useRows(b block) error {
 func (s *scanner) read(part string, n int) ([]byte, error) {
 	// The length may be corrupt, so the buffer grows only as data arrives.
 	var b bytes.Buffer
-	b.Grow(min(n, blockSize))
+	b.Grow(min(n, blockSize) + bytes.MinRead)
 	if _, err := io.CopyN(&b, s.in, int64(n)); err != nil {
 		return nil, readError(part, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -73,7 +75,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 			fast := wantRoundTrip(t, iotest.OneByteReader(bytes.NewReader(file)), file)
 			restorer := fsm.NewRestorer()
-			if _, err := scanRows(bytes.NewReader(file), func(r *row) error { return restorer.Add(r.kind, []byte(r.body)) }); err != nil {
+			if _, err := scanRows(bytes.NewReader(file), tokenByToken{restorer}); err != nil {
 				t.Fatal(err)
 			}
 			slow, err := restorer.Finish()
@@ -87,11 +89,89 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
+// tokenByToken is a rowSink that adds each token in a call of its own.
+type tokenByToken struct{ *fsm.Restorer }
+
+func (s tokenByToken) AddTokens(rows []forest.TokenRow) error {
+	for i := range rows {
+		if err := s.Restorer.AddTokens(rows[i : i+1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decodeRows returns the block of uncompressed rows.
+func decodeRows(plain []byte) *block {
+	b := &block{plain: plain}
+	b.decodeRows()
+	return b
+}
+
+// TestReusedBlockKeepsNothing decodes rows into a block that held other rows in the same places.
+func TestReusedBlockKeepsNothing(t *testing.T) {
+	t.Parallel()
+	rows := decodeRows(firstBlock(t, writeSnapshot(t, sample(t, 40).machine))).rows
+	reused := decodeRows(joinRows(rows))
+	for range 7 {
+		rows = slices.Concat(rows[len(rows)-3:], rows[:len(rows)-3])
+		reused.plain = joinRows(rows)
+		reused.decodeRows()
+		if want := decodeRows(joinRows(rows)).tokens; !reflect.DeepEqual(reused.tokens, want) {
+			t.Fatalf("got %v, want %v", reused.tokens, want)
+		}
+		slices.Reverse(rows)
+	}
+}
+
+// TestBlocksDoNotDependOnTheWorkers checks that equal states give equal bytes on any machine.
+func TestBlocksDoNotDependOnTheWorkers(t *testing.T) {
+	t.Parallel()
+	write := func(workers int) []byte {
+		var out bytes.Buffer
+		w, err := newBlockWriter(&out, workers)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.close()
+		for i := range 9 {
+			body := bytes.Repeat([]byte{byte(i)}, blockSize/2)
+			if err := w.add(binary.AppendUvarint([]byte{byte(fsm.RowHeader)}, uint64(len(body))), body); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := w.flush(); err != nil {
+			t.Fatal(err)
+		}
+		return out.Bytes()
+	}
+	want := write(1)
+	for _, workers := range []int{2, 3, 8} {
+		if got := write(workers); !bytes.Equal(got, want) {
+			t.Errorf("%d workers write %d bytes that differ from the %d bytes of one", workers, len(got), len(want))
+		}
+	}
+}
+
+// TestUndecodableTokenIsNotWritten checks the verification of outgoing blocks.
+func TestUndecodableTokenIsNotWritten(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	w, err := newBlockWriter(&out, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.close()
+	if err := errors.Join(w.add([]byte{byte(fsm.RowToken), 1}, []byte{0xff}), w.flush()); err == nil || out.Len() > 0 {
+		t.Errorf("got %d bytes and the error %v, want only an error", out.Len(), err)
+	}
+}
+
 // TestDamagedRowsAreRefused checks that a malformed row is rejected even if its framing is valid.
 func TestDamagedRowsAreRefused(t *testing.T) {
 	t.Parallel()
 	file := writeSnapshot(t, sample(t, inputSize(10, 300)).machine)
-	whole := splitRows(firstBlock(t, file))
+	whole := decodeRows(firstBlock(t, file))
 	for i, r := range whole.rows {
 		if r.kind != fsm.RowToken {
 			continue
@@ -105,7 +185,7 @@ func TestDamagedRowsAreRefused(t *testing.T) {
 			bad := slices.Clone(whole.rows)
 			bad[i].body = body
 			restorer := fsm.NewRestorer()
-			s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, use: addTo(restorer)}
+			s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, sink: restorer}
 			if err := s.useRows(decodeRows(joinRows(bad))); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("row %d, %s: %v, want ErrCorrupt", i, name, err)
 			}
@@ -294,10 +374,17 @@ func FuzzRows(f *testing.F) {
 	f.Fuzz(func(t *testing.T, rows []byte) {
 		// Rows decoded in advance and rows decoded by the Restorer must agree.
 		fast, slow := fsm.NewRestorer(), fsm.NewRestorer()
-		ahead := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, use: addTo(fast)}
-		single := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, use: func(r *row) error { return slow.Add(r.kind, []byte(r.body)) }}
+		ahead := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, sink: fast}
 		b := decodeRows(rows)
-		err, err2 := ahead.useRows(b), single.useRows(b)
+		err, err2 := ahead.useRows(b), b.err
+		if ahead.info.newer() {
+			return
+		}
+		for _, r := range b.rows {
+			if err2 == nil {
+				err2 = slow.Add(r.kind, []byte(r.body))
+			}
+		}
 		if (err == nil) != (err2 == nil) {
 			t.Fatalf("decoded ahead: %v, one by one: %v", err, err2)
 		}

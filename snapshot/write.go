@@ -4,10 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"hash"
 	"io"
-
-	"github.com/klauspost/compress/zstd"
+	"runtime"
 
 	"github.com/tokengrove/grove/fsm"
 )
@@ -20,34 +18,18 @@ const magic = "GROVESNP"
 // blockSize is the uncompressed size at which a block is flushed.
 const blockSize = 1 << 20
 
-// Write streams the state to w. It verifies its output with Inspect, so that an unreadable snapshot
-// never replaces a good one. The output is valid only if Write returns nil. Write may run while the
-// machine applies entries.
+// Write streams the state to w. It decodes every block again, so that an unreadable snapshot never
+// replaces a good one. The output is valid only if Write returns nil. Write may run while the machine
+// applies entries, and compresses on at most half of the processors.
 func Write(w io.Writer, f *fsm.Frozen) error {
-	r, copied := io.Pipe()
-	verdict := make(chan error, 1)
-	go func() {
-		_, err := Inspect(r)
-		r.CloseWithError(err) // stops the writer too
-		verdict <- err
-	}()
-	err := write(io.MultiWriter(w, copied), f)
-	copied.CloseWithError(err)
-	if unreadable := <-verdict; err == nil && unreadable != nil {
-		return fmt.Errorf("verifying the written snapshot: %w", unreadable)
-	}
-	return err
-}
-
-func write(w io.Writer, f *fsm.Frozen) error {
-	z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
+	sum := sha256.New()
+	out := io.MultiWriter(w, sum)
+	blocks, err := newBlockWriter(out, max(1, runtime.GOMAXPROCS(0)/2))
 	if err != nil {
-		return fmt.Errorf("opening zstd: %w", err)
+		return err
 	}
-	defer z.Close()
-	b := &blockWriter{sum: sha256.New(), zstd: z}
-	b.out = io.MultiWriter(w, b.sum)
-	if err := b.emit(binary.BigEndian.AppendUint16([]byte(magic), Version)); err != nil {
+	defer blocks.close()
+	if err := emit(out, binary.BigEndian.AppendUint16([]byte(magic), Version)); err != nil {
 		return err
 	}
 	var rows uint64
@@ -56,51 +38,25 @@ func write(w io.Writer, f *fsm.Frozen) error {
 			return fmt.Errorf("a row of kind %d has %d bytes, the limit is %d", head[0], len(body), maxRow)
 		}
 		rows++
-		b.rows = append(append(b.rows, head...), body...)
-		if len(b.rows) < blockSize {
-			return nil
-		}
-		return b.flush()
+		return blocks.add(head, body)
 	})
 	if err != nil {
 		return err
 	}
-	if err := b.flush(); err != nil {
+	if err := blocks.flush(); err != nil {
 		return err
 	}
-	if err := b.emit(binary.BigEndian.AppendUint64(make([]byte, 4), rows)); err != nil {
+	if err := emit(out, binary.BigEndian.AppendUint64(make([]byte, 4), rows)); err != nil {
 		return err
 	}
-	if _, err := w.Write(b.sum.Sum(nil)); err != nil {
+	return emit(w, sum.Sum(nil))
+}
+
+func emit(w io.Writer, p []byte) error {
+	if _, err := w.Write(p); err != nil {
 		return fmt.Errorf("writing snapshot: %w", err)
 	}
 	return nil
-}
-
-// blockWriter gathers rows and writes them as compressed blocks.
-type blockWriter struct {
-	out  io.Writer
-	sum  hash.Hash
-	zstd *zstd.Encoder
-	rows []byte
-	buf  []byte
-}
-
-func (b *blockWriter) emit(p []byte) error {
-	if _, err := b.out.Write(p); err != nil {
-		return fmt.Errorf("writing snapshot: %w", err)
-	}
-	return nil
-}
-
-func (b *blockWriter) flush() error {
-	if len(b.rows) == 0 {
-		return nil
-	}
-	b.buf = b.zstd.EncodeAll(b.rows, append(b.buf[:0], 0, 0, 0, 0))
-	binary.BigEndian.PutUint32(b.buf, uint32(len(b.buf)-4))
-	b.rows = b.rows[:0]
-	return b.emit(b.buf)
 }
 
 // Digest returns the SHA-256 of the rows. Replicas at the same index have the same digest.

@@ -141,7 +141,7 @@ func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 	return fsm.SnapshotExport{ID: snapshotID(h), Index: h.Index, At: h.At, Write: func(w io.Writer) error {
 		defer release()
 		return snapshot.Export(w, h, func(w io.Writer) error {
-			return snapshot.Write(snapshotstore.NewThrottledWriter(w, svc.cfg.Tasks.Done()), f)
+			return snapshot.Write(snapshotstore.NewWriter(w, svc.cfg.Tasks.Done()), f)
 		})
 	}}, nil
 }

@@ -91,7 +91,7 @@ type fsmSnapshot struct {
 // Persist implements raft.FSMSnapshot.
 func (i fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	begin := time.Now()
-	to := snapshotstore.NewThrottledWriter(sink, i.closing)
+	to := snapshotstore.NewWriter(sink, i.closing)
 	if file, err := to.SyncFile(i.dir, sink); err == nil {
 		defer file.Close()
 	} else {

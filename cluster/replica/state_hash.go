@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -63,7 +64,7 @@ func (h *stateHasher) startHash(m *fsm.Machine) {
 func (h *stateHasher) hashState(f *fsm.Frozen) {
 	begin := time.Now()
 	sum := sha256.New()
-	w := bufio.NewWriterSize(snapshotstore.NewThrottledWriter(sum, h.closing), 256<<10)
+	w := bufio.NewWriterSize(snapshotstore.NewWriter(&throttledWriter{sum, begin}, h.closing), 256<<10)
 	err := snapshot.WriteRows(w, f)
 	if err == nil {
 		err = w.Flush()
@@ -80,6 +81,21 @@ func (h *stateHasher) hashState(f *fsm.Frozen) {
 	}
 	close(h.hashDone)
 	h.hashDone = make(chan struct{})
+}
+
+// throttledWriter sleeps after each write for as long as its bytes took to make. Nobody waits for a
+// hash, so it takes only half of a core.
+type throttledWriter struct {
+	dst     io.Writer
+	resumed time.Time
+}
+
+func (w *throttledWriter) Write(b []byte) (int, error) {
+	const longestSleep = 100 * time.Millisecond // a closing node waits for it
+	n, err := w.dst.Write(b)
+	time.Sleep(min(time.Since(w.resumed), longestSleep))
+	w.resumed = time.Now()
+	return n, err
 }
 
 func (h *stateHasher) addVerdict(v fsm.StateHash) {

@@ -134,9 +134,14 @@ func (r *Reader) count(major byte) int {
 }
 
 // Texts reads a list of texts.
-func (r *Reader) Texts() []string {
+func (r *Reader) Texts() []string { return r.textsInto(nil) }
+
+// textsInto reads a list of texts into the memory of list, if that is large enough.
+func (r *Reader) textsInto(list []string) []string {
 	n := r.count(majorList)
-	list := make([]string, 0, n)
+	if list = list[:0]; cap(list) < n {
+		list = make([]string, 0, n)
+	}
 	for ; n > 0 && r.ok; n-- {
 		list = append(list, r.Text())
 	}
@@ -156,9 +161,14 @@ func ReadList[T any](r *Reader, read func(*Reader, *T)) []T {
 }
 
 // Pairs reads a map of texts.
-func (r *Reader) Pairs() map[string]string {
+func (r *Reader) Pairs() map[string]string { return r.pairsInto(nil) }
+
+// pairsInto reads a map of texts into m, or into a new map if m is nil.
+func (r *Reader) pairsInto(m map[string]string) map[string]string {
 	n := r.count(majorMap)
-	m := make(map[string]string, n)
+	if clear(m); m == nil {
+		m = make(map[string]string, n)
+	}
 	last, first := "", true
 	for ; n > 0 && r.ok; n-- {
 		k := r.Text()

@@ -45,8 +45,10 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 	w.EndMap(outer)
 }
 
-// Record reads a token record.
+// Record reads a token record. It overwrites rec, and reuses the memory of its metadata and policies.
 func (r *Reader) Record(rec *token.Record) {
+	meta, policies := rec.Meta, rec.Policies
+	*rec = token.Record{}
 	for f := r.Fields(); r.Next(&f); {
 		switch f.Key {
 		case 1:
@@ -60,9 +62,9 @@ func (r *Reader) Record(rec *token.Record) {
 		case 5:
 			rec.DisplayName = r.Text()
 		case 6:
-			rec.Meta = r.Pairs()
+			rec.Meta = r.pairsInto(meta)
 		case 7:
-			rec.Policies = r.Texts()
+			rec.Policies = r.textsInto(policies)
 		case 8:
 			rec.Path = r.Text()
 		case 9:

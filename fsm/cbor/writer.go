@@ -170,15 +170,12 @@ func (w *Writer) Pairs(k byte, m map[string]string) {
 	if len(m) == 0 || !w.ok {
 		return
 	}
-	keys := make([]string, 0, len(m))
-	for name := range m { // order: sorted below
-		keys = append(keys, name)
-	}
-	slices.SortFunc(keys, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) })
+	pairs := token.AppendPairs(make([]token.Pair, 0, token.FewPairs), m)
+	slices.SortStableFunc(pairs, func(a, b token.Pair) int { return cmp.Compare(len(a.Key), len(b.Key)) })
 	w.key(k)
-	w.b = appendHead(w.b, majorMap, uint64(len(keys)))
-	for _, name := range keys {
-		w.b = appendText(appendText(w.b, name), m[name])
+	w.b = appendHead(w.b, majorMap, uint64(len(pairs)))
+	for _, p := range pairs {
+		w.b = appendText(appendText(w.b, p.Key), p.Value)
 	}
 }
 

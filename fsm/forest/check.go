@@ -51,10 +51,9 @@ func (f *Forest) Checks() []func() error {
 
 // checkHashes verifies that the hash index finds exactly the existing tokens.
 func (f *Forest) checkHashes() error {
-	for r := range f.Walk {
-		if hash := f.nodes.detail(r).hash; f.Find(hash) != r {
-			return fmt.Errorf("token %s is not found by its hash", hash)
-		}
+	same := func(a, b uint32) bool { return f.nodes.detail(Ref(a)).hash == f.nodes.detail(Ref(b)).hash }
+	if r := Ref(f.index.byHash.firstMissing(f.nodes.all, same)); r != 0 {
+		return fmt.Errorf("token %s is not found by its hash", f.nodes.detail(r).hash)
 	}
 	if f.index.byHash.count != f.Len() {
 		return fmt.Errorf("%d tokens, %d hashes", f.Len(), f.index.byHash.count)
@@ -64,10 +63,9 @@ func (f *Forest) checkHashes() error {
 
 // checkAccessors verifies that the accessor index finds exactly the existing tokens.
 func (f *Forest) checkAccessors() error {
-	for r := range f.Walk {
-		if f.index.byAccessor.find(f.index.accessorHash(r), func(i uint32) bool { return f.index.sameAccessor(Ref(i), r) }) != uint32(r) {
-			return fmt.Errorf("token %s is not found by its accessor", f.nodes.detail(r).hash)
-		}
+	same := func(a, b uint32) bool { return f.index.sameAccessor(Ref(a), Ref(b)) }
+	if r := Ref(f.index.byAccessor.firstMissing(f.nodes.all, same)); r != 0 {
+		return fmt.Errorf("token %s is not found by its accessor", f.nodes.detail(r).hash)
 	}
 	if f.index.byAccessor.count != f.Len() {
 		return fmt.Errorf("%d tokens, %d accessors", f.Len(), f.index.byAccessor.count)

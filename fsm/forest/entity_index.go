@@ -84,9 +84,12 @@ func (x *entityIndex) remove(r Ref) {
 
 // check verifies that every active top is in the list of its entity, and that the lists are intact.
 func (x *entityIndex) check() error {
-	heads := 0
+	heads, properties, entity := 0, uint32(0), ""
 	for r := range x.forest.Walk {
-		k, entity := x.at(r), x.entityOf(r)
+		if p := x.forest.nodes.get(r).properties; p != properties { // neighbors often share them
+			properties, entity = p, x.entityOf(r)
+		}
+		k := x.at(r)
 		switch {
 		case k.newer == 0 && x.forest.nodes.get(r).state == Active && x.isTop(r, entity):
 			return fmt.Errorf("token %s is not in the list of its entity", x.forest.Token(r).Hash())

@@ -243,6 +243,17 @@ func (x *tokenIndex) reserve(n uint64) {
 	x.byAccessor.reserve(int(n))
 }
 
+// prefetchRows prepares the insertion of at most prefetchGroup rows.
+func (x *tokenIndex) prefetchRows(rows []TokenRow) {
+	var hashes, accessors [prefetchGroup]uint64
+	for i := range rows {
+		hashes[i] = maphash.Bytes(x.seed, rows[i].Record.Hash[:])
+		accessors[i] = maphash.String(x.seed, string(rows[i].Record.Accessor))
+	}
+	x.byHash.prefetch(hashes[:len(rows)])
+	x.byAccessor.prefetch(accessors[:len(rows)])
+}
+
 // Find returns the token with hash h, dead or alive, or 0.
 func (f *Forest) Find(h token.Hash) Ref {
 	return Ref(f.index.byHash.find(maphash.Bytes(f.index.seed, h[:]), func(i uint32) bool { return f.nodes.detail(Ref(i)).hash == h }))

@@ -1,6 +1,9 @@
 package forest
 
-import "fmt"
+import (
+	"fmt"
+	"iter"
+)
 
 // The index is an extendible hash table of item numbers: a directory, indexed by the
 // top bits of the hash, of small open-addressing tables (shards) that split and merge
@@ -63,6 +66,46 @@ func (x *index) find(h uint64, same func(uint32) bool) uint32 {
 			}
 		}
 	}
+}
+
+// prefetchGroup is the number of keys whose slots are loaded together.
+const prefetchGroup = 32
+
+// prefetch loads the slots of hashes into the processor's cache. In this short loop the cache misses
+// overlap, whereas find and add wait for each one. The result only keeps the compiler from removing
+// the loads.
+//
+//go:noinline
+func (x *index) prefetch(hashes []uint64) (sum uint32) {
+	for _, h := range hashes {
+		s := x.dir[x.at(h)]
+		sum += uint32(s.used) + uint32(s.tags[h%shardSlots]) + s.items[h%shardSlots]
+	}
+	return sum
+}
+
+// firstMissing returns the first of items that find does not return for its own key, or 0.
+func (x *index) firstMissing(items iter.Seq[uint32], sameKey func(a, b uint32) bool) uint32 {
+	group, hashes := make([]uint32, 0, prefetchGroup), make([]uint64, 0, prefetchGroup)
+	search := func() uint32 {
+		x.prefetch(hashes)
+		for i, item := range group {
+			if x.find(hashes[i], func(found uint32) bool { return found == item || sameKey(found, item) }) != item {
+				return item
+			}
+		}
+		group, hashes = group[:0], hashes[:0]
+		return 0
+	}
+	for item := range items {
+		if group, hashes = append(group, item), append(hashes, x.hash(item)); len(group) < prefetchGroup {
+			continue
+		}
+		if missing := search(); missing != 0 {
+			return missing
+		}
+	}
+	return search()
 }
 
 // add inserts an item that is not in the index.

@@ -3,8 +3,6 @@ package forest
 import (
 	"encoding/binary"
 	"hash/maphash"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
@@ -161,8 +159,8 @@ func appendTexts(b []byte, list []string) []byte {
 func appendPairs(b []byte, pairs map[string]string) []byte {
 	b = binary.AppendUvarint(b, uint64(len(pairs)))
 	if len(pairs) > 0 {
-		for _, k := range slices.Sorted(maps.Keys(pairs)) {
-			b = appendText(appendText(b, k), pairs[k])
+		for _, p := range token.AppendPairs(make([]token.Pair, 0, token.FewPairs), pairs) {
+			b = appendText(appendText(b, p.Key), p.Value)
 		}
 	}
 	return b

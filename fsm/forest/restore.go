@@ -3,6 +3,7 @@ package forest
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Builder restores a forest from the rows of a snapshot. The result behaves exactly like the
@@ -11,20 +12,22 @@ type Builder struct {
 	forest    *Forest
 	header    Header
 	last      uint64               // the creation number of the last row
+	reserveAt uint64               // the number of rows at which the indexes grow next
 	positions map[uint64]queueItem // the reclaim queue
 	dead      map[uint64]uint32    // dead paths by queue position
 }
 
 // Growing the indexes in advance saves a fifth of the time for a large snapshot. The count in the
-// header may be corrupt, so it is used only after reserveAfter rows and up to reserveMost.
+// header may be corrupt, so the indexes grow after reserveAfter rows, and at most by reserveFactor at
+// a time.
 const (
-	reserveAfter = 1 << 16
-	reserveMost  = 1 << 23
+	reserveAfter  = 1 << 16
+	reserveFactor = 256
 )
 
 // NewBuilder returns an empty Builder. Call Header first, then Add for each row.
 func NewBuilder() *Builder {
-	return &Builder{forest: New(), positions: map[uint64]queueItem{}, dead: map[uint64]uint32{}}
+	return &Builder{forest: New(), reserveAt: reserveAfter, positions: map[uint64]queueItem{}, dead: map[uint64]uint32{}}
 }
 
 // Header sets the header of the snapshot.
@@ -36,10 +39,15 @@ func (b *Builder) Header(h Header) error {
 	return nil
 }
 
-// Add adds the next row. It keeps no reference to mutable memory of the row.
-func (b *Builder) Add(row TokenRow) error {
-	if err := b.add(&row); err != nil {
-		return fmt.Errorf("token %d: %w", row.Seq, err)
+// Add adds the next rows. It keeps no reference to their mutable memory.
+func (b *Builder) Add(rows ...TokenRow) error {
+	for group := range slices.Chunk(rows, prefetchGroup) {
+		b.forest.index.prefetchRows(group)
+		for i := range group {
+			if err := b.add(&group[i]); err != nil {
+				return fmt.Errorf("token %d: %w", group[i].Seq, err)
+			}
+		}
 	}
 	return nil
 }
@@ -74,8 +82,9 @@ func (b *Builder) add(row *TokenRow) error {
 	b.forest.owners.update(r, firstEntity(rec.Login))
 	b.forest.lastUses.set(r, row.LastUsed)
 	b.last = row.Seq
-	if b.forest.Len() == reserveAfter {
-		b.forest.index.reserve(min(b.header.Tokens, reserveMost))
+	if uint64(b.forest.Len()) == b.reserveAt {
+		b.reserveAt *= reserveFactor
+		b.forest.index.reserve(min(b.header.Tokens, b.reserveAt))
 	}
 	if row.QueuePosition != 0 {
 		return b.setQueuePosition(row.QueuePosition, tokenItem(r))

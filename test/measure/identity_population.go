@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
-	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -29,7 +28,7 @@ func groupPolicy(i int) string { return fmt.Sprint("shared-", i%groupPolicies) }
 // addIdentities adds the entities and groups to a backup of the cluster and restores it, because
 // three million requests would take minutes. It returns the heap that they need after a restore.
 func (c *userCluster) addIdentities(ctx context.Context, entities, groups int) (heap uint64, err error) {
-	empty, err := c.snapshotRequest(ctx, http.MethodGet, nil)
+	empty, err := downloadState(ctx, c.Cluster)
 	if err != nil {
 		return 0, err
 	}
@@ -38,7 +37,7 @@ func (c *userCluster) addIdentities(ctx context.Context, entities, groups int) (
 		return 0, err
 	}
 	before := liveHeap()
-	m, err := snapshot.Read(snapshot.Unpack(bytes.NewReader(full)))
+	m, err := snapshot.Read(bytes.NewReader(full))
 	if err != nil {
 		return 0, err
 	}
@@ -54,7 +53,7 @@ func (c *userCluster) addIdentities(ctx context.Context, entities, groups int) (
 // can cost the leader its leadership, and the outcome is then unknown.
 func (c *userCluster) restore(ctx context.Context, backup []byte, path string) (err error) {
 	for range 3 {
-		_, err = c.snapshotRequest(ctx, http.MethodPost, backup)
+		err = snapshotRequest(ctx, c.Cluster, http.MethodPost, backup, io.Discard)
 		if err := c.AwaitVoters(ctx, len(c.Nodes)); err != nil {
 			return err
 		}
@@ -73,25 +72,6 @@ func liveHeap() uint64 {
 	return stats.HeapAlloc
 }
 
-// snapshotRequest saves or restores a backup.
-func (c *userCluster) snapshotRequest(ctx context.Context, method string, backup []byte) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, method, cmp.Or(c.Leader(ctx), c.Nodes[0]).URL+"/v1/sys/storage/raft/snapshot", bytes.NewReader(backup))
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("X-Vault-Token", c.Root)
-	r, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Body.Close()
-	body, err := io.ReadAll(r.Body)
-	if err == nil && r.StatusCode >= http.StatusMultipleChoices {
-		err = fmt.Errorf("%s of a backup: %s: %s", method, r.Status, body)
-	}
-	return body, err
-}
-
 // populator writes to the identities of a state that no node runs. It keeps the first error.
 type populator struct {
 	store  *identity.Store
@@ -100,20 +80,14 @@ type populator struct {
 	err    error
 }
 
-// populate returns a backup with the entities and groups.
-func populate(backup []byte, entities, groups int) ([]byte, error) {
-	m, err := snapshot.Read(snapshot.Unpack(bytes.NewReader(backup)))
-	if err != nil {
-		return nil, err
-	}
+// populate adds the entities and groups to m, and returns its backup.
+func populate(m *fsm.Machine, entities, groups int) ([]byte, error) {
 	p := &populator{store: m.Identities(), stamp: identity.Stamp{At: m.Now(0), Epoch: m.Epoch()}, random: rand.NewChaCha8([32]byte{})}
 	p.addGroups(groups, p.addEntities(m.MountTable(), entities))
 	if p.err != nil {
 		return nil, p.err
 	}
-	var out bytes.Buffer
-	err = snapshot.Pack(&out, time.Now(), func(w io.Writer) error { return snapshot.Write(w, m.Freeze()) })
-	return out.Bytes(), err
+	return backupOf(m)
 }
 
 func (p *populator) newID() identity.ID {

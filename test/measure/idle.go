@@ -37,10 +37,8 @@ func shareOfCore(ctx context.Context, c *grovetest.Cluster, period time.Duration
 	if err != nil {
 		return 0, err
 	}
-	select {
-	case <-time.After(period):
-	case <-ctx.Done():
-		return 0, ctx.Err()
+	if err := sleep(ctx, period); err != nil {
+		return 0, err
 	}
 	after, err := clusterCPUTime(c)
 	return float64(after-before) / float64(period), err

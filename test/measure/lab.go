@@ -26,6 +26,8 @@ type lab struct {
 	grove, peer, previous string // binaries
 	profiles              string // the folder for CPU profiles; "": none
 
+	requestRates map[load][]throughput // of measureRequests, in the order of its columns
+
 	dir   string
 	stops []func()
 }
@@ -72,6 +74,36 @@ func (l *lab) startClusterWith(ctx context.Context, binary string, nodes int, o 
 	}
 	l.stops = append(l.stops, c.Kill, func() { os.RemoveAll(dir) })
 	return c, c.Start(ctx)
+}
+
+// build is a running cluster of three nodes of one binary.
+type build struct {
+	name    string
+	cluster *grovetest.Cluster
+}
+
+// startBuilds starts a cluster of the previous build, if there is one, and then one of this build.
+func (l *lab) startBuilds(ctx context.Context) (builds []build, err error) {
+	for _, b := range []struct{ name, binary string }{{"previous build", l.previous}, {"this build", l.grove}} {
+		if b.binary == "" {
+			continue
+		}
+		c, err := l.startCluster(ctx, b.binary, 3)
+		if err != nil {
+			return nil, err
+		}
+		builds = append(builds, build{b.name, c})
+	}
+	return builds, nil
+}
+
+// restart kills a node if it runs, starts it, and waits until the whole cluster serves.
+func restart(ctx context.Context, c *grovetest.Cluster, n *grovetest.Node) error {
+	n.Kill()
+	if err := n.Start(); err != nil {
+		return err
+	}
+	return c.AwaitVoters(ctx, len(c.Nodes))
 }
 
 // startProcess starts a server that is not a node of Grove, and returns its process ID.
@@ -199,6 +231,15 @@ func (l *lab) alternate(ctx context.Context, ld load, targets []target, flags ..
 // roundsCaption describes the rounds of alternate.
 func (l *lab) roundsCaption() string {
 	return fmt.Sprintf("Rates are medians of %d alternating rounds of %v.", l.rounds, l.duration)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // timed returns the milliseconds that f takes.

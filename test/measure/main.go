@@ -34,6 +34,8 @@ var experiments = []experiment{
 	{"requests", performancePage, measureRequests},
 	{"revocation", performancePage, measureRevocation},
 	{"failover", performancePage, measureFailover},
+	{"elections", performancePage, measureElections},
+	{"size", performancePage, measureSize},
 	{"many-tokens", performancePage, measureManyTokens},
 	{"secrets", performancePage, measureSecrets},
 	{"quotas", performancePage, measureQuotas},
@@ -48,7 +50,7 @@ var experiments = []experiment{
 }
 
 // errNoBinary skips an experiment that compares Grove with a server that the caller has not named.
-var errNoBinary = errors.New("skipped: the flag of this name is not set")
+var errNoBinary = errors.New("skipped: the experiment needs the binary of -peer or -previous")
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -46,13 +46,6 @@ func (l *lab) measureWholeState(ctx context.Context, c *grovetest.Cluster, t *ta
 			return err
 		}
 	}
-	restart := func() error {
-		node.Kill()
-		if err := node.Start(); err != nil {
-			return err
-		}
-		return c.AwaitVoters(ctx, 1)
-	}
 	snapshot := []string{"operator", "raft", "snapshot"}
 	for _, step := range []struct {
 		name string
@@ -61,7 +54,7 @@ func (l *lab) measureWholeState(ctx context.Context, c *grovetest.Cluster, t *ta
 		{"list all accessors", command("list", "auth/token/accessors")},
 		{"save a backup", command(slices.Concat(snapshot, []string{"save", file})...)},
 		{"restore it", command(slices.Concat(snapshot, []string{"restore", file})...)},
-		{"restart until the node answers", restart},
+		{"restart until the node answers", func() error { return restart(ctx, c, node) }},
 	} {
 		ms, err := timed(step.run)
 		if err != nil {

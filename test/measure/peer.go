@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,10 +14,14 @@ import (
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
-// measurePeer compares three nodes of Grove with three of Vault or OpenBao.
+// measurePeer compares three nodes of Grove with three of Vault or OpenBao. Its rates are those of
+// measureRequests.
 func measurePeer(ctx context.Context, l *lab) (*table, error) {
 	if l.peer == "" {
 		return nil, errNoBinary
+	}
+	if l.requestRates[load{"lookup", 32}] == nil || l.requestRates[load{"create", 32}] == nil {
+		return nil, errors.New("the table has the lookups and creates of the experiment requests: name that one first")
 	}
 	version, err := output(exec.CommandContext(ctx, l.peer, "version"))
 	if err != nil {
@@ -33,13 +38,10 @@ func measurePeer(ctx context.Context, l *lab) (*table, error) {
 	}
 	targets := []target{targetOf(c), peer}
 	t := &table{header: []string{"", "Grove", strings.TrimSpace(name)}, caption: l.roundsCaption() + " The times are single measurements."}
-	for _, row := range []struct{ name, workload string }{{"lookups a second", "lookup"}, {"creates a second", "create"}} {
-		// With -keep, no revocation of the peer runs on into the next load.
-		r, err := l.alternate(ctx, load{row.workload, 32}, targets, "-tokens=100", "-keep")
-		if err != nil {
-			return nil, err
-		}
-		t.add(row.name, count(r[0].rate.median()), count(r[1].rate.median()))
+	for _, workload := range []string{"lookup", "create"} {
+		r := l.requestRates[load{workload, 32}]
+		t.add(workload+"s a second", count(r[plainColumn].rate.median()), count(r[peerColumn].rate.median()))
+		t.add("the same with an audit file", count(r[auditedColumn].rate.median()), "")
 	}
 	row := []string{"revoke a parent of 500 tokens"}
 	for _, server := range targets {

@@ -22,6 +22,7 @@ func measureRequests(ctx context.Context, l *lab) (*table, error) {
 		}
 		targets, t.header = append(targets, started), append(t.header, setup.name)
 	}
+	l.requestRates = map[load][]throughput{}
 	for _, ld := range []load{
 		{"lookup", 32}, {"gateway", 32}, {"create", 32}, {"use", 32}, {"renew", 32}, {"revoke", 32}, {"login", 32},
 		{"create", 1}, {"create", 256},
@@ -37,6 +38,7 @@ func measureRequests(ctx context.Context, l *lab) (*table, error) {
 		if err != nil {
 			return nil, err
 		}
+		l.requestRates[ld] = r
 		row := []string{ld.workload, count(ld.clients), count(r[0].rate.median())}
 		for _, server := range r[1:] {
 			row = append(row, fmt.Sprintf("%s, p99 %s", ratio(server.rate, r[0].rate), millis(server.p99.median())))
@@ -50,6 +52,13 @@ func measureRequests(ctx context.Context, l *lab) (*table, error) {
 func (l *lab) selects(ld load) bool {
 	return len(l.only) == 0 || slices.Contains(l.only, fmt.Sprintf("%s-%d", ld.workload, ld.clients))
 }
+
+// Columns of measureRequests. The baseline is the first.
+const (
+	plainColumn   = 2
+	auditedColumn = 3
+	peerColumn    = 5
+)
 
 // requestSetup is one column of measureRequests.
 type requestSetup struct {
@@ -83,14 +92,11 @@ func measurePrevious(ctx context.Context, l *lab) (*table, error) {
 	if l.previous == "" {
 		return nil, errNoBinary
 	}
-	var targets []target
-	for _, binary := range []string{l.previous, l.grove} {
-		c, err := l.startCluster(ctx, binary, 3)
-		if err != nil {
-			return nil, err
-		}
-		targets = append(targets, targetOf(c))
+	builds, err := l.startBuilds(ctx)
+	if err != nil {
+		return nil, err
 	}
+	targets := []target{targetOf(builds[0].cluster), targetOf(builds[1].cluster)}
 	t := &table{header: []string{"3 nodes, 32 clients", "previous build", "this build", "ratio"}, caption: l.roundsCaption()}
 	for _, workload := range []string{"lookup", "create", "use"} {
 		r, err := l.alternate(ctx, load{workload, 32}, targets)

@@ -23,7 +23,7 @@ func TestSyncFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer sink.Cancel()
-	w := NewThrottledWriter(sink, nil)
+	w := NewWriter(sink, nil)
 	file, err := w.SyncFile(dir, sink)
 	if err != nil {
 		t.Fatal(err)
@@ -34,11 +34,11 @@ func TestSyncFile(t *testing.T) {
 	}
 }
 
-func TestThrottledWriter(t *testing.T) {
+func TestWriter(t *testing.T) {
 	t.Parallel()
 	var to bytes.Buffer
 	closing := make(chan struct{})
-	p := NewThrottledWriter(&to, closing)
+	p := NewWriter(&to, closing)
 	for _, part := range []string{"a", "bc", ""} {
 		if n, err := p.Write([]byte(part)); n != len(part) || err != nil {
 			t.Fatalf("Write(%q): %d, %v", part, n, err)
@@ -62,7 +62,6 @@ func TestThrottledWriter(t *testing.T) {
 	if _, err := p.Write(make([]byte, syncEvery/2)); !errors.Is(err, full) {
 		t.Errorf("a disk that is full: %v, want %v", err, full)
 	}
-	p.resumed = p.resumed.Add(-1 << 40) // the next write would sleep for 18 minutes
 	close(closing)
 	if _, err := p.Write([]byte("d")); !errors.Is(err, errClosing) {
 		t.Errorf("closing: %v, want %v", err, errClosing)
