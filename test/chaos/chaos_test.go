@@ -31,29 +31,35 @@ func TestShortRun(t *testing.T) {
 	}
 }
 
-// TestPlantedBugsApply compiles the server with all planted bugs at once.
+// TestPlantedBugsApply compiles the edited packages with all planted bugs.
 func TestPlantedBugsApply(t *testing.T) {
 	t.Parallel()
-	byPackage := map[string][]edit{}
+	file, err := writeOverlay(t.TempDir(), bugs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := []string{"build", "-overlay", file}
 	for _, b := range bugs {
-		if _, err := overlay(t.TempDir(), b.edits); err != nil {
-			t.Errorf("%s: %v", b.name, err)
-		}
 		for _, e := range b.edits {
-			byPackage[path.Dir(e.file)] = append(byPackage[path.Dir(e.file)], e)
+			args = append(args, "../../"+path.Dir(e.file))
 		}
 	}
-	for name, edits := range byPackage {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			changed, err := overlay(t.TempDir(), edits)
-			if err != nil {
-				t.Fatalf("planted bugs must not overlap: %v", err)
-			}
-			if out, err := exec.Command("go", "build", "-gcflags=-N -l", "-overlay", changed, module+name).CombinedOutput(); err != nil {
-				t.Errorf("go build: %v\n%s", err, out)
-			}
-		})
+	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
+		t.Errorf("go build: %v\n%s", err, out)
+	}
+}
+
+func TestInvalidEditsAreRefused(t *testing.T) {
+	t.Parallel()
+	for want, e := range map[string]edit{
+		"contains 0 times":      {"fsm/apply.go", "no such text", "PLANTED"},
+		"does not test PLANTED": {"fsm/apply.go", "package fsm\n", "package other\n"},
+		"no such file":          {"fsm/nowhere.go", "true", "PLANTED"},
+	} {
+		_, err := plantedSources("../..", []bug{{name: "invalid", edits: []edit{e}}})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got the error %v, want %q", e, err, want)
+		}
 	}
 }
 
@@ -61,18 +67,20 @@ func TestPlantedBugsApply(t *testing.T) {
 func TestArguments(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
-		"want one of":        {"-target=cloud"},
-		"want 1 to 1024":     {"-clients=0"},
-		"want 0 (no bound)":  {"-rate=-1"},
-		"want more than 0":   {"-duration=0s"},
-		"unexpected":         {"now"},
-		"needs -nodes=5":     {"-nodes=3", "-faults=ring"},
-		"no planted bug":     {"-planted", "-only=free-read,free-lunch"},
-		"needs -planted":     {"-only=free-read"},
-		"no restores":        {"-restore-interval=-1s"},
-		"no idle phases":     {"-idle-every=-1"},
-		"no such file":       {"-judge=/nowhere"},
-		"not defined: -what": {"-what"},
+		"want one of":         {"-target=cloud"},
+		"want 1 to 1024":      {"-clients=0"},
+		"want 0 (no bound)":   {"-rate=-1"},
+		"want more than 0":    {"-duration=0s"},
+		"unexpected":          {"now"},
+		"needs -nodes=5":      {"-nodes=3", "-faults=ring"},
+		"no planted bug":      {"-planted", "-only=free-read,free-lunch"},
+		"needs -planted":      {"-only=free-read"},
+		"want 1 or more":      {"-planted", "-parallel=0"},
+		"has no planted bugs": {"-planted", "-binary=main.go", "-out=" + t.TempDir()},
+		"no restores":         {"-restore-interval=-1s"},
+		"no idle phases":      {"-idle-every=-1"},
+		"no such file":        {"-judge=/nowhere"},
+		"not defined: -what":  {"-what"},
 	} {
 		var out, errs bytes.Buffer
 		if code := run(t.Context(), args, &out, &errs); code != 2 || !strings.Contains(errs.String(), want) {

@@ -35,6 +35,7 @@ type options struct {
 	idleEvery       int           // number of faults from one idle phase to the next; 0 for none
 	out             string        // folder for histories and logs
 	binary          string        // "" to build it from this module
+	serverEnv       []string      // additional variables of server processes; not a flag
 	planted         plantedOptions
 	judge           judgeOptions
 	compose         composeOptions
@@ -49,8 +50,9 @@ type judgeOptions struct {
 
 // plantedOptions select the planted bugs to run.
 type plantedOptions struct {
-	run  bool
-	only string // names, with commas; "" for all
+	run      bool
+	only     string // names, with commas; "" for all
+	parallel int    // number of bugs that are hunted at the same time
 }
 
 func (o *options) parse(args []string, stderr io.Writer) error {
@@ -96,9 +98,10 @@ func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
 	f.DurationVar(&o.restoreInterval, "restore-interval", 30*time.Second, "pause between two restores of a backup; 0: no restores")
 	f.IntVar(&o.idleEvery, "idle-every", 12, "number of faults from one idle phase to the next; 0: no idle phases")
 	f.StringVar(&o.out, "out", "", "folder for the history and the logs; default: a new one, removed after a good run")
-	f.StringVar(&o.binary, "binary", "", "path of the server binary; default: built from this module")
+	f.StringVar(&o.binary, "binary", "", "path of the server binary, with -planted of one with the planted bugs; default: built from this module")
 	f.BoolVar(&o.planted.run, "planted", false, "run every planted bug, on processes")
 	f.StringVar(&o.planted.only, "only", "", "with -planted: run only the bugs with these names, with commas")
+	f.IntVar(&o.planted.parallel, "parallel", 1, "with -planted: number of bugs that are hunted at the same time")
 	f.StringVar(&o.judge.file, "judge", "", "check this recorded history instead of running a cluster")
 	f.StringVar(&o.judge.without, "without", "", "promises to ignore, for example P10,lost")
 	o.compose.flags(f)

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/check"
 	"github.com/tokengrove/grove/test/chaos/history"
-	"github.com/tokengrove/grove/test/grovetest"
 )
 
 // tries are the durations of the successive runs that look for a planted bug.
@@ -22,7 +22,7 @@ var tries = []time.Duration{12 * time.Second, 30 * time.Second, 60 * time.Second
 // found is the result for one planted bug.
 type found struct {
 	bug
-	report     *check.Report
+	try        int    // number of the last try, from 1
 	promise    string // the broken promise that was reported
 	violations int
 	operations uint64        // operations until the first violation was proven
@@ -40,6 +40,9 @@ func (o *plantedOptions) check() error {
 	if o.only != "" && (!o.run || len(list(o.only)) == 0) {
 		return errors.New("-only needs -planted and the names of bugs")
 	}
+	if o.parallel < 1 {
+		return fmt.Errorf("-parallel=%d: want 1 or more", o.parallel)
+	}
 	for _, name := range list(o.only) {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("-only: no planted bug %q; want some of %s", name, strings.Join(names, ", "))
@@ -48,95 +51,148 @@ func (o *plantedOptions) check() error {
 	return nil
 }
 
-// plant runs every planted bug and prints a table. It returns false if a bug was not found.
+// selected returns the bugs to hunt.
+func (o *plantedOptions) selected() []bug {
+	return slices.DeleteFunc(slices.Clone(bugs), func(b bug) bool {
+		return o.only != "" && !slices.Contains(list(o.only), b.name)
+	})
+}
+
+// plant runs the control and the planted bugs, and prints a table. It returns false if the control
+// failed or a bug was not found.
 func plant(ctx context.Context, o options, out io.Writer) (bool, error) {
 	dir, remove, err := folder(o)
 	if err != nil {
 		return false, err
 	}
+	if o.binary, err = plantedServer(o, dir); err != nil {
+		return false, err
+	}
 	// Idle phases would take most of a short try.
 	o.target, o.quiet, o.idleEvery = "process", true, 0
-	good := true
-	fmt.Fprintln(out, "| planted bug | found by | violations | operations until proven | seconds | faults |")
-	fmt.Fprintln(out, "|---|---|---|---|---|---|")
-	for _, b := range bugs {
-		if o.planted.only != "" && !slices.Contains(list(o.planted.only), b.name) {
-			continue
-		}
-		f, err := b.hunt(ctx, o, filepath.Join(dir, b.name))
-		if err != nil {
-			return false, err
-		}
-		if f.promise == "" {
-			good = false
-			fmt.Fprintf(out, "| %s: %s | **NOT FOUND** (%v) | | | | |\n", b.name, b.what, f.failure)
-			continue
-		}
-		fmt.Fprintf(out, "| %s: %s | %s | %d | %d | %.1f | %d |\n", b.name, b.what, f.promise, f.violations, f.operations, f.after.Seconds(), f.faults)
+	clean, err := runControl(ctx, o, filepath.Join(dir, "control"), out)
+	if err != nil {
+		return false, fmt.Errorf("control run: %w\nhistories and logs: %s", err, dir)
 	}
-	if good {
-		remove()
+	allFound, err := huntAll(ctx, o, dir, out)
+	if err != nil {
+		return false, err
 	}
-	return good, nil
+	if !clean {
+		fmt.Fprintln(out, "\nThe control has FAILED, so a finding may have another cause than its bug.")
+	}
+	if !clean || !allFound {
+		fmt.Fprintf(out, "\nserver, histories and logs: %s\n", dir)
+		return false, nil
+	}
+	remove()
+	return true, nil
 }
 
-// hunt builds the server with the bug and repeats runs until the bug is found or all tries are
-// used.
-func (b bug) hunt(ctx context.Context, o options, dir string) (found, error) {
-	f := found{bug: b}
-	bin, err := b.build(dir)
+// runControl runs the planted server without an active bug, and reports whether it keeps all
+// promises. Only then is a violation in another run due to the bug of that run.
+func runControl(ctx context.Context, o options, dir string, out io.Writer) (bool, error) {
+	h, err := recordTry(ctx, o, "", 0, dir)
 	if err != nil {
-		return f, err
+		return false, err
 	}
-	defer os.Remove(bin)
-	for i, d := range tries {
-		run := filepath.Join(dir, fmt.Sprint(i+1))
-		if err := os.MkdirAll(run, 0o700); err != nil {
-			return f, err
+	r := verdict(o, h)
+	if len(r.Violations) > 0 {
+		fmt.Fprintf(out, "control without a bug, seed %d: **BROKEN**: %s\n  %s\n\n", o.seed, r.Count(), r.Violations[0])
+		return false, nil
+	}
+	fmt.Fprintf(out, "control without a bug, seed %d: every promise held in %d operations\n\n", o.seed, len(h.Operations))
+	return true, nil
+}
+
+// huntAll hunts the selected bugs and prints a row for each as it ends. It reports whether all were
+// found.
+func huntAll(ctx context.Context, o options, dir string, out io.Writer) (allFound bool, err error) {
+	fmt.Fprintln(out, "| planted bug | found by | try | violations | operations until proven | seconds | faults |")
+	fmt.Fprintln(out, "|---|---|---|---|---|---|---|")
+	var (
+		hunts sync.WaitGroup
+		mu    sync.Mutex // guards out and allFound
+		slots = make(chan struct{}, o.planted.parallel)
+	)
+	allFound = true
+	for _, b := range o.planted.selected() {
+		if b.runsAlone() {
+			hunts.Wait()
 		}
-		try := o
-		try.binary, try.duration, try.seed = bin, d, o.seed+uint64(i)
-		try.restoreInterval = min(o.restoreInterval, d)
-		if i > 0 {
-			// Some bugs need a write in flight when the leader fails, which is rare at a low rate.
-			try.rate *= 5
-		}
-		h, err := record(ctx, try, run, io.Discard)
-		f.failure = err // the checkers must find the bug even if a server stops itself
+		slots <- struct{}{}
 		if ctx.Err() != nil {
-			return f, ctx.Err()
+			break
 		}
-		if h != nil && f.judge(h) {
-			return f, nil
+		hunts.Go(func() {
+			defer func() { <-slots }()
+			f := b.hunt(ctx, o, filepath.Join(dir, b.name))
+			mu.Lock()
+			defer mu.Unlock()
+			allFound = allFound && f.promise != ""
+			fmt.Fprintln(out, f.row())
+		})
+		if b.runsAlone() {
+			hunts.Wait()
 		}
 	}
-	return f, nil
+	hunts.Wait()
+	return allFound, ctx.Err()
 }
 
-// build compiles the server with the bug into dir and returns its path.
-func (b bug) build(dir string) (string, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", err
+// runsAlone reports whether no other cluster may run during the hunt for b. An overloaded machine
+// breaks the promise of availability without any bug.
+func (b bug) runsAlone() bool { return slices.Contains(b.promises, "P10") }
+
+// hunt repeats runs with the bug until it is found, all tries are used, or ctx ends.
+func (b bug) hunt(ctx context.Context, o options, dir string) found {
+	f := found{bug: b}
+	for i := range tries {
+		h, err := recordTry(ctx, o, b.name, i, filepath.Join(dir, fmt.Sprint(i+1)))
+		f.try, f.failure = i+1, err // the checkers must find the bug even if a server stops itself
+		if ctx.Err() != nil || h != nil && f.judge(o, h) {
+			break
+		}
 	}
-	changed, err := overlay(dir, b.edits)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", b.name, err)
+	return f
+}
+
+// recordTry runs tries[i] on a new cluster in dir, with the named bug active; "" for none.
+func recordTry(ctx context.Context, o options, name string, i int, dir string) (*history.History, error) {
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		return nil, err
 	}
-	return grovetest.Build(dir, "-overlay", changed)
+	o.serverEnv = []string{bugVariable + "=" + name}
+	o.duration, o.seed = tries[i], o.seed+uint64(i)
+	o.restoreInterval = min(o.restoreInterval, o.duration)
+	if i > 0 {
+		// Some bugs need a write in flight when the leader fails, which is rare at a low rate.
+		o.rate *= 5
+	}
+	return record(ctx, o, dir, io.Discard)
+}
+
+// row returns the line of the table.
+func (f *found) row() string {
+	if f.promise == "" {
+		return fmt.Sprintf("| %s: %s | **NOT FOUND** (%v) | | | | | |", f.name, f.what, f.failure)
+	}
+	return fmt.Sprintf("| %s: %s | %s | %d | %d | %d | %.1f | %d |",
+		f.name, f.what, f.promise, f.try, f.violations, f.operations, f.after.Seconds(), f.faults)
 }
 
 // judge searches the history for a violation that the bug can cause, and records when it was
 // proven.
-func (f *found) judge(h *history.History) bool {
-	f.report = check.Run(h, check.FromEvents(h.Events, len(h.Header.Nodes)), 30*time.Second)
+func (f *found) judge(o options, h *history.History) bool {
+	r := check.Run(h, check.FromEvents(h.Events, len(h.Header.Nodes)), 30*time.Second)
 	returns := map[uint64]time.Duration{}
 	for i := range h.Operations {
 		returns[h.Operations[i].Number] = h.Operations[i].Return
 	}
 	var broken []string
 	first := lastReturn(h)
-	for _, v := range f.report.Violations {
-		if !slices.Contains(f.promises, v.Promise) {
+	for _, v := range r.Violations {
+		if !slices.Contains(f.promises, v.Promise) || o.judge.ignores(v) {
 			continue
 		}
 		f.violations++

@@ -35,7 +35,7 @@ var targets = map[string]*kind{
 		if err != nil {
 			return nil, err
 		}
-		return process.New(bin, dir)
+		return process.New(bin, dir, o.serverEnv)
 	}, skew: time.Second},
 	"compose": {make: newCompose, skew: compose.Skew},
 }
@@ -200,8 +200,11 @@ func judge(o options, out io.Writer) (bool, error) {
 // verdict runs all checkers and removes the violations of ignored promises.
 func verdict(o options, h *history.History) *check.Report {
 	r := check.Run(h, check.FromEvents(h.Events, len(h.Header.Nodes)), searchBudget)
-	r.Violations = slices.DeleteFunc(r.Violations, func(v check.Violation) bool {
-		return slices.Contains(strings.Split(o.judge.without, ","), v.Promise)
-	})
+	r.Violations = slices.DeleteFunc(r.Violations, o.judge.ignores)
 	return r
+}
+
+// ignores reports whether v is about a promise that is not checked.
+func (o judgeOptions) ignores(v check.Violation) bool {
+	return slices.Contains(strings.Split(o.without, ","), v.Promise)
 }

@@ -21,13 +21,20 @@ const size = 3
 type Cluster struct{ cluster *grovetest.Cluster }
 
 // New returns a cluster that runs the server bin and keeps its files in dir, an existing folder.
-// Snapshots are frequent, so that restarts load them.
-func New(bin, dir string) (*Cluster, error) {
+// env holds additional variables of the servers, as NAME=VALUE. Snapshots are frequent, so that
+// restarts load them.
+func New(bin, dir string, env []string) (*Cluster, error) {
 	c, err := grovetest.New(bin, dir, size, grovetest.Options{
 		Storage: []string{"snapshot_threshold = 400", `snapshot_interval = "2s"`, "trailing_logs = 100"},
 		Server:  []string{fmt.Sprintf("max_stale_age = %q", target.StaleAge)},
 	})
-	return &Cluster{c}, err
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range c.Nodes {
+		n.Env = env
+	}
+	return &Cluster{c}, nil
 }
 
 // Nodes implements target.Target.
