@@ -21,6 +21,8 @@ const (
 	groupRequests = 80
 	// groupUnknown is the number of writes with an unknown outcome that ends a group.
 	groupUnknown = 3
+	// moveListings is the maximum number of listings during one move.
+	moveListings = 6
 )
 
 // secretGroups hands out the current group.
@@ -63,7 +65,12 @@ func (c *client) changeSecrets(ctx context.Context) {
 		if q.Conditional {
 			q.CAS = seen[q.Folder][q.Name]
 		}
-		r := c.recordSecret(kind, q, c.anyNode())
+		var r response
+		if kind == history.MoveFolder {
+			r = c.moveWhileListing(q)
+		} else {
+			r = c.recordSecret(kind, q, c.anyNode())
+		}
 		if kind == history.WriteSecret || kind == history.ReadSecret && !q.First {
 			seen[q.Folder][q.Name] = r.answer.Secret.Version
 		}
@@ -80,6 +87,17 @@ func (c *client) changeSecrets(ctx context.Context) {
 			c.recordSecret(history.ListSecrets, history.SecretRequest{Group: q.Group}, c.anyNode())
 		}
 	}
+}
+
+// moveWhileListing moves a folder and lists its group until the move is answered. A move that is not
+// atomic shows its intermediate state for only one commit, which the other clients rarely hit.
+func (c *client) moveWhileListing(q history.SecretRequest) response {
+	node, moved := c.anyNode(), make(chan response, 1)
+	go func() { moved <- c.recordSecret(history.MoveFolder, q, node) }()
+	for i := 0; i < moveListings && len(moved) == 0; i++ {
+		c.recordSecret(history.ListSecrets, history.SecretRequest{Group: q.Group}, c.anyNode())
+	}
+	return <-moved
 }
 
 func (c *client) randomSecretRequest() (history.Kind, history.SecretRequest) {
