@@ -106,7 +106,7 @@ func (x *index) checkDisabled(p *person, o *history.Operation) []Violation {
 		return nil
 	}
 	x.judged.add(caseEnabled, o.Number)
-	if o.Answer.Status != http.StatusForbidden {
+	if o.Answer.Status != http.StatusForbidden && o.Answer.Status != http.StatusUnauthorized { // a gateway gets 401
 		return nil
 	}
 	text := fmt.Sprintf("a %s of person %d was refused on node %d (%s), and the entity was enabled", o.Kind, o.Request.ID, o.Node, o.Answer.Error)

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/tokengrove/grove/test/chaos/history"
@@ -23,6 +24,7 @@ func TestEntities(t *testing.T) {
 	disabled := func(out history.Outcome) *historyBuilder {
 		return loggedIn().person(history.DisableEntity, out, 10, 20)
 	}
+	gatewayRefusal := history.Operation{Kind: use, Outcome: no, Request: history.Request{ID: 1}, Answer: history.Answer{Status: http.StatusUnauthorized}}
 	checkHistories(t, map[string]judgedHistory{
 		"first logins make one entity":    {loggedIn().login("a", 1, 6), "", caseSimultaneousLogin},
 		"first logins make two entities":  {loggedIn().login("b", 1, 6), "entity", caseSimultaneousLogin},
@@ -32,6 +34,7 @@ func TestEntities(t *testing.T) {
 		"a login after the disable":       {disabled(yes).login("a", 21, 30), "disabled", caseDisabled},
 		"served during the disable":       {disabled(yes).person(use, yes, 19, 30), "", ""},
 		"refused before the disable":      {disabled(yes).person(use, no, 6, 9), "disabled", caseEnabled},
+		"a gateway refuses before it":     {disabled(yes).add(gatewayRefusal, 6, 9), "disabled", caseEnabled},
 		"served after an unanswered one":  {disabled(maybe).person(use, yes, 21, 30), "", ""},
 		"refused after an unanswered one": {disabled(maybe).person(enable, yes, 21, 22).person(use, no, 23, 30), "", ""},
 		"served during the enable":        {disabled(yes).person(enable, yes, 25, 40).person(use, yes, 21, 30), "", ""},
