@@ -70,6 +70,9 @@ func readData(rq *request.Context, rt *request.Route) (err error) {
 			single = rt.SingleFields
 		}
 		rq.Input.Data, err = field.ReadBody(rq.Input.Writer, rq.Input.HTTP, request.ListenerOf(rq.Ctx).BodyLimit(), single...)
+		if rt != nil && rt.ReadsByPost && rq.Op == acl.Update {
+			rq.Op = acl.Read
+		}
 	case len(query) > 0:
 		rq.Input.Data, err = field.ReadQuery(query)
 	}

@@ -31,6 +31,12 @@ func (rq *Context) FindToken(t fsm.Target) (rec token.Record, ok bool) {
 	return rec, ok
 }
 
+// IsLiveToken reports whether a text is the value of a service token on the local replica.
+func (rq *Context) IsLiveToken(text string) bool {
+	_, found := rq.FindToken(fsm.Target{Token: rq.Hash(token.ID(text))})
+	return found
+}
+
 // FindTokenByID is like FindToken, but also accepts a batch token.
 func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err error) {
 	if !IsBatchToken(id) {

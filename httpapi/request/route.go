@@ -27,6 +27,7 @@ type Route struct {
 	WithoutQuorum      bool // reads local state if no read barrier can be passed
 	Streamed           bool // the body of an update is a file that the handler reads
 	LargeList          bool // the response grows with the number of tokens
+	ReadsByPost        bool // takes a POST as a read with its fields in the body, which keeps them out of the URL
 	ChecksOwnRights    bool // needs a token but no policy for its path: the handler checks other paths
 
 	// SingleFields are the fields that a form must not repeat. They may contain any bytes.

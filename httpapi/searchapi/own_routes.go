@@ -37,7 +37,7 @@ func (a *API) ownRoutes() []request.Route {
 		return a.forHolder(request.Write(fields, h))
 	}
 	return []request.Route{
-		{Path: own + "tokens", Ops: request.Ops{acl.Read: read(ownListFields, listOwnTokens)}},
+		{Path: own + "tokens", ReadsByPost: true, Ops: request.Ops{acl.Read: read(ownListFields, listOwnTokens)}},
 		{Path: own + "forest", Ops: request.Ops{acl.Read: read(ownForestFields, readOwnForest)}},
 		{Path: own + "tokens/revoke", Ops: request.Ops{acl.Update: write(ownRevokeFields, revokeOwnTokens)}},
 		{Path: own + one, Ops: request.Ops{acl.Read: read(nil, readOwnToken)}},

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -41,7 +42,7 @@ func tokenRoutes() []request.Route {
 		return request.Ops{acl.Read: strict(request.Query(fields, h))}
 	}
 	return []request.Route{
-		{Path: "sys/grove/tokens", Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: list}},
+		{Path: "sys/grove/tokens", Sudo: true, LargeList: true, ReadsByPost: true, Ops: request.Ops{acl.Read: list}},
 		{Path: "sys/grove/tokens/", Sudo: true, LargeList: true, Ops: request.Ops{acl.List: list}},
 		{Path: "sys/grove/tokens/revoke", Sudo: true, Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(revokeFields, revokeByFilter, ShowRevocation).WithDryRun(filterScope),
@@ -67,14 +68,14 @@ func strict(op request.Operation) request.Operation {
 	return op
 }
 
-// CheckParameters refuses unknown parameters, and those in the query of a write.
+// CheckParameters refuses unknown parameters, and those in the query of a request with a body.
 func CheckParameters(rq *request.Context, allowed engine.Fields) error {
 	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
 	delete(query, "dry_run")
-	switch unknown := rq.Outcome.IgnoredFields; {
+	switch method, unknown := rq.Input.HTTP.Method, rq.Outcome.IgnoredFields; {
 	case err != nil:
 		return apierror.BadRequest("the query is not URL-encoded: %v", err)
-	case rq.Op == acl.Update && len(query) > 0:
+	case (method == http.MethodPost || method == http.MethodPut) && len(query) > 0:
 		return apierror.BadRequest("only dry_run is allowed in the query: send the other parameters in the body")
 	case len(unknown) > 0:
 		return apierror.BadRequest("unknown parameter %.64q; allowed: %s", unknown[0], cmp.Or(strings.Join(slices.Sorted(maps.Keys(allowed)), ", "), "none"))

@@ -1,19 +1,20 @@
 package searchapi
 
 import (
+	"regexp"
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
-	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // textFields narrow a list in ways that no action can.
-var textFields = engine.Fields{"search": engine.Text, "single": engine.Boolean}
+var textFields = engine.Fields{"search": engine.Text, "single": engine.Boolean, "for_url": engine.Boolean}
 
 // startSearch freezes the tokens, and adds the field "search" to q.
 func startSearch(rq *request.Context, q *forest.Query) (*fsm.Search, error) {
@@ -32,16 +33,41 @@ func startSearch(rq *request.Context, q *forest.Query) (*fsm.Search, error) {
 // one that its creator has chosen, so that no client comes to rely on tokens in URLs.
 func decodeText(rq *request.Context) (*filter.Text, error) {
 	text, err := filter.ParseText(rq.Fields.Text("search"))
-	if text != nil && slices.ContainsFunc(text.Words(), func(word string) bool {
-		_, found := rq.FindToken(fsm.Target{Token: rq.Hash(token.ID(word))})
-		return found
-	}) {
+	if text != nil && slices.ContainsFunc(text.Words(), rq.IsLiveToken) {
 		err = filter.ErrSecretText
 	}
 	if err != nil {
 		return nil, apierror.BadRequest("invalid search: %v", err)
 	}
 	return text, nil
+}
+
+// wordForms match the parts of a text that may be a token: with any punctuation, as in a key in
+// base64, and without it, as in "token=KEY".
+var wordForms = []*regexp.Regexp{regexp.MustCompile("[^\\s\"'`()]+"), regexp.MustCompile(`[\w.-]+`)}
+
+// maxCheckedWords bounds the tokens that one request can guess. It suffices for the longest filter.
+const maxCheckedWords = 4 * filter.MaxConditions
+
+// checkForURL serves the field "for_url": it refuses a filter or a text that contains a live token.
+func checkForURL(rq *request.Context) error {
+	if !rq.Fields.Boolean("for_url") {
+		return nil
+	}
+	var words []string
+	for _, form := range wordForms {
+		words = append(words, form.FindAllString(rq.Fields.Text("filter")+" "+rq.Fields.Text("search"), -1)...)
+	}
+	slices.Sort(words)
+	// The name of the root policy is no secret, although development servers have such a token.
+	words = slices.DeleteFunc(slices.Compact(words), func(word string) bool { return word == policy.Root })
+	switch {
+	case len(words) > maxCheckedWords:
+		return apierror.BadRequest("cannot check more than %d different words for tokens", maxCheckedWords)
+	case slices.ContainsFunc(words, rq.IsLiveToken):
+		return apierror.BadRequest("%v", filter.ErrSecretText)
+	}
+	return nil
 }
 
 // withText keeps those of a holder's tokens that have the words of the field "search", in the places

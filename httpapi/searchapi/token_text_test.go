@@ -112,3 +112,32 @@ func TestTreesAreListedLargestFirst(t *testing.T) {
 		s.Get(rootID, query).Refused(400, want)
 	}
 }
+
+func TestListTakesItsParametersInABody(t *testing.T) {
+	s := newTeamServer(t)
+	s.Post(s.parent, "auth/token/create", obj{"display_name": "acme"}).Want(200)
+	s.Post(rootID, "sys/policies/acl/viewer", obj{"policy": `path "sys/grove/tokens" { capabilities = ["read", "sudo"] }`}).Want(204)
+	s.Post(rootID, "sys/policies/acl/writer", obj{"policy": `path "sys/grove/tokens" { capabilities = ["update", "sudo"] }`}).Want(204)
+	viewer, writer := s.Token(obj{"policies": arr{"viewer"}}), s.Token(obj{"policies": arr{"writer"}})
+	for path, caller := range map[string]string{"sys/grove/tokens": viewer, "sys/grove/own/tokens": s.parent} {
+		if got := listed(s.Post(caller, path, obj{"search": "acme", "limit": "5"}), "display_name"); got != "token-acme" {
+			t.Errorf("%s: got %q, want token-acme", path, got)
+		}
+		s.Post(caller, path+"?search=acme", nil).Want(400)
+		s.Post(caller, path, obj{"serach": "acme"}).Want(400)
+	}
+	s.Post(writer, "sys/grove/tokens", obj{"search": "acme"}).Want(403)
+}
+
+func TestForURLRefusesLiveTokens(t *testing.T) {
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	s.Token(obj{"id": "tulip"})
+	s.Token(obj{"id": "a+b/c=="})
+	for text, want := range map[string]int{
+		`meta.a == "tulip"`: 400, `meta.a=="key:tulip"`: 400, `meta.a == "a+b/c=="`: 400, `meta.a == "tulips"`: 200, `"root" in policies`: 200,
+	} {
+		s.Post(rootID, "sys/grove/tokens", obj{"filter": text, "for_url": true}).Want(want)
+		s.Post(rootID, "sys/grove/tokens", obj{"filter": text}).Want(200)
+	}
+}

@@ -35,6 +35,9 @@ type tokenGroup struct {
 
 // listTokensOrTrees refuses the parameters of the other kind of list, which would have no effect.
 func listTokensOrTrees(rq *request.Context) (*wire.Response, error) {
+	if err := checkForURL(rq); err != nil {
+		return nil, err
+	}
 	switch trees := rq.Fields.Boolean("trees"); {
 	case trees && slices.ContainsFunc([]string{"sort", "after", "before"}, rq.Fields.Has):
 		return nil, apierror.BadRequest("trees are sorted by size: use offset instead of sort, after and before")

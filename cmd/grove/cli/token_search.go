@@ -115,7 +115,7 @@ func (f *listFlags) readPages(s *session, args []string) (*client.Response, erro
 	}
 	lists := map[string][]any{"tokens": {}, "keys": {}}
 	for {
-		a, err := s.do(request{action: "listing tokens", method: http.MethodGet, path: "sys/grove/tokens", query: query})
+		a, err := s.listTokens(query)
 		if err != nil || !f.all || a.Data() == nil {
 			return a, err
 		}
@@ -131,6 +131,24 @@ func (f *listFlags) readPages(s *session, args []string) (*client.Response, erro
 		}
 		query.Set("after", next)
 	}
+}
+
+// listTokens reads one page. A text may be a token that the caller cannot look up, so it travels in
+// a body. Other lists use GET, which earlier servers also accept.
+func (s *session) listTokens(query url.Values) (*client.Response, error) {
+	r := request{action: "listing tokens", method: http.MethodGet, path: "sys/grove/tokens", query: query}
+	if !query.Has("search") {
+		return s.do(r)
+	}
+	r.method, r.query, r.body = http.MethodPost, nil, map[string]any{}
+	for name := range query {
+		r.body[name] = query.Get(name)
+	}
+	a, err := s.do(r)
+	if refusal, ok := errors.AsType[*client.APIError](err); ok && refusal.Status == http.StatusMethodNotAllowed {
+		return nil, process.Exit(2, errors.New("the server is too old to search for a text: use -filter, or upgrade the server"))
+	}
+	return a, err
 }
 
 // revokeByFilter runs `grove token revoke -filter`.

@@ -188,3 +188,35 @@ func TestPastedTokenStaysOutOfURLs(t *testing.T) {
 		}
 	}
 }
+
+func TestListSendsItsTextInABody(t *testing.T) {
+	t.Parallel()
+	for _, old := range []bool{false, true} {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			switch {
+			case strings.Contains(r.RequestURI, "tulip"):
+				t.Errorf("the text is in the URL %s", r.RequestURI)
+			case !strings.HasPrefix(r.URL.Path, "/v1/sys/grove/"):
+				http.Error(w, `{"errors":["permission denied"]}`, http.StatusForbidden)
+			case r.Method == http.MethodPost && old:
+				http.Error(w, `{"errors":["unsupported operation"]}`, http.StatusMethodNotAllowed)
+			case strings.Contains(string(body), `"search":"tulip"`) || r.URL.Query().Has("filter"):
+				io.WriteString(w, `{"data":{"count":7}}`)
+			}
+		}))
+		defer s.Close()
+		want := "7 tokens"
+		if r := runAt(t, s.URL, "token", "list", "-filter=orphan == true"); !strings.Contains(r.out, want) {
+			t.Errorf("a filter, old server %t: got %+v, want %q", old, r, want)
+		}
+		if old {
+			want = "too old"
+		}
+		for _, own := range []string{"-own=false", "-own"} {
+			if r := runAt(t, s.URL, "token", "list", own, "tulip"); !strings.Contains(r.out+r.errOut, want) {
+				t.Errorf("a text with %s, old server %t: got %+v, want %q", own, old, r, want)
+			}
+		}
+	}
+}

@@ -13,7 +13,8 @@ parameters:
   name: (example pause) The name of the lock. Each holder has its own names.
 routes:
   - route: GET sys/grove/own/tokens
-    summary: Lists one page of your tokens that match a filter.
+    summary: Lists one page of your tokens that match a filter. A `POST` with the parameters in its
+      body does the same, and needs the same capability.
     parameters:
       filter: Selects the tokens. By default, all are listed.
       search: A [plain text](../search.md#plain-text) that the tokens must have.

@@ -13,7 +13,8 @@ parameters:
   accessor: (example <accessor>) The accessor of the token.
 routes:
   - route: GET sys/grove/tokens
-    summary: Lists one page of the live tokens that match a filter.
+    summary: Lists one page of the live tokens that match a filter. A `POST` with the parameters in
+      its body does the same, and needs the same capabilities.
     parameters:
       filter: Selects the tokens. By default, all are listed.
       sort: (default created) One of `created`, `expires`, `last_used`, `display_name`, `path` and
@@ -25,6 +26,8 @@ routes:
         display name, its role, a value of its metadata or the name of its owner, in any letter case,
         in its `key_hint`, or at the start of its accessor. A text that is or looks like a token is
         refused.
+      for_url: Refuses the request if a word of `filter` or `search` is a live token. Send it in a
+        body to check a typed text before you put it into a URL.
       single: Selects only the tokens that have neither a parent nor children.
       trees: Lists the trees of the matches, largest first. Each match that is below no other match
         is the top of a tree. `limit` counts trees. `sort`, `after` and `before` are refused.
