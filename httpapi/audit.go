@@ -71,7 +71,7 @@ func (t *auditTrail) recordRequest(err error) error {
 	r := t.newRecord(err)
 	r.Type = "request"
 	if e := rq.Node.Audit.Write(r); e != nil {
-		rq.Node.Log.Error("failed to audit request", "path", recordedPath(rq.Path), "error", e)
+		rq.Node.Log.Error("failed to audit request", "path", recordedPath(rq), "error", e)
 		return errRequestNotAudited
 	}
 	t.requestRecord, t.recordedEvaluation = r, rq.Auth.Evaluations
@@ -108,7 +108,7 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 		known.PolicyResults, r.Auth = r.Auth.PolicyResults, &known
 	}
 	if e := rq.Node.Audit.Write(r); e != nil {
-		rq.Node.Log.Error("failed to audit response", "path", recordedPath(rq.Path), "error", e)
+		rq.Node.Log.Error("failed to audit response", "path", recordedPath(rq), "error", e)
 		return nil, errResponseNotAudited
 	}
 	return rs, err
@@ -142,7 +142,7 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	r.Request = &audit.Request{
 		ClientID: clientID(rq), ClientToken: string(rq.Input.Token), ClientTokenAccessor: string(rq.Caller.Accessor), Data: rq.Input.Data,
 		ID: rq.ID(), Mount: auditedMount(rq.Node, &mt), Namespace: &audit.Namespace{ID: "root"},
-		Operation: auditOperation(rq.Op), Path: recordedPath(rq.Path),
+		Operation: auditOperation(rq.Op), Path: recordedPath(rq),
 	}
 	if t.route != nil && t.route.PlainFields != nil {
 		r.PlainRequest = t.route.PlainFields

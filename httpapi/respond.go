@@ -29,7 +29,7 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 	p.releaseListSlot() // a refused client must not hold the slot while it reads the error
 	e := apierror.From(err)
 	if e.Status == http.StatusInternalServerError {
-		rq.Node.Log.Error("request failed", "path", recordedPath(rq.Path), "error", err)
+		rq.Node.Log.Error("request failed", "path", recordedPath(rq), "error", err)
 	}
 	if p.isOAuth() {
 		return oauthapi.WriteError(w, rq, err)
