@@ -1,9 +1,6 @@
 package ui
 
-import (
-	"net/url"
-	"testing"
-)
+import "testing"
 
 func TestDelegationPages(t *testing.T) {
 	t.Parallel()
@@ -21,7 +18,12 @@ func TestDelegationPages(t *testing.T) {
 	root.get("/ui/policy-tester?path=app/payroll/1&accessor="+agent.accessor).want(200, "Denied", "The ancestor "+owner.accessor, "no-payroll, line 1")
 
 	root.get("/ui/delegation").want(200, "Enforced.", "Has lost", agent.accessor, "app/payroll/*")
-	root.post("/ui/delegation", url.Values{"enforce": {"false"}}).want(200, "Not enforced.", "Would lose")
-	s.signIn(owner.id).post("/ui/delegation", url.Values{"enforce": {"true"}}).want(403)
-	root.post("/ui/delegation", url.Values{"enforce": {"true"}}).want(200, "Enforced.")
+	root.get("/ui/delegation").want(200, `href="/ui/delegation/stop"`).wantNo("<button id=\"switch\"")
+	root.get("/ui/delegation/stop").want(200, "Stop enforcing delegation?", "1 token</a> would gain rights", "Cancel")
+	root.get("/ui/delegation").want(200, "Enforced.")
+	s.signIn(owner.id).post("/ui/delegation/stop", nil).want(403)
+	root.post("/ui/delegation/stop", nil).want(200, "Not enforced.", "Would lose")
+	root.get("/ui/delegation/stop").want(200, "Not enforced.")
+	s.signIn(owner.id).post("/ui/delegation", nil).want(403)
+	root.post("/ui/delegation", nil).want(200, "Enforced.")
 }

@@ -41,7 +41,7 @@ func TestHomeShowsOnlyWhatTheHolderCanUse(t *testing.T) {
 	for _, path := range []string{"/ui/tokens/", "/ui/home?below=", "/ui/home/lock?accessor=", "/ui/tokens/revoke?accessor="} {
 		u.get(path + stranger).want(404).wantNo("stranger")
 	}
-	u.post("/ui/home", url.Values{"search": {holder}}).want(200, "Nothing was searched").wantNo(holder)
+	u.post("/ui/home", url.Values{"search": {holder}}).want(200).wantNo("search=" + holder)
 
 	s.signIn(s.tokenWithPolicy("")).get("/ui/").want(200, "This session").wantNo("/ui/new-token", "/ui/secrets", "/ui/credentials")
 	s.signIn(s.issueToken(obj{"type": "batch", "policies": []string{"default"}})).get("/ui/").want(200, "Nothing to manage")

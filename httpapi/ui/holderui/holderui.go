@@ -48,7 +48,7 @@ func Family() page.Family {
 		},
 		Routes: []page.Route{
 			{Pattern: "GET " + page.HolderHome, Handle: showHome},
-			{Pattern: "POST " + page.HolderHome, Handle: searchHome},
+			{Pattern: "POST " + page.HolderHome, Handle: page.QueryForm(showHome)},
 			{Pattern: "GET " + page.HolderHome + "/lock", Handle: serveLock},
 			{Pattern: "POST " + page.HolderHome + "/lock", Handle: serveLock},
 			{Pattern: "POST " + page.HolderHome + "/unlock", Handle: unlock},

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -34,7 +33,7 @@ type tokenTable struct {
 }
 
 func showHome(c *page.Context) (err error) {
-	h := &home{Search: c.Query("search"), Below: c.Query("below"), EndsAtSignOut: c.Session.Issued}
+	h := &home{Search: strings.TrimSpace(c.Query("search")), Below: c.Query("below"), EndsAtSignOut: c.Session.Issued}
 	if err := c.Read(page.Path("auth/token/lookup-self"), nil, &h.Self); err != nil {
 		return err
 	}
@@ -46,16 +45,7 @@ func showHome(c *page.Context) (err error) {
 		}
 	}
 	h.CanCreate, h.Secrets, h.Credentials = can[1] || mayUseRole(c), readableSecrets(c), offeredCredentials(c)
-	return c.Render(page.View{Template: "home", Title: "Home", Data: h, Assets: styles})
-}
-
-// searchHome moves the text of a search into the address, unless it may be a token.
-func searchHome(c *page.Context) error {
-	text := strings.TrimSpace(c.Form("search"))
-	if filter.LooksSecret(text) || len(text) > 200 {
-		return c.RedirectWithFlash(page.HolderHome, "Nothing was searched.", "The text may be a token, which must not appear in an address. Search by a name, or by the first characters of an accessor")
-	}
-	return c.Redirect(link(page.HolderHome, "search", text, "below", c.Form("below")))
+	return c.Render(page.View{Template: "home", Title: "Home", Data: h, Assets: styles, Found: h.Tokens != nil && h.Tokens.Count > 0})
 }
 
 // searchFilter selects the tokens whose name or accessor contains a text.

@@ -129,5 +129,8 @@ func merge(c *page.Context) error {
 		}
 	}
 	data := map[string]any{"Into": into, "From": from, "Text": text, "Err": err}
-	return c.Render(page.View{Template: "merge", Title: "Merge into " + into.Name, Crumbs: entities.crumbs(into), Data: data, Status: page.Status(err), Assets: assets})
+	return c.Render(page.View{
+		Template: "merge", Title: "Merge into " + into.Name, Crumbs: entities.crumbs(into), Data: data, Status: page.Status(err), Assets: assets,
+		Found: from != nil && err == nil,
+	})
 }

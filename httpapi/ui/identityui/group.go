@@ -45,7 +45,9 @@ func renderGroup(c *page.Context, g *object, refusal error) (err error) {
 	if p.Parents, err = groups.searchRelated(c, url.Values{"subgroup": {g.ID}}, "parents"); err != nil {
 		return err
 	}
-	return c.Render(page.View{Template: "group", Title: g.Name, Crumbs: groups.crumbs(nil), Data: p, Status: page.Status(refusal), Assets: assets})
+	return c.Render(page.View{
+		Template: "group", Title: g.Name, Crumbs: groups.crumbs(nil), Data: p, Status: page.Status(refusal), Assets: assets, Found: p.Entities.Count > 0,
+	})
 }
 
 // changeGroup receives the small forms on the page of a group.

@@ -70,22 +70,23 @@ func Family() page.Family {
 				{Pattern: "GET " + entity, Handle: showEntity},
 				{Pattern: "POST " + entity, Handle: changeEntity},
 				{Pattern: "GET " + group, Handle: showGroup},
-				{Pattern: "POST " + group, Handle: changeGroup},
+				{Pattern: "POST " + group, Handle: page.QueryFormOr(showGroup, changeGroup)},
 			}),
 	}
 }
 
 func (k kind) routes() []page.Route {
 	return slices.Concat(
-		[]page.Route{{Pattern: "GET " + k.URL, Handle: k.showList}},
+		[]page.Route{{Pattern: "GET " + k.URL, Handle: k.showList}, {Pattern: "POST " + k.URL, Handle: page.QueryForm(k.showList)}},
 		form(k.URL+"/new", k.create),
 		form(k.URL+"/{id}/edit", k.edit),
 		form(k.URL+"/{id}/delete", k.delete))
 }
 
-// form returns the routes of a handler that shows a form and receives it.
+// form returns the routes of a handler that shows a form and receives it. A query form does not
+// count as posted, so a preview changes nothing.
 func form(url string, handle func(*page.Context) error) []page.Route {
-	return []page.Route{{Pattern: "GET " + url, Handle: handle}, {Pattern: "POST " + url, Handle: handle}}
+	return []page.Route{{Pattern: "GET " + url, Handle: handle}, {Pattern: "POST " + url, Handle: page.QueryFormOr(handle, handle)}}
 }
 
 func isPosted(c *page.Context) bool { return c.Request.Method == http.MethodPost }

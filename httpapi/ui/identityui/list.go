@@ -58,7 +58,7 @@ func (k kind) showList(c *page.Context) error {
 		return err
 	}
 	can := c.CanEach(page.Need(k.createPath(), "update"), needPrune)
-	return c.Render(page.View{Template: strings.ToLower(k.Title), Title: k.Title, Assets: assets, Data: struct {
+	return c.Render(page.View{Template: strings.ToLower(k.Title), Title: k.Title, Assets: assets, Found: l.Count > 0, Data: struct {
 		Listing             *listing
 		CanCreate, CanPrune bool
 	}{&l, can[0], can[1]}})

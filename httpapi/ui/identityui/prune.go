@@ -13,7 +13,7 @@ func prune(c *page.Context) error {
 		Entities int
 		Sample   []object
 	}
-	unusedFor := cmp.Or(c.Query("unused_for"), "90d")
+	unusedFor := cmp.Or(c.Form("unused_for"), c.Query("unused_for"), "90d")
 	rs, err := c.Call(page.Call{
 		Method: http.MethodPost, Path: page.Path(needPrune.Path).Sudo(), Body: map[string]any{"unused_for": unusedFor, "dry_run": !isPosted(c)},
 	})

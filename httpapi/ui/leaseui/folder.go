@@ -56,7 +56,9 @@ func showFolder(c *page.Context) error {
 		}
 		f.ByMount = counted.Counts
 	}
-	return c.Render(page.View{Template: "folder", Title: cmp.Or(f.Prefix, "Leases"), Data: f, Crumbs: crumbsAbove(c, f.Prefix), Assets: assets})
+	return c.Render(page.View{
+		Template: "folder", Title: cmp.Or(f.Prefix, "Leases"), Data: f, Crumbs: crumbsAbove(c, f.Prefix), Assets: assets, Found: len(f.Entries) > 0,
+	})
 }
 
 // selectPage keeps the names that contain the search, folders first, starting at the name from.

@@ -47,6 +47,7 @@ func Family() page.Family {
 		Links: []page.Link{{Group: "Forest", Label: "Leases", URL: listURL, Icon: "lease", Needs: needList("")}},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showFolder},
+			{Pattern: "POST " + listURL, Handle: page.QueryForm(showFolder)},
 			{Pattern: "GET " + leaseURL, Handle: showLease},
 			{Pattern: "POST " + leaseURL, Handle: renewLease},
 			{Pattern: "GET " + revokeURL, Handle: revoke},

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -22,6 +23,7 @@ type Context struct {
 	start     time.Time
 	access    *Access            // nil until Access has read it
 	slots     *limit.Concurrency // nil unless the page holds one
+	typed     url.Values         // nil unless the request is a query form
 }
 
 // serve runs the checks of a route and then its handler.
@@ -55,8 +57,13 @@ func (c *Context) serve(route Route) error {
 	return route.Handle(c)
 }
 
-// Query returns a parameter of the URL.
-func (c *Context) Query(name string) string { return c.Request.URL.Query().Get(name) }
+// Query returns a parameter of the URL, or a field of a QueryForm.
+func (c *Context) Query(name string) string {
+	if c.typed != nil {
+		return c.typed.Get(name)
+	}
+	return c.Request.URL.Query().Get(name)
+}
 
 // Form returns a field of the posted form.
 func (c *Context) Form(name string) string { return c.Request.PostForm.Get(name) }

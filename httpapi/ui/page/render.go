@@ -24,6 +24,9 @@ type View struct {
 	// Forward is a trusted address that the browser opens at once. Unlike a redirect, it may lead
 	// from a form to another site without an exception in the Content-Security-Policy.
 	Forward string
+	// Found states that each text of a QueryForm is the name of an existing object or a part of one,
+	// and may therefore appear in an address.
+	Found bool
 }
 
 // layout is the dot of layout.html.
@@ -40,7 +43,12 @@ type layout struct {
 }
 
 // Render answers with a page of the handler's family.
-func (c *Context) Render(v View) error { return c.render(c.templates, v) }
+func (c *Context) Render(v View) error {
+	if c.typed != nil && v.Found {
+		return c.redirectToQuery()
+	}
+	return c.render(c.templates, v)
+}
 
 func (c *Context) render(t *templates, v View) error {
 	l, err := c.newLayout(t.family.Name, v)
@@ -66,7 +74,8 @@ func (c *Context) render(t *templates, v View) error {
 const formTokenMark = "<form-token>"
 
 func (c *Context) newLayout(family string, v View) (l *layout, err error) {
-	l = &layout{View: v, Node: c.Node, User: c.Session.Name, Metered: c.Session.Metered, Posted: c.Request.Method == http.MethodPost}
+	l = &layout{View: v, Node: c.Node, User: c.Session.Name, Metered: c.Session.Metered}
+	l.Posted = c.typed != nil || c.Request.Method == http.MethodPost
 	if c.isLiveUpdate() {
 		return l, nil // only the content is used
 	}

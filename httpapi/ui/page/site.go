@@ -4,7 +4,8 @@
 // Contract: a handler runs only after the request has shown a live token, has passed the checks
 // against cross-site request forgery, and has got its turn. It reaches data only through its
 // Context, which calls the API as the user. An error that it returns becomes an error page, or
-// leads to sign-in if the user's token has ended.
+// leads to sign-in if the user's token has ended. A text that a user has typed reaches a URL only if
+// it names an existing object or is known to have no token; see QueryForm.
 package page
 
 import (

@@ -34,8 +34,27 @@ func showDelegation(c *page.Context) error {
 	return c.Render(page.View{Template: "delegation", Title: "Delegation", Data: &p})
 }
 
-func switchDelegation(c *page.Context) error {
-	body := map[string]any{"enforce": c.Form("enforce")}
+// confirmDelegationStop asks before children get back the rights that their ancestors lack.
+func confirmDelegationStop(c *page.Context) error {
+	var p delegationPage
+	if err := c.Read(page.Path(delegationPath).Sudo(), nil, &p.DelegationStatus); err != nil {
+		return err
+	}
+	if !p.Enforce {
+		return c.Redirect(delegationURL)
+	}
+	p.AffectedErr = c.Read(page.Path(delegationPath, "affected").Sudo(), url.Values{"limit": {"1"}}, &p.Affected)
+	return c.Render(page.View{
+		Template: "delegation-stop", Title: "Stop enforcing delegation?", Crumbs: []page.Crumb{{Label: "Delegation", URL: delegationURL}}, Data: &p,
+	})
+}
+
+func enforceDelegation(c *page.Context) error { return switchDelegation(c, true) }
+
+func stopDelegation(c *page.Context) error { return switchDelegation(c, false) }
+
+func switchDelegation(c *page.Context, enforce bool) error {
+	body := map[string]any{"enforce": enforce}
 	if _, err := c.Call(page.Call{Method: http.MethodPost, Path: page.Path(delegationPath).Sudo(), Body: body}); err != nil {
 		return err
 	}

@@ -57,6 +57,7 @@ func Family() page.Family {
 		},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showList},
+			{Pattern: "POST " + listURL, Handle: page.QueryForm(showList)},
 			{Pattern: "GET " + listURL + "/new", Handle: showNew},
 			{Pattern: "POST " + listURL + "/new", Handle: pages.create},
 			{Pattern: "GET " + listURL + "/edit", Handle: pages.showPolicy},
@@ -65,7 +66,9 @@ func Family() page.Family {
 			{Pattern: "GET " + listURL + "/delete", Handle: confirmDeletion},
 			{Pattern: "POST " + listURL + "/delete", Handle: deletePolicy},
 			{Pattern: "GET " + delegationURL, Handle: showDelegation},
-			{Pattern: "POST " + delegationURL, Handle: switchDelegation},
+			{Pattern: "POST " + delegationURL, Handle: enforceDelegation},
+			{Pattern: "GET " + delegationURL + "/stop", Handle: confirmDelegationStop},
+			{Pattern: "POST " + delegationURL + "/stop", Handle: stopDelegation},
 			{Pattern: "GET " + testerURL, Handle: showTester},
 			{Pattern: "POST " + testerURL, Handle: showTester},
 		},
@@ -111,12 +114,12 @@ func showList(c *page.Context) error {
 	if err != nil {
 		return err
 	}
-	can := c.CanEach(needTester, needTokens)
-	return c.Render(page.View{Template: "list", Title: "Policies", Data: struct {
+	listing, can := catalog.NewListing(c, names), c.CanEach(needTester, needTokens)
+	return c.Render(page.View{Template: "list", Title: "Policies", Found: listing.Matches > 0, Data: struct {
 		Listing                       catalog.Listing
 		Inactive                      map[string]bool
 		CanCreate, CanTest, CanSearch bool
-	}{catalog.NewListing(c, names), inactivePolicies(c), catalog.CanCreate(c, listPath), can[0], can[1]}})
+	}{listing, inactivePolicies(c), catalog.CanCreate(c, listPath), can[0], can[1]}})
 }
 
 // deletion is the data of delete.html.

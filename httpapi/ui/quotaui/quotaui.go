@@ -51,6 +51,7 @@ func Family() page.Family {
 		Links: []page.Link{{Group: "Access", Label: "Quotas", URL: listURL, Icon: "gauge", Needs: page.Need(rateLimits.path().String()+"/", "list")}},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showList},
+			{Pattern: "POST " + listURL, Handle: page.QueryForm(showList)},
 			{Pattern: "GET " + listURL + "/config", Handle: showConfig},
 			{Pattern: "POST " + listURL + "/config", Handle: saveConfig},
 		},
@@ -86,15 +87,15 @@ type row struct {
 
 func showList(c *page.Context) error {
 	var tables []table
-	total := 0
+	total, matches := 0, 0
 	for _, t := range types {
 		tab, err := t.readTable(c)
 		if err != nil {
 			return err
 		}
-		tables, total = append(tables, tab), total+tab.Listing.Total
+		tables, total, matches = append(tables, tab), total+tab.Listing.Total, matches+tab.Listing.Matches
 	}
-	return c.Render(page.View{Template: "list", Title: "Quotas", Data: map[string]any{
+	return c.Render(page.View{Template: "list", Title: "Quotas", Found: matches > 0, Data: map[string]any{
 		"Tables": tables, "Search": c.Query("search"), "Searchable": total > 10, "CanConfigure": c.Can(page.Need(configPath.String(), "read")),
 	}})
 }

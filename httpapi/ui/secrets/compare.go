@@ -45,6 +45,7 @@ func showComparison(c *page.Context, at location) error {
 	}
 	return c.Render(page.View{
 		Template: "compare", Title: "Compare versions", Crumbs: at.crumbsWithSelf(), Assets: assets, Status: page.Status(d.Err), Data: d,
+		Found: d.Err == nil,
 	})
 }
 

@@ -19,6 +19,9 @@ type editor struct {
 	At    location // the folder of a new secret
 	IsNew bool
 	Name  string // of a new secret, below At
+	// Typed is set if the user has typed the path, which may be a token. The form then carries it,
+	// and no address has it until the secret is saved.
+	Typed bool
 	draft
 	Shown bool // the values are not masked
 
@@ -44,8 +47,12 @@ func (e *editor) render(c *page.Context) error {
 	if e.IsNew {
 		title = "Create secret"
 	}
+	linked := e.At
+	if e.Typed = c.Form("path") != ""; e.Typed {
+		linked.Name = ""
+	}
 	return c.Render(page.View{
-		Template: "edit", Title: title, Crumbs: e.At.crumbsWithSelf(), Assets: assets, Status: page.Status(cmp.Or(e.NameErr, e.Err)), Data: e,
+		Template: "edit", Title: title, Crumbs: linked.crumbsWithSelf(), Assets: assets, Status: page.Status(cmp.Or(e.NameErr, e.Err)), Data: e,
 	})
 }
 
@@ -157,6 +164,9 @@ func create(c *page.Context, folder location) error {
 func update(c *page.Context, at location) error {
 	if err := at.requireSecret(); err != nil {
 		return err
+	}
+	if c.Form("do") == "start" {
+		return showEditor(c, at)
 	}
 	e := &editor{At: at}
 	v := e.readForm(c)

@@ -24,7 +24,7 @@ type folder struct {
 	At        location
 	Search    string
 	Names     []string
-	Next      string // the URL of the next page, if any
+	After     string // the name after which the next page starts, if there is one
 	Continued bool   // this is not the first page
 
 	CanCreate, CanMove, CanErase bool
@@ -48,7 +48,7 @@ func showFolder(c *page.Context, at location) error {
 		f.CanErase = c.Can(sample.need("metadata", "delete"))
 		f.CanMove = catalog.CanCreate(c, location{Mount: at.Mount}.route("data"))
 	}
-	return c.Render(page.View{Template: "folder", Title: at.title(), Crumbs: at.crumbs(), Assets: assets, Data: f})
+	return c.Render(page.View{Template: "folder", Title: at.title(), Crumbs: at.crumbs(), Assets: assets, Data: f, Found: len(f.Names) > 0})
 }
 
 // list fills one page with the names that contain the search text.
@@ -65,7 +65,7 @@ func (f *folder) list(c *page.Context) error {
 		for _, name := range names {
 			if strings.Contains(strings.ToLower(name), search) {
 				if len(f.Names) == pageSize {
-					f.continueAfter(after)
+					f.After = after
 					return nil
 				}
 				f.Names = append(f.Names, name)
@@ -76,12 +76,13 @@ func (f *folder) list(c *page.Context) error {
 			return nil
 		}
 	}
-	f.continueAfter(after)
+	f.After = after
 	return nil
 }
 
-func (f *folder) continueAfter(name string) {
-	f.Next = f.At.URL("") + "&" + url.Values{"search": {f.Search}, "after": {name}}.Encode()
+// NextURL returns the address of the next page.
+func (f *folder) NextURL() string {
+	return f.At.URL("") + "&" + url.Values{"search": {f.Search}, "after": {f.After}}.Encode()
 }
 
 // listNames returns the first names of a folder that sort after a name.

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -39,7 +40,7 @@ func (f *folderChange) Verb() string { return folderVerbs[f.Route].Do }
 func (f *folderChange) Erases() bool { return f.Route == "delete" }
 
 func newFolderChange(c *page.Context, at location) (*folderChange, error) {
-	f := &folderChange{At: at, Route: c.Query("do"), To: strings.Trim(c.Query("to"), "/ ")}
+	f := &folderChange{At: at, Route: cmp.Or(c.Form("do"), c.Query("do")), To: strings.Trim(cmp.Or(c.Form("to"), c.Query("to")), "/ ")}
 	if _, ok := folderVerbs[f.Route]; !ok {
 		return nil, page.Errorf(http.StatusNotFound, "There is no action %q.", f.Route)
 	}

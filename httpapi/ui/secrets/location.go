@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -24,9 +25,9 @@ type location struct {
 	Name  string // below the mount; "" or with a final slash for a folder
 }
 
-// locate finds the mount of the path in the URL.
+// locate finds the mount of the path in the form or in the URL.
 func locate(c *page.Context) (at location, err error) {
-	path := strings.TrimLeft(c.Query("path"), "/")
+	path := strings.TrimLeft(cmp.Or(strings.TrimSpace(c.Form("path")), c.Query("path")), "/")
 	err = c.Read(mountsPath.JoinNested(path), nil, &at.Mount)
 	if page.Status(err) == http.StatusForbidden || err == nil && !at.Mount.isKV() {
 		// The API gives the same answer for a missing mount and for one that the token may not use.

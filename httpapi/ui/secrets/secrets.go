@@ -30,12 +30,15 @@ func Family() page.Family {
 		Links: []page.Link{{Group: "Data", Label: "Secrets", URL: homeURL, Icon: "secret", Needs: page.Need("sys/mounts", "read"), OrIf: seesKVMount}},
 		Routes: []page.Route{
 			{Pattern: "GET " + homeURL, Handle: showPath},
+			{Pattern: "POST " + homeURL, Handle: page.QueryFormOr(showPath, openPath)},
 			route("GET", "/value", sendValue),
 			route("GET", "/compare", showComparison),
+			{Pattern: "POST " + homeURL + "/compare", Handle: page.QueryForm(located(showComparison))},
 			route("GET", "/new", showNew), route("POST", "/new", create),
 			route("GET", "/edit", showEditor), route("POST", "/edit", update),
 			route("GET", "/settings", showSettings), route("POST", "/settings", saveSettings),
-			route("GET", "/change", previewFolderChange), route("POST", "/change", runFolderChange),
+			route("GET", "/change", previewFolderChange),
+			{Pattern: "POST " + homeURL + "/change", Handle: page.QueryFormOr(located(previewFolderChange), located(runFolderChange))},
 			route("GET", "/action", confirmAction), route("POST", "/action", runAction),
 		},
 	}
@@ -46,13 +49,18 @@ func seesKVMount(c *page.Context) bool {
 }
 
 func route(method, verb string, handle func(*page.Context, location) error) page.Route {
-	return page.Route{Pattern: method + " " + homeURL + verb, Handle: func(c *page.Context) error {
+	return page.Route{Pattern: method + " " + homeURL + verb, Handle: located(handle)}
+}
+
+// located passes the location that the request names to a handler.
+func located(handle func(*page.Context, location) error) func(*page.Context) error {
+	return func(c *page.Context) error {
 		at, err := locate(c)
 		if err != nil {
 			return err
 		}
 		return handle(c, at)
-	}}
+	}
 }
 
 // showPath shows the mounts, a folder or a secret.

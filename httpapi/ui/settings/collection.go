@@ -186,5 +186,5 @@ func showCollection(c *page.Context, col *collection) error {
 	if col.Area.schema != nil {
 		v.Summaries = col.readSummaries(c, v.Listing.Names)
 	}
-	return col.render(c, page.View{Template: "list", Data: v, Status: page.Status(v.Err)})
+	return col.render(c, page.View{Template: "list", Data: v, Status: page.Status(v.Err), Found: v.Listing.Matches > 0})
 }

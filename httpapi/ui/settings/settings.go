@@ -49,8 +49,9 @@ func Family() page.Family {
 	f := page.Family{Name: "settings", Files: files, Funcs: template.FuncMap{"label": form.Label}}
 	for _, a := range []*area{tokenRoles, loginMethods, secretsEngines, auditDevices, gateways, notices} {
 		f.Links = append(f.Links, a.Link)
+		list := a.route("GET", "", showCollection)
 		f.Routes = append(f.Routes,
-			a.route("GET", "", showCollection),
+			list, page.Route{Pattern: "POST " + a.Link.URL, Handle: page.QueryForm(list.Handle)},
 			a.route("GET", "/new", showNew), a.route("POST", "/new", create),
 			a.route("GET", "/edit", showObject), a.route("POST", "/edit", update),
 			a.route("GET", "/delete", confirmDeletion), a.route("POST", "/delete", deleteObject),

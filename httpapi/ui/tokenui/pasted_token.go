@@ -27,6 +27,9 @@ func withFilterForm(show func(*page.Context) error) func(*page.Context) error {
 			return page.Errorf(http.StatusBadRequest, "The filter has %d bytes, at most %d are allowed.", len(text), filter.MaxLength)
 		}
 		text, err := filter.ReplaceTokens(text, func(id tokentype.ID) (tokentype.Accessor, error) { return findPasted(c, id) })
+		if err == nil {
+			err = requireNoToken(c, text)
+		}
 		if err != nil {
 			return err
 		}
@@ -56,16 +59,46 @@ func withSearchForm(show func(*page.Context) error) func(*page.Context) error {
 func checkText(c *page.Context, text string) (criteria, error) {
 	refusal := filter.ErrSecretText
 	if !filter.LooksSecret(text) {
-		_, refusal = listTokens(c, listQuery{criteria: criteria{Text: text}})
+		refusal = countForURL(c, criteria{Text: text})
 	}
-	if refusal == nil || !strings.HasSuffix(refusal.Error(), filter.ErrSecretText.Error()) {
+	if !isSecretText(refusal) {
 		return criteria{Text: text}, refusal
 	}
 	found, err := filter.FindPastedToken(text, func(id tokentype.ID) (tokentype.Accessor, error) { return findPasted(c, id) })
-	if err == nil && found == "" {
-		err = page.Errorf(http.StatusForbidden, "This text is a token. %s", needLookup.Explain())
+	switch {
+	case err != nil || found != "":
+		return criteria{Filter: found}, err
+	case c.Can(needLookup):
+		return criteria{}, errHasToken
 	}
-	return criteria{Filter: found}, err
+	return criteria{}, page.Errorf(http.StatusForbidden, "This text is a token. %s", needLookup.Explain())
+}
+
+var errHasToken = page.Errorf(http.StatusBadRequest, "The text contains a token, which must not appear in an address. Paste the token alone, or use its accessor.")
+
+// requireNoToken returns an error unless a filter is known to have no live token. A filter that is
+// only invalid passes, so that its page can mark the mistake.
+func requireNoToken(c *page.Context, text string) error {
+	if strings.TrimSpace(text) == "" {
+		return nil
+	}
+	switch err := countForURL(c, criteria{Filter: text}); {
+	case isSecretText(err):
+		return errHasToken
+	case isInvalidFilter(err):
+		return nil
+	default:
+		return err
+	}
+}
+
+// countForURL runs a search that the API refuses if its criteria contain a live token.
+func countForURL(c *page.Context, cr criteria) error {
+	return c.Read(page.Path(tokensPath).Sudo(), parameters(cr.pairs("for_url", "true", "limit", "0")...), nil)
+}
+
+func isSecretText(err error) bool {
+	return err != nil && strings.HasSuffix(err.Error(), filter.ErrSecretText.Error())
 }
 
 // findPasted returns the accessor of a token, which may also be given by its accessor. Its errors

@@ -76,6 +76,9 @@ async function updateRegions() {
   return Number(response.headers.get("Server-Timing")?.split("dur=")[1]);
 }
 
+// A form may hold a token. The browser would keep its fields in the history, for Back and Reload.
+if ("posted" in root.dataset) history.replaceState(null, "", location.href);
+
 localize();
 setInterval(() => document.hidden || localize(), CLOCK_INTERVAL);
 startThemeSwitch();
