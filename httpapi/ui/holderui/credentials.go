@@ -23,13 +23,14 @@ var (
 		"secret-id", "AppRole secret ID", "An application logs in with the role ID and this secret ID. Other secret IDs stay valid.",
 		"approle", nameFamily{"role", "role/", "secret-id", "update"},
 	}
+	staticPasswords = &credentialKind{
+		"static", "Database password", "The present password of a shared database user. It works until Grove rotates it.",
+		"database", nameFamily{"static-roles", "static-creds/", "", "read"},
+	}
 	credentialKinds = []*credentialKind{secretIDs, {
 		"database", "Database user", "Grove creates a database user for you, and drops it when its lease or your token ends.",
 		"database", nameFamily{"roles", "creds/", "", "read"},
-	}, {
-		"static", "Database password", "The present password of a shared database user. It works until Grove rotates it.",
-		"database", nameFamily{"static-roles", "static-creds/", "", "read"},
-	}}
+	}, staticPasswords}
 )
 
 // credential is a secret that the user may ask for.
@@ -188,7 +189,7 @@ func issueCredential(c *page.Context) error {
 		{Label: "Username", Value: d.Username}, {Label: "Password", Value: d.Password},
 	}
 	return c.RenderSecret(page.Secret{
-		Title: cr.Kind.Label + " of " + cr.Role, Warnings: rs.Warnings, Next: credentialsURL,
+		Title: cr.Kind.Label + " of " + cr.Role, Warnings: rs.Warnings, Next: credentialsURL, Repeatable: cr.Kind == staticPasswords,
 		Values: slices.DeleteFunc(values, func(v page.SecretValue) bool { return v.Value == "" }),
 		Facts: presentFacts(
 			page.Fact{Label: "Accessor", Text: d.SecretIDAccessor},

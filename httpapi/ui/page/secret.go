@@ -6,6 +6,8 @@ type Secret struct {
 	Values   []SecretValue
 	Facts    []Fact // what else the user should know about them
 	Warnings []string
+	// Repeatable is set if the API returns the same values again, as for a static password.
+	Repeatable bool
 	// Next is the address of a page to continue with. It replaces this page in the browser's history.
 	Next string
 }

@@ -1,5 +1,7 @@
 package quotaui
 
+import "github.com/tokengrove/grove/httpapi/ui/page"
+
 var leaseCounts = &quotaType{
 	Segment: "lease-count", Title: "Lease counts", Noun: "lease count quota",
 	Purpose: "A lease count quota refuses new tokens and leases while too many exist.",
@@ -13,7 +15,7 @@ var leaseCounts = &quotaType{
 }
 
 func describeCounter(q fields) string {
-	switch counter, limit := q.text("counter"), q.text("max_leases"); {
+	switch counter, limit := page.Number(q.text("counter")), page.Number(q.text("max_leases")); {
 	case q.text("counting") == "true":
 		return "Still counting"
 	case limit == "0":
@@ -25,7 +27,7 @@ func describeCounter(q fields) string {
 
 func describeEntityLimit(q fields) string {
 	if limit := q.text("max_leases_per_entity"); limit != "" {
-		return "At most " + limit
+		return "At most " + page.Number(limit)
 	}
 	return "No limit"
 }
