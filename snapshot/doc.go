@@ -39,11 +39,13 @@
 //     The order in memory differs between a replica that replayed the log and one that restored.
 //   - Dead tokens that wait to be reclaimed are included with their order, so that all replicas
 //     continue alike.
-//   - Write verifies its output while it writes. An unreadable snapshot would replace the last good
-//     one, and Raft would compact the log.
+//   - Write decodes each block before it writes it. An unreadable snapshot would replace the last
+//     good one, and Raft would compact the log.
+//   - One goroutine encodes the rows, so the blocks are the same for any number of processors.
+//     Others compress and verify them.
 //   - Rows are inserted by one goroutine, because the lists of siblings and paths follow the order
-//     of the rows. Decompression and decoding run ahead in others. Check takes a third of the time
-//     on one core; it is the only protection against a state written by a faulty build.
+//     of the rows. Decompression and decoding run ahead in others. Check is the only protection
+//     against a state written by a faulty build, and its parts run concurrently.
 //   - The fixtures in testdata are kept forever, one set for each version of the format.
 //     scripts/golden adds missing ones and never rewrites a .snap file.
 package snapshot

@@ -84,6 +84,7 @@ func (f *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g f
 // deliverResults completes the proposals that have a result, and returns those to resend under a
 // new session.
 func (f *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session fsm.SessionID) []*proposal {
+	f.answered.Add(int64(len(batch)))
 	var again []*proposal
 	for i, p := range batch {
 		switch {

@@ -2,8 +2,9 @@
 // its commands and sends them to the leader. The leader's Proposer merges the batches of all nodes
 // into log entries. The leader's own writes take the same path.
 //
-// The next entry is collected while the previous one is in flight, so a single client never waits
-// for a batch to fill. A session numbers the commands, so each is applied at most once despite
+// The next entry is collected while the previous one is in flight. Among many concurrent writers a
+// batch also waits briefly for those that were just answered, but a few clients never wait for a
+// batch to fill. A session numbers the commands, so each is applied at most once despite
 // retries.
 package propose
 
@@ -29,6 +30,8 @@ const (
 	// leader merges batches again before the disk sync. Small batches are therefore cheap, and a
 	// command that waited here would wait twice.
 	batchesInFlight = 16
+	// batchWindow is the longest time for which a batch waits for returning callers; see task.Window.
+	batchWindow = time.Millisecond
 	// batchItems and batchBytes bound one batch.
 	batchItems = 512
 	batchBytes = 1 << 20
@@ -76,6 +79,8 @@ type Forwarder struct {
 	cfg         ForwarderConfig
 	queue       chan *proposal
 	queuedBytes atomic.Int64 // bytes in queue
+	answered    atomic.Int64 // results delivered since the last batch began
+	window      task.Window  // used only by Run
 	batchSlots  chan struct{}
 	idleSenders chan []*proposal // hands a batch to an idle sendBatches goroutine
 	session     *session
@@ -205,16 +210,18 @@ func (f *Forwarder) sendBatches(batch []*proposal) {
 	}
 }
 
-// collectBatch takes queued proposals up to the limits of a batch.
+// collectBatch takes proposals up to the limits of a batch.
 func (f *Forwarder) collectBatch(first *proposal) []*proposal {
+	f.window.Open(int(f.answered.Swap(0)), batchWindow)
+	defer f.window.Close()
 	batch, size := []*proposal{first}, len(first.item.Body)
-	for more := true; more && len(batch) < batchItems && size < batchBytes; {
+	for len(batch) < batchItems && size < batchBytes && (len(f.queue) > 0 || f.window.Missing(len(batch)) > 0) {
 		select {
 		case p := <-f.queue:
 			batch = append(batch, p)
 			size += len(p.item.Body)
-		default:
-			more = false
+		case <-f.window.Expired():
+			f.window.Close()
 		}
 	}
 	f.queuedBytes.Add(-int64(size))

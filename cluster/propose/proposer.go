@@ -24,6 +24,8 @@ const (
 	// node two disk syncs instead of one.
 	entriesInFlight   = 4
 	minPipelinedItems = 256
+	// entryWindow is the longest time for which an entry waits for returning callers; see task.Window.
+	entryWindow = 2 * time.Millisecond
 	// entryItems and entryBytes bound one log entry.
 	entryItems = 1024
 	entryBytes = 1 << 20
@@ -108,18 +110,21 @@ func (p *Proposer) submit(ctx context.Context, g fsm.Group) ([]fsm.Result, error
 // proposeEntries collects submissions and proposes them until the node closes.
 func (p *Proposer) proposeEntries() {
 	var next entryBatch
-	for inflight := 0; ; {
+	var window task.Window
+	for inflight, lastItems := 0, 0; ; {
 		in := p.queue
 		if next.full() {
 			in = nil
 		}
-		if inflight == 0 && len(next.batch) > 0 || inflight < entriesInFlight && next.items >= minPipelinedItems {
+		gathered := len(next.batch) > 0 && (next.full() || window.Missing(next.items) == 0)
+		if inflight == 0 && gathered || inflight < entriesInFlight && next.items >= minPipelinedItems {
+			window.Close()
 			runtime.Gosched() // let runnable submitters join this entry
 			next.addQueued(in)
 			if p.propose(next.batch) {
 				inflight++
 			}
-			next = entryBatch{}
+			lastItems, next = next.items, entryBatch{}
 			continue
 		}
 		select {
@@ -127,6 +132,9 @@ func (p *Proposer) proposeEntries() {
 			next.add(s)
 		case <-p.entryDone:
 			inflight--
+			window.Open(lastItems+next.items, entryWindow)
+		case <-window.Expired():
+			window.Close()
 		case w := <-p.pauseRequests:
 			inflight = p.servePause(w, inflight)
 		case <-p.cfg.Tasks.Done():
