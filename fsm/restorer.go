@@ -52,7 +52,7 @@ func (r *Restorer) Add(kind RowKind, body []byte) error {
 	return nil
 }
 
-// AddTokens adds decoded rows of kind RowToken. It keeps no reference to them.
+// AddTokens adds decoded rows of kind RowToken. It keeps no reference to them or their texts.
 func (r *Restorer) AddTokens(rows []forest.TokenRow) error {
 	if err := r.checkOrder(RowToken); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"unsafe"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -28,18 +29,29 @@ type row struct {
 	body string
 }
 
-// blockPool recycles blocks, so that decoding a token allocates nothing. Each Read and Write has its
-// own pool, because the blocks hold secrets and megabytes of memory.
-type blockPool struct{ pool sync.Pool }
-
-func (p *blockPool) get() *block {
-	if b, ok := p.pool.Get().(*block); ok {
-		return b
-	}
-	return new(block)
+// blockPool recycles the blocks of one Read or Write, so that decoding a token allocates nothing. A
+// sync.Pool would keep their megabytes beyond the collection that follows a restore.
+type blockPool struct {
+	mu   sync.Mutex
+	free []*block
 }
 
-func (p *blockPool) put(b *block) { p.pool.Put(b) }
+func (p *blockPool) get() *block {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.free) == 0 {
+		return new(block)
+	}
+	b := p.free[len(p.free)-1]
+	p.free = p.free[:len(p.free)-1]
+	return b
+}
+
+func (p *blockPool) put(b *block) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.free = append(p.free, b)
+}
 
 // decode overwrites b with the rows of a compressed block.
 func (b *block) decode(z *zstd.Decoder, compressed []byte) {
@@ -58,9 +70,10 @@ func (b *block) decodeRows() {
 	b.tokenErr = b.decodeTokens()
 }
 
-// splitRows finds the rows of b.plain. They share the memory of one string.
+// splitRows finds the rows of b.plain. Their texts share its memory, so they are valid only until b is
+// reused. A copy would cost an eighth of a restore.
 func (b *block) splitRows() error {
-	text := string(b.plain)
+	text := unsafe.String(unsafe.SliceData(b.plain), len(b.plain))
 	for at := 0; at < len(text); {
 		size, n := binary.Uvarint(b.plain[at+1:])
 		if n <= 0 || size > uint64(len(text)-at-1-n) {

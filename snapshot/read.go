@@ -74,7 +74,8 @@ func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 	return info, m, nil
 }
 
-// rowSink receives the rows of a snapshot in their order.
+// rowSink receives the rows of a snapshot in their order. It must copy the texts of a token that it
+// keeps, because the next block overwrites them.
 type rowSink interface {
 	Add(kind fsm.RowKind, body []byte) error
 	AddTokens(rows []forest.TokenRow) error
@@ -154,7 +155,7 @@ type scanner struct {
 // yields one channel per block, in file order. All goroutines are counted in wg and end when stop
 // is closed.
 func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct{}) <-chan chan *block {
-	out := make(chan chan *block, runtime.GOMAXPROCS(0)) // the buffer bounds the read-ahead
+	out := make(chan chan *block, 2*runtime.GOMAXPROCS(0)) // the buffer bounds the read-ahead
 	wg.Go(func() {
 		defer close(out)
 		for more := true; more; {

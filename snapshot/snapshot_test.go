@@ -2,9 +2,12 @@ package snapshot
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -121,6 +124,38 @@ func TestReusedBlockKeepsNothing(t *testing.T) {
 			t.Fatalf("got %v, want %v", reused.tokens, want)
 		}
 		slices.Reverse(rows)
+	}
+}
+
+// TestStateKeepsNoMemoryOfABlock overwrites a block after its rows were restored.
+func TestStateKeepsNoMemoryOfABlock(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/*.snap")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("got the fixtures %v, %v", files, err)
+	}
+	for _, name := range files {
+		file, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, err := Read(bytes.NewReader(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var plain bytes.Buffer
+		if err := WriteRows(&plain, want.Freeze()); err != nil {
+			t.Fatal(err)
+		}
+		digest, restorer := sha256.Sum256(plain.Bytes()), fsm.NewRestorer()
+		s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, sink: restorer}
+		if err := s.useRows(decodeRows(plain.Bytes())); err != nil {
+			t.Fatal(err)
+		}
+		clear(plain.Bytes())
+		if got, err := restorer.Finish(); err != nil || mustDigest(t, got) != digest {
+			t.Errorf("%s: the state has changed with the block (%v)", name, err)
+		}
 	}
 }
 

@@ -9,12 +9,13 @@ import (
 // Builder restores a forest from the rows of a snapshot. The result behaves exactly like the
 // original. Builder refuses invalid rows; Check verifies the remaining invariants.
 type Builder struct {
-	forest    *Forest
-	header    Header
-	last      uint64               // the creation number of the last row
-	reserveAt uint64               // the number of rows at which the indexes grow next
-	positions map[uint64]queueItem // the reclaim queue
-	dead      map[uint64]uint32    // dead paths by queue position
+	forest     *Forest
+	header     Header
+	last       uint64               // the creation number of the last row
+	lastParent Ref                  // neighbors are often siblings
+	reserveAt  uint64               // the number of rows at which the indexes grow next
+	positions  map[uint64]queueItem // the reclaim queue
+	dead       map[uint64]uint32    // dead paths by queue position
 }
 
 // Growing the indexes in advance saves a fifth of the time for a large snapshot. The count in the
@@ -39,7 +40,7 @@ func (b *Builder) Header(h Header) error {
 	return nil
 }
 
-// Add adds the next rows. It keeps no reference to their mutable memory.
+// Add adds the next rows. It keeps no reference to them or their texts.
 func (b *Builder) Add(rows ...TokenRow) error {
 	for group := range slices.Chunk(rows, prefetchGroup) {
 		b.forest.index.prefetchRows(group)
@@ -103,7 +104,10 @@ func (b *Builder) parent(row *TokenRow) (Ref, error) {
 	case h.IsZero():
 		return 0, nil
 	}
-	p := b.forest.Find(h)
+	if b.lastParent == 0 || b.forest.nodes.detail(b.lastParent).hash != h {
+		b.lastParent = b.forest.Find(h)
+	}
+	p := b.lastParent
 	if p == 0 {
 		return 0, fmt.Errorf("its parent %s is not among those before it", h)
 	}
