@@ -49,6 +49,7 @@ type propertyTable struct {
 	byText    index
 	seed      maphash.Seed
 	scratch   []byte
+	last      uint32 // the result of the last acquire, which may be free by now
 }
 
 // init prepares an empty table. The seed is random, like that of a Go map, so that an attacker
@@ -72,6 +73,10 @@ func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 	if !ttlOmitted {
 		t.scratch = appendBudget(appendProperties(t.scratch[:0], rec, rec.TTL), rec.Budget)
 	}
+	if t.has(t.last) && t.at(t.last).text == string(t.scratch) { // neighbors often share them
+		t.edit(t.last).tokens++
+		return t.last, ttlOmitted
+	}
 	h := maphash.Bytes(t.seed, t.scratch)
 	i = t.byText.find(h, func(i uint32) bool { return t.at(i).text == string(t.scratch) })
 	if i == 0 {
@@ -84,6 +89,7 @@ func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 		t.byText.add(h, i)
 	}
 	t.edit(i).tokens++
+	t.last = i
 	return i, ttlOmitted
 }
 

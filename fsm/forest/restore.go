@@ -13,6 +13,7 @@ type Builder struct {
 	header     Header
 	last       uint64               // the creation number of the last row
 	lastParent Ref                  // neighbors are often siblings
+	lastPath   uint32               // and have the same live path
 	reserveAt  uint64               // the number of rows at which the indexes grow next
 	positions  map[uint64]queueItem // the reclaim queue
 	dead       map[uint64]uint32    // dead paths by queue position
@@ -120,7 +121,10 @@ func (b *Builder) parent(row *TokenRow) (Ref, error) {
 // path returns the path of row, which may be a dead one.
 func (b *Builder) path(row *TokenRow) (uint32, error) {
 	if row.PathQueuePosition == 0 {
-		return b.forest.paths.acquire(row.Record.Path), nil
+		if b.lastPath == 0 || b.forest.paths.at(b.lastPath).name != row.Record.Path {
+			b.lastPath = b.forest.paths.acquire(row.Record.Path)
+		}
+		return b.lastPath, nil
 	}
 	if i, ok := b.dead[row.PathQueuePosition]; ok {
 		if name := b.forest.paths.at(i).name; name != row.Record.Path {
