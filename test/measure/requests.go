@@ -31,7 +31,8 @@ func measureRequests(ctx context.Context, l *lab) (*table, error) {
 			continue
 		}
 		able := targets
-		if ld.workload == "gateway" && l.peer != "" {
+		// The peer has no gateway checks, and may refuse the logins that follow a new role at once.
+		if (ld.workload == "gateway" || ld.workload == "login") && l.peer != "" {
 			able = targets[:len(targets)-1]
 		}
 		r, err := l.alternate(ctx, ld, able)
