@@ -188,7 +188,7 @@ func restored(tb testing.TB, z *Frozen) *Forest {
 	if err := b.Header(z.Header()); err != nil {
 		tb.Fatal(err)
 	}
-	if err := z.Tokens(b.Add); err != nil {
+	if err := z.Tokens(func(r TokenRow) error { return b.Add(r) }); err != nil {
 		tb.Fatal(err)
 	}
 	for _, r := range z.Requests() {

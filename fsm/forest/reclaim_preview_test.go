@@ -83,7 +83,7 @@ func TestBuilderRefusesRequests(t *testing.T) {
 	if err := b.Header(g.Freeze().Header()); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.Freeze().Tokens(b.Add); err != nil {
+	if err := g.Freeze().Tokens(func(r TokenRow) error { return b.Add(r) }); err != nil {
 		t.Fatal(err)
 	}
 	for _, row := range []RequestRow{{2, "r"}, {0, "r"}, {1, ""}} {
