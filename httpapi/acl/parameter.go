@@ -48,11 +48,21 @@ func (p *permission) allowsParameters(r *Request) bool {
 		return true
 	}
 	for _, k := range p.required {
-		if _, ok := r.Data[k]; !ok {
+		if v, ok := r.Data[k]; !ok || p.allowed.evadedBy(k, v) {
 			return false
 		}
 	}
 	return len(r.Data) == 0 || (!p.denied.deny(r.Data) && p.allowed.allow(r.Data))
+}
+
+// evadedBy reports whether v is an empty string or list that the values of a required key do not
+// include. It has no element to refuse, and would select the default as an absent field does.
+func (c constraints) evadedBy(key string, v any) bool {
+	switch v.(type) {
+	case string, []string, []any:
+		return len(elements(v)) == 0 && len(c[key]) > 0 && !listed(v, c[key])
+	}
+	return false
 }
 
 func (c constraints) deny(data map[string]any) bool {

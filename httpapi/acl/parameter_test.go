@@ -33,7 +33,9 @@ func TestParameters(t *testing.T) {
 		{"denied, everything", []string{path(`denied_parameters = { "*" = [] }`)}, []data{nil, {}}, []data{{"x": 1}}},
 		{"denied before allowed", []string{path(`denied_parameters = { "a" = ["x"] } allowed_parameters = { "a" = [] }`)}, []data{{"a": "y"}}, []data{{"a": "x"}, {"b": "x"}}},
 		{"required", []string{path(`required_parameters = ["A", "b"]`)}, []data{{"a": 1, "b": nil}, {"a": 1, "b": 2, "c": 3}}, []data{nil, {"a": 1}, {"A": 1, "b": 2}}},
-		{"required and allowed", []string{path(`required_parameters = ["a"] allowed_parameters = { "a" = ["x"] }`)}, []data{{"a": "x"}}, []data{nil, {"a": "y"}, {"b": "x"}}},
+		{"required and allowed", []string{path(`required_parameters = ["a"] allowed_parameters = { "a" = ["x"] }`)}, []data{{"a": "x"}}, []data{nil, {"a": "y"}, {"b": "x"}, {"a": ""}, {"a": []any{}}}},
+		{"required, and empty is allowed", []string{path(`required_parameters = ["a", "b"] allowed_parameters = { "a" = ["x", ""] "b" = [] }`)},
+			[]data{{"a": "", "b": ""}}, []data{{"a": []any{}, "b": ""}}},
 
 		{"types", []string{path(`allowed_parameters = { "a" = [true, "1", 2, ["x", "y"], [], { k = "v" }] }`)},
 			[]data{{"a": true}, {"a": "1"}, {"a": json.Number("2")}, {"a": json.Number("2.0")}, {"a": []any{"x", "y"}}, {"a": []any{}}},
