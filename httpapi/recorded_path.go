@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -25,23 +26,37 @@ const maxRecordedSegments = 4
 
 // recordedPath returns a request's path for audit records and the log, which do not hash paths. After
 // one of tokenPathPrefixes, it keeps only the segments that have an expected form and are no live
-// token. Imported keys and custom IDs can have any form, so neither test suffices alone.
+// token. Imported keys and custom IDs can have any form, so neither test suffices alone. Any other
+// path loses the segments that are live tokens which Grove has generated.
 func recordedPath(rq *request.Context) string {
 	for _, prefix := range tokenPathPrefixes {
 		if rest, found := strings.CutPrefix(rq.Path, prefix); found {
 			return prefix + withoutTokens(rq, rest)
 		}
 	}
-	return rq.Path
+	path, lookups := rq.Path, 0
+	for segment := range strings.SplitSeq(rq.Path, "/") {
+		if len(segment) < token.AccessorLength || lookups == maxRecordedSegments || !filter.HasMintedToken(segment) {
+			continue
+		}
+		if lookups++; isLiveToken(rq, segment) {
+			path = strings.ReplaceAll(path, segment, "(token)")
+		}
+	}
+	return path
 }
 
-func withoutTokens(rq *request.Context, path string) string {
+func isLiveToken(rq *request.Context, segment string) bool {
 	if rq.State.Now == 0 { // the request was refused before it read the state
 		rq.Node.Store.View(rq.ReadClock)
 	}
+	return rq.IsLiveToken(segment)
+}
+
+func withoutTokens(rq *request.Context, path string) string {
 	segments := strings.SplitN(path, "/", maxRecordedSegments)
 	for i, segment := range segments {
-		if !expectedSegment.MatchString(segment) || rq.IsLiveToken(segment) {
+		if !expectedSegment.MatchString(segment) || isLiveToken(rq, segment) {
 			segments[i] = "(token)"
 		}
 	}

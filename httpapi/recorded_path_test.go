@@ -30,3 +30,18 @@ func TestTokensOfAnyFormAreLeftOutOfRecordedPaths(t *testing.T) {
 		}
 	}
 }
+
+func TestGeneratedTokensAreLeftOutOfAllPaths(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewAuditedServer(t)
+	s.Enable("f", s.File)
+	id := s.Post(rootID, "auth/token/create", obj{"policies": []string{"default"}}).Want(200).Text("auth.client_token")
+	for path, want := range map[string]string{
+		"auth/token/lookup-self/" + id: "auth/token/lookup-self/(token)", "secret/" + id + "/a.txt": "secret/(token)/a.txt",
+	} {
+		s.Get(rootID, path)
+		if request, _ := s.Last(); request["request.path"] != want {
+			t.Errorf("got the path %v, want %s", request["request.path"], want)
+		}
+	}
+}

@@ -42,12 +42,14 @@ func decodeText(rq *request.Context) (*filter.Text, error) {
 	return text, nil
 }
 
-// wordForms match the parts of a text that may be a token: with any punctuation, as in a key in
-// base64, and without it, as in "token=KEY".
-var wordForms = []*regexp.Regexp{regexp.MustCompile("[^\\s\"'`()]+"), regexp.MustCompile(`[\w.-]+`)}
+// wordForms match the parts of a text that may be a token: with any punctuation, in base64, and
+// with or without full stops, as in "token=KEY.".
+var wordForms = []*regexp.Regexp{
+	regexp.MustCompile("[^\\s\"'`()]+"), regexp.MustCompile(`[\w+/-]+=*`), regexp.MustCompile(`[\w.-]+`), regexp.MustCompile(`[\w-]+`),
+}
 
 // maxCheckedWords bounds the tokens that one request can guess. It suffices for the longest filter.
-const maxCheckedWords = 4 * filter.MaxConditions
+const maxCheckedWords = 8 * filter.MaxConditions
 
 // checkForURL serves the field "for_url": it refuses a filter or a text that contains a live token.
 func checkForURL(rq *request.Context) error {

@@ -136,6 +136,7 @@ func TestForURLRefusesLiveTokens(t *testing.T) {
 	s.Token(obj{"id": "a+b/c=="})
 	for text, want := range map[string]int{
 		`meta.a == "tulip"`: 400, `meta.a=="key:tulip"`: 400, `meta.a == "a+b/c=="`: 400, `meta.a == "tulips"`: 200, `"root" in policies`: 200,
+		`meta.a == "KEY=a+b/c==,"`: 400, `meta.a == "tulip."`: 400,
 	} {
 		s.Post(rootID, "sys/grove/tokens", obj{"filter": text, "for_url": true}).Want(want)
 		s.Post(rootID, "sys/grove/tokens", obj{"filter": text}).Want(200)

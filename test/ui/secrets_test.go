@@ -86,6 +86,11 @@ func TestSecretsInBrowser(t *testing.T) {
 
 	b.open("/ui/secrets?path=secret/shop")
 	b.follow("#move")
+	b.fill("#to", "hvs."+strings.Repeat("x", 24))
+	b.follow("#preview-move")
+	b.waitText("The destination contains a token")
+	b.open("/ui/secrets?path=secret/shop")
+	b.follow("#move")
 	b.fill("#to", "secret/retail")
 	b.follow("#preview-move")
 	b.waitText("Move 2 secrets with 4 versions?")

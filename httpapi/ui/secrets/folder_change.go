@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -43,6 +44,9 @@ func newFolderChange(c *page.Context, at location) (*folderChange, error) {
 	f := &folderChange{At: at, Route: cmp.Or(c.Form("do"), c.Query("do")), To: strings.Trim(cmp.Or(c.Form("to"), c.Query("to")), "/ ")}
 	if _, ok := folderVerbs[f.Route]; !ok {
 		return nil, page.Errorf(http.StatusNotFound, "There is no action %q.", f.Route)
+	}
+	if filter.HasMintedToken(f.To) { // audit devices record the destination as it is
+		return nil, page.Errorf(http.StatusBadRequest, "The destination contains a token. Enter a path, such as secret/team/app.")
 	}
 	if f.To != "" && at.IsFolder() {
 		f.To += "/"
