@@ -71,7 +71,7 @@ func (b *block) decodeRows() {
 }
 
 // splitRows finds the rows of b.plain. Their texts share its memory, so they are valid only until b is
-// reused. A copy would cost an eighth of a restore.
+// reused. A copy would add about 5 % to a restore.
 func (b *block) splitRows() error {
 	text := unsafe.String(unsafe.SliceData(b.plain), len(b.plain))
 	for at := 0; at < len(text); {
