@@ -26,8 +26,8 @@ const maxRecordedSegments = 4
 
 // recordedPath returns a request's path for audit records and the log, which do not hash paths. After
 // one of tokenPathPrefixes, it keeps only the segments that have an expected form and are no live
-// token. Imported keys and custom IDs can have any form, so neither test suffices alone. Any other
-// path loses the segments that are live tokens which Grove has generated.
+// token. Imported keys and custom IDs can have any form, so neither test suffices alone. In any
+// other path, it replaces only live tokens in one of Grove's own formats.
 func recordedPath(rq *request.Context) string {
 	for _, prefix := range tokenPathPrefixes {
 		if rest, found := strings.CutPrefix(rq.Path, prefix); found {

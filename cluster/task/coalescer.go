@@ -15,7 +15,7 @@ const gatherWindow = time.Millisecond
 type coalescedRequest struct {
 	start time.Time // arrival of the first caller
 	done  chan struct{}
-	// callers and wanted are guarded by Coalescer.mu. The caller number wanted signals gathered.
+	// Get signals Coalescer.gathered when callers reaches wanted. Coalescer.mu guards both.
 	callers, wanted int
 	index           uint64
 	err             error

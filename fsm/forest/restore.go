@@ -12,8 +12,8 @@ type Builder struct {
 	forest     *Forest
 	header     Header
 	last       uint64               // the creation number of the last row
-	lastParent Ref                  // neighbors are often siblings
-	lastPath   uint32               // and have the same live path
+	lastParent Ref                  // caches the parent of the last row that had one
+	lastPath   uint32               // caches the last live path
 	reserveAt  uint64               // the number of rows at which the indexes grow next
 	positions  map[uint64]queueItem // the reclaim queue
 	dead       map[uint64]uint32    // dead paths by queue position

@@ -31,7 +31,7 @@ func measureRequests(ctx context.Context, l *lab) (*table, error) {
 			continue
 		}
 		able := targets
-		// The peer has no gateway checks, and may refuse the logins that follow a new role at once.
+		// The peer has no gateway checks, and OpenBao refuses most logins of this workload.
 		if (ld.workload == "gateway" || ld.workload == "login") && l.peer != "" {
 			able = targets[:len(targets)-1]
 		}
